@@ -8,15 +8,16 @@ becomes
     ON sums.t_id = t.id WHERE t.a = 7
 
 The few rows of `t` are read twice, but most rows of `u` are not aggregated. With an index on `t_id`, they are not even
-read. The rule applies if that costs less.
+read. In the same way, a sub-query that runs for each row of `u` gets only the rows that the join can use. The rule
+applies if that costs less.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Final, TypeAlias
 
 from mynode.sql import plan
 from mynode.sql.optimizer.choose_joins import equated_sides
@@ -25,72 +26,94 @@ from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.use_index import use_index, without_index
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, conjuncts, substitute
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, conjuncts, substitute
 from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
 
 _FEW: Final = 0.2
 """The filter must leave at most this share of the groups."""
+_Costly: TypeAlias = plan.Aggregation | plan.Apply
 
 
 def reduce_groups(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Join) or node.condition is None or node.kind is plan.JoinKind.FULL:
         return node
     left, right = node.left, node.right
-    for condition in conjuncts(node.condition) if _is_grouped(left) or _is_grouped(right) else ():
+    for condition in conjuncts(node.condition) if _is_costly(left) or _is_costly(right) else ():
         pair = equated_sides(condition, frozenset(left.columns), frozenset(right.columns))
         if pair is not None and isinstance(condition, Call):
-            right = _at_groups(right, pair[1], partial(_reduced, condition, pair[0], node.left))
+            right = _at_costly(right, pair[1], partial(_reduced, condition, pair[0], node.left))
             if node.kind in (plan.JoinKind.INNER, plan.JoinKind.SEMI):
-                left = _at_groups(left, pair[0], partial(_reduced, condition, pair[1], node.right))
+                left = _at_costly(left, pair[0], partial(_reduced, condition, pair[1], node.right))
     return node if left is node.left and right is node.right else replace(node, left=left, right=right)
 
 
-def _is_grouped(node: plan.QueryNode) -> bool:
+def _is_costly(node: plan.QueryNode) -> bool:
     while isinstance(node, plan.Project | plan.Filter):
         node = node.input
-    return isinstance(node, plan.Aggregation)
+    return isinstance(node, _Costly)
 
 
-def _at_groups(
-    node: plan.QueryNode, value: Expression, change: Callable[[plan.Aggregation, Expression], plan.QueryNode]
+def _at_costly(
+    node: plan.QueryNode, value: Expression, change: Callable[[_Costly, Expression], plan.QueryNode]
 ) -> plan.QueryNode:
-    """If the value is a key of an aggregation below projections and filters: the node with that aggregation changed."""
+    """The node, changed where the value is a key of an aggregation, or passes a sub-query that runs for each row."""
     if not isinstance(value, ColumnValue):
         return node
     match node:
         case plan.Project():
-            below = _at_groups(node.input, node.values[node.columns.index(value.column)], change)
+            below = _at_costly(node.input, node.values[node.columns.index(value.column)], change)
         case plan.Filter():
-            below = _at_groups(node.input, value, change)
+            below = _at_costly(node.input, value, change)
         case plan.Aggregation(more_keys=()) if value.column in node.columns[: len(node.keys)]:
             return change(node, node.keys[node.columns.index(value.column)])
+        case plan.Apply() if value.column != node.column and outer_columns(node.subquery):
+            return change(node, value)
         case _:
             return node
     return node if below is node.input else replace(node, input=below)
 
 
 def _reduced(
-    equality: Call, value: Expression, other_side: plan.QueryNode, groups: plan.Aggregation, key: Expression
+    equality: Call, value: Expression, other_side: plan.QueryNode, costly: _Costly, key: Expression
 ) -> plan.QueryNode:
-    """The groups whose key equals the value in some row of the table from which the other side takes it."""
+    """The node for only those rows whose key equals the value in some row of the tables of the other side."""
     found = origin(value, (other_side,))
-    if found is None or is_volatile_plan(groups):
-        return groups
+    if found is None or is_volatile_plan(costly):
+        return costly
     scan, ordinal = found
-    filters = (each for each in nodes(other_side) if isinstance(each, plan.Filter) and each.input is scan)
-    source: plan.QueryNode = next(filters, scan)
-    is_few = estimated_rows(source) <= _FEW * different_values(key, groups.input)
-    if not is_few or scan.key is not None or outer_columns(source) or is_volatile_plan(source):
-        return groups
-    rows = _copied(source, scan)
-    condition = replace(equality, arguments=(key, ColumnValue(rows.columns[ordinal])))
-    reduced = replace(groups, input=plan.Join(plan.JoinKind.SEMI, groups.input, rows, condition))
-    return reduced if final_cost(reduced) < final_cost(groups) else groups
+    candidates: list[plan.QueryNode] = [costly]
+    for source in _sources(other_side, scan):
+        is_few = estimated_rows(source) <= _FEW * different_values(key, costly.input)
+        if is_few and not outer_columns(source) and not is_volatile_plan(source):
+            scans = (each for each in nodes(source) if isinstance(each, plan.Scan))
+            columns = {column: column_for(ColumnValue(column)) for each in scans for column in each.table_columns}
+            condition = replace(equality, arguments=(key, ColumnValue(columns[scan.table_columns[ordinal]])))
+            joined = plan.Join(plan.JoinKind.SEMI, costly.input, _copied(source, columns), condition)
+            candidates.append(replace(costly, input=joined))
+    return min(candidates, key=final_cost) if len(candidates) > 1 else costly
 
 
-def _copied(source: plan.QueryNode, scan: plan.Scan) -> plan.QueryNode:
-    """The scan and its filter with new columns, because a column belongs to one place in a plan."""
-    columns = {column: column_for(ColumnValue(column)) for column in scan.table_columns}
+def _sources(node: plan.QueryNode, scan: plan.Scan) -> list[plan.QueryNode]:
+    """The parts of the node with this scan that can be copied: the scan with its filter, and its largest join."""
+    parts = [part for part in nodes(node) if _is_plain(part) and any(each is scan for each in nodes(part))]
+    parts.sort(key=lambda part: sum(1 for _ in nodes(part)))
+    alone = [part for part in parts if part is scan or (isinstance(part, plan.Filter) and part.input is scan)]
+    return alone[-1:] + parts[len(alone) :][-1:]
+
+
+def _is_plain(node: plan.QueryNode) -> bool:
+    match node:
+        case plan.Scan():
+            return node.key is None
+        case plan.Filter():
+            return _is_plain(node.input)
+        case plan.Join(plan.JoinKind.INNER):
+            return _is_plain(node.left) and _is_plain(node.right)
+    return False
+
+
+def _copied(node: plan.QueryNode, columns: Mapping[PlanColumn, PlanColumn]) -> plan.QueryNode:
+    """A plain node with new columns, because a column belongs to one place in a plan."""
 
     def renamed(*expressions: Expression) -> tuple[Expression, ...]:
         def change(part: Expression) -> Expression | None:
@@ -98,8 +121,15 @@ def _copied(source: plan.QueryNode, scan: plan.Scan) -> plan.QueryNode:
 
         return tuple(substitute(expression, change) for expression in expressions)
 
+    if isinstance(node, plan.Join):
+        condition = None if node.condition is None else renamed(node.condition)[0]
+        return plan.Join(node.kind, _copied(node.left, columns), _copied(node.right, columns), condition)
+    scan = node.input if isinstance(node, plan.Filter) else node
+    if not isinstance(scan, plan.Scan):
+        assert isinstance(node, plan.Filter)
+        return plan.Filter(_copied(scan, columns), renamed(node.condition)[0])
     computed = (replace(path, keys=renamed(*path.keys), conditions=renamed(*path.conditions)) for path in scan.computed)
-    table = replace(scan, table_columns=tuple(columns.values()), computed=tuple(computed))
+    table = replace(scan, table_columns=tuple(map(columns.__getitem__, scan.table_columns)), computed=tuple(computed))
     table = replace(table, path=None, access=plan.FullScan(), settled=(), search=None, is_ordered=False, reverse=False)
-    whole = without_index(source)
+    whole = without_index(node)
     return use_index(plan.Filter(table, renamed(whole.condition)[0])) if isinstance(whole, plan.Filter) else table
