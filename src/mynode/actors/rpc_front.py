@@ -133,9 +133,6 @@ class RpcFrontActor:
         refusal: returns an error if clients should use other nodes. Sessions in a transaction may finish it.
         has_batcher: whether a node's release of MyNode has a batcher.
 
-    Attributes:
-        busy_s: how long it has worked so far.
-
     Invariants: there are at most `MAX_SESSIONS` slots. A session runs one statement at a time, and each statement gets
     exactly one final reply.
     """
@@ -175,7 +172,6 @@ class RpcFrontActor:
         self._now: Callable[[], float] = trio.current_time
         self._time = 0.0
         """When the last statement ended or the work began, which is when the next statement begins."""
-        self.busy_s = self._woke = 0.0
         self._count = 0
         self._idle = trio.Event()
         self._draining = False
@@ -261,14 +257,12 @@ class RpcFrontActor:
             nursery.start_soon(self._tell_members)
             try:
                 while True:
-                    messages, self._woke = await self._inbox.drain(), self._now()
-                    for message in messages:
+                    for message in await self._inbox.drain():
                         self._handle(message, nursery)
                     while waits.ready or self._startable:
                         await self._work()
                         waits.flush()
                     self._send_replies()
-                    self.busy_s += self._now() - self._woke
                     self._shared.reads.clear()
                     self._alarms.set(self._wake_up, waits.deadline)
                     if not self._count and (self._draining or self._stopping):
@@ -350,9 +344,8 @@ class RpcFrontActor:
 
     async def _pause(self) -> None:
         self._send_replies()
-        self.busy_s += self._now() - self._woke
         await trio.lowlevel.checkpoint()
-        self._time = self._woke = self._now()
+        self._time = self._now()
 
     def _refuse(self, connection: Connection, request: StatementRequest, error: MyNodeError) -> None:
         self._send_replies()

@@ -27,6 +27,7 @@ from mynode.actors.auxiliary.tracer import Tracer
 from mynode.actors.log_store import LogStoreActor
 from mynode.actors.plumbing.alarms import Alarms
 from mynode.actors.plumbing.clear_gate import ClearGate
+from mynode.actors.plumbing.commit_delay import Load
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.errand_messages import ErrandRequest, ErrandResponse
 from mynode.actors.plumbing.health import Health
@@ -228,7 +229,13 @@ class Node:
         return RpcFrontActor(
             services=Services(front, access, self.errands, self._turns, self._alarms, self.tracer, random),
             waits=ShortWaits(
-                self.node_id, front=front, batcher=self._batcher_inbox, access=access, links=self._links, random=random
+                self.node_id,
+                front=front,
+                batcher=self._batcher_inbox,
+                access=access,
+                links=self._links,
+                load=Load(self._surroundings.processor_s),
+                random=random,
             ),
             has_batcher=self._has_locks,
             shared=self.registry.shared,
@@ -388,7 +395,6 @@ class Node:
             leader=self.raft.leader,
             alarms=self._alarms,
             is_busy=self._turns.is_busy,
-            busy_s=lambda: self.front.busy_s,
         )
 
     def _restore_core(self, files: NodeFiles) -> RaftCore:

@@ -84,11 +84,16 @@ BatchAnswer: TypeAlias = Settled | Lost | Blocked | Returned
 
 
 class BatchRequests(Frozen, tag=83):
-    """Jobs for the leader of `term`, each with a number. The numbers of one `epoch`, which is one process, rise."""
+    """Jobs for the leader of `term`, each with a number. The numbers of one `epoch`, which is one process, rise.
+
+    Attributes:
+        load_percent: how busy the sender is; see `actors.plumbing.commit_delay`.
+    """
 
     term: Term
     epoch: int
     jobs: list[tuple[int, Job]]
+    load_percent: int = 0
 
 
 class BatchAnswers(Frozen, tag=84):

@@ -6,22 +6,19 @@ from collections.abc import Sequence
 
 import pytest
 
-from mynode.actors.plumbing.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, MOST_DELAY_S, CommitDelay, delay_time
+from mynode.actors.plumbing.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, MOST_DELAY_S, CommitDelay, Load
 
 DURATION_MS = 2_000
 
 
-def groups_of(transaction_ms: Sequence[int], busy_share: float = 0) -> list[list[int]]:
+def groups_of(transaction_ms: Sequence[int], load_percent: int = 0) -> list[list[int]]:
     """The groups, if each session sends its next COMMIT this long after its last one was released."""
     delay, groups, waiting = CommitDelay(), [], []
     due = list(range(len(transaction_ms)))
 
-    def seconds(now):
-        return delay_time(now / 1000, busy_share * now / 1000)
-
     def release_if_due(now):
-        if waiting and not delay.holds_back(seconds(now)):
-            delay.release(seconds(now))
+        if waiting and not delay.holds_back(now / 1000):
+            delay.release(now / 1000)
             groups.append(waiting.copy())
             while waiting:
                 session = waiting.pop()
@@ -30,7 +27,7 @@ def groups_of(transaction_ms: Sequence[int], busy_share: float = 0) -> list[list
     for now in range(DURATION_MS):
         for session in [session for session, time in enumerate(due) if time == now]:
             waiting.append(session)
-            delay.add(session, seconds(now))
+            delay.add(session, now / 1000, load_percent)
             release_if_due(now)
         release_if_due(now)
     return groups
@@ -46,9 +43,9 @@ def test_similar_sessions_fall_into_step(sessions: int) -> None:
     assert set(map(len, groups[-100:])) == {min(sessions, ENOUGH_COMMITS)}
 
 
-@pytest.mark.parametrize(("busy_share", "size"), [(0, 1), (0.75, ENOUGH_COMMITS)])
-def test_long_transactions_fall_into_step_only_on_a_busy_node(busy_share: float, size: int) -> None:
-    groups = groups_of([70 + session % 4 for session in range(ENOUGH_COMMITS)], busy_share)
+@pytest.mark.parametrize(("load_percent", "size"), [(-900, 1), (0, 1), (75, ENOUGH_COMMITS), (900, ENOUGH_COMMITS)])
+def test_long_transactions_fall_into_step_only_on_a_busy_node(load_percent: int, size: int) -> None:
+    groups = groups_of([70 + session % 4 for session in range(ENOUGH_COMMITS)], load_percent)
     assert min(map(len, groups[-5:])) == size
 
 
@@ -91,3 +88,20 @@ def test_a_commit_goes_at_once_if_its_transaction_has_queued_for_a_lock() -> Non
     delay.release(MOST_DELAY_S)
     delay.add(1, 2 * MOST_DELAY_S)
     assert delay.holds_back(2 * MOST_DELAY_S)
+
+
+def test_load_is_the_share_of_the_last_sample() -> None:
+    used_s = iter([40.0, 40.9, 41.0])
+    load = Load(used_s.__next__)
+    assert [load.percent(now) for now in (100, 101, 101.1, 111)] == [0, 90, 90, 1]
+
+
+def test_a_commit_from_an_idle_node_is_not_held_back_with_those_of_a_busy_one() -> None:
+    delay = CommitDelay()
+    for session in range(FEWEST_SESSIONS):
+        delay.add(session, 0, 100)
+    delay.release(0)
+    delay.add(0, 0.5, 100)
+    assert delay.deadline == pytest.approx(0.5 + 10 * MOST_DELAY_S)
+    delay.add(1, 0.5, 0)
+    assert delay.deadline == 0.5 + MOST_DELAY_S

@@ -13,7 +13,7 @@ from msgspec import Struct
 from trio_util import AsyncValue
 
 from mynode.actors.plumbing.alarms import Alarms
-from mynode.actors.plumbing.commit_delay import CommitDelay, delay_time
+from mynode.actors.plumbing.commit_delay import CommitDelay
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
@@ -92,7 +92,6 @@ class BatcherActor:
         leader: AsyncValue[LeaderChange | None],
         alarms: Alarms,
         is_busy: Callable[[], bool],
-        busy_s: Callable[[], float],
     ) -> None:
         self._node_id = node_id
         self._batches = batches
@@ -103,7 +102,6 @@ class BatcherActor:
         self._leader = leader
         self._alarms = alarms
         self._is_busy = is_busy
-        self._busy_s = busy_s
         self._commits: deque[_Task] = deque()
         self._statements: deque[_Task] = deque()
         self._delay = CommitDelay()
@@ -120,12 +118,11 @@ class BatcherActor:
             while True:
                 messages = await self._inbox.drain()
                 now = trio.current_time()
-                paced = delay_time(now, self._busy_s())
                 for message in messages:
-                    self._take(message, paced)
+                    self._take(message, now)
                 if self._proposed:
                     self._follow_proposals(now)
-                deadline = now + await self._go_on(paced) if not self._proposed or self._may_overlap() else inf
+                deadline = await self._go_on(now) if not self._proposed or self._may_overlap() else inf
                 self._send_answers()
                 for proposal in self._proposed:
                     if proposal.id is not None:
@@ -140,7 +137,7 @@ class BatcherActor:
         return is_free and len(self._statements) + len(self._commits) >= len(self._proposed[-1].members)
 
     async def _go_on(self, now: float) -> float:
-        """Run the next batch if it is due. If COMMITs are held back, returns when to look again, in seconds."""
+        """Run the next batch if it is due. If COMMITs are held back, returns when to look again."""
         if self._statements or (self._commits and not self._delay.holds_back(now)):
             self._delay.release(now)
             self._send_answers()
@@ -148,7 +145,7 @@ class BatcherActor:
             if self._statements or self._commits:
                 self._wake_up()
         elif self._commits:
-            return self._delay.deadline - now
+            return self._delay.deadline
         return inf
 
     def _wake_up(self) -> None:
@@ -180,7 +177,7 @@ class BatcherActor:
                 self._answer(task, Returned(is_unsure=False))
             elif type(job) is BatchedCommit:
                 self._commits.append(task)
-                self._delay.add(job.session, now)
+                self._delay.add(job.session, now, requests.load_percent)
             else:
                 self._statements.append(task)
         if epoch is not None:

@@ -13,14 +13,14 @@ So COMMITs wait for the sessions that have committed recently, unless those wait
 next attempts become rarer. A COMMIT never waits longer than its transaction took, or a slow session would set the pace
 of all others. Nor does it wait if its transaction had to wait for a lock: more are likely to be queuing for that lock.
 
-The limits below are on `delay_time`, which passes more slowly while the node runs short statements. A node that is
-full of them has longer transactions, and loses nothing by holding a COMMIT back. Fewer of them fail too, since the
-COMMITs of one batch can be put in any order (`session.batch`).
+The time limits below grow with the `Load` of the session's node. A node without idle time has longer transactions,
+and loses nothing by holding a COMMIT back. Fewer of them fail too, since the COMMITs of one batch can be put in any
+order (`session.batch`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from math import inf
 from typing import Final
 
@@ -31,16 +31,30 @@ FEWEST_SESSIONS: Final = 6
 ENOUGH_COMMITS: Final = 16
 _MOST_SKIPS: Final = 1_024
 _MOST_EXCUSED: Final = 1_024
-_BUSY_PACE: Final = 0.1
+_MOST_STRETCH: Final = 10
+_FULL_PERCENT: Final = 85
+"""A process that is always ready to run gets about this much of a core that it shares with its clients."""
+_SAMPLE_S: Final = 0.25
 
 
-def delay_time(now: float, busy_s: float) -> float:
-    """A clock on which the seconds of `RpcFrontActor.busy_s` count only in part."""
-    return now - (1 - _BUSY_PACE) * busy_s
+class Load:
+    """How much of its time a node's event loop has lately spent on a processor, whose seconds `processor_s` counts."""
+
+    def __init__(self, processor_s: Callable[[], float]) -> None:
+        self._processor_s = processor_s
+        self._since, self._used_s, self._percent = -inf, 0.0, 0
+
+    def percent(self, now: float) -> int:
+        """The load in the last sample. A sample ends at the first call after `_SAMPLE_S`."""
+        if now - self._since >= _SAMPLE_S:
+            used_s = self._processor_s()
+            self._percent = round(100 * (used_s - self._used_s) / (now - self._since))
+            self._since, self._used_s = now, used_s
+        return self._percent
 
 
 class CommitDelay:
-    """Decides when the waiting COMMITs go. All times are `delay_time`.
+    """Decides when the waiting COMMITs go.
 
     Attributes:
         deadline: when they go at the latest.
@@ -48,18 +62,21 @@ class CommitDelay:
 
     def __init__(self) -> None:
         self.deadline = inf
-        self._waiting: set[Hashable] = set()
+        self._waiting: dict[Hashable, float] = {}
+        """The sessions, each with the factor for its time limits."""
         self._excused: set[Hashable] = set()
         """The sessions that have waited for a lock since their last COMMIT."""
-        self._recent: dict[Hashable, float] = {}
-        """When the last COMMIT of each session was released."""
+        self._recent: dict[Hashable, tuple[float, float]] = {}
+        """When the last COMMIT of each session was released, and until when that is recent."""
         self._skips = self._penalty = 0
         """How many more batches do not wait, and how many will not after the next wait in vain."""
 
-    def add(self, session: Hashable, now: float) -> None:
-        """The session has sent a COMMIT."""
-        self._waiting.add(session)
-        self.deadline = min(self.deadline, now + min(now - self._recent.get(session, -inf), MOST_DELAY_S))
+    def add(self, session: Hashable, now: float, load_percent: int = 0) -> None:
+        """The session has sent a COMMIT, from a node with this `Load`."""
+        idle = 1 - max(0, load_percent) / _FULL_PERCENT
+        stretch = self._waiting[session] = 1 / max(idle, 1 / _MOST_STRETCH)
+        released, _ = self._recent.get(session, (-inf, -inf))
+        self.deadline = min(self.deadline, now + min(now - released, stretch * MOST_DELAY_S))
 
     def excuse(self, sessions: Iterable[Hashable]) -> None:
         """These sessions wait for locks, perhaps those of a waiting COMMIT."""
@@ -69,13 +86,13 @@ class CommitDelay:
 
     def holds_back(self, now: float) -> bool:
         """Whether the COMMITs should wait longer. If not, call `release`."""
-        if not self._waiting.isdisjoint(self._excused):
+        if not self._excused.isdisjoint(self._waiting):
             return False
-        self._recent = {session: sent for session, sent in self._recent.items() if now - sent < RECENT_S}
+        self._forget(now)
         expected = self._recent.keys() | self._waiting
         if self._skips or not self._waiting or len(expected) < FEWEST_SESSIONS:
             self._skips = max(0, self._skips - 1)
-        elif len(self._waiting) >= ENOUGH_COMMITS or expected - self._excused <= self._waiting:
+        elif len(self._waiting) >= ENOUGH_COMMITS or expected - self._excused <= self._waiting.keys():
             self._penalty //= 2
         elif now >= self.deadline:
             self._skips, self._penalty = self._penalty, min(2 * self._penalty + 2, _MOST_SKIPS)
@@ -86,7 +103,11 @@ class CommitDelay:
     def release(self, now: float) -> None:
         """The waiting COMMITs go, perhaps early, with a batch of statements."""
         if self._waiting:
-            self._recent = {session: sent for session, sent in self._recent.items() if now - sent < RECENT_S}
-            self._recent.update(dict.fromkeys(self._waiting, now))
-            self._excused -= self._waiting
-            self._waiting, self.deadline = set(), inf
+            self._forget(now)
+            for session, stretch in self._waiting.items():
+                self._recent[session] = now, now + stretch * RECENT_S
+            self._excused.difference_update(self._waiting)
+            self._waiting, self.deadline = {}, inf
+
+    def _forget(self, now: float) -> None:
+        self._recent = {session: times for session, times in self._recent.items() if now < times[1]}

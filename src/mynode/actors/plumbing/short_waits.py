@@ -8,6 +8,7 @@ from typing import Generic, TypeVar
 
 import trio
 
+from mynode.actors.plumbing.commit_delay import Load
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.state_access import StateAccess
@@ -41,6 +42,7 @@ class ShortWaits(Generic[T]):
         batcher: Inbox[BatcherMessage],
         access: StateAccess,
         links: PeerLinks,
+        load: Load,
         random: Random,
     ) -> None:
         self._node_id = node_id
@@ -48,6 +50,7 @@ class ShortWaits(Generic[T]):
         self._batcher = batcher
         self._access = access
         self._links = links
+        self._load = load
         self._epoch = random.getrandbits(62)
         self._leader: tuple[NodeId, Term] | None = None
         self._readers: list[T] = []
@@ -92,7 +95,7 @@ class ShortWaits(Generic[T]):
         if self._leader is None:
             return False
         leader, term = self._leader
-        requests = BatchRequests(term, self._epoch, jobs)
+        requests = BatchRequests(term, self._epoch, jobs, self._load.percent(trio.current_time()))
         if leader == self._node_id:
             return self._batcher.post(Jobs(leader, requests))
         return self._links.post(leader, (requests,))
