@@ -45,7 +45,7 @@ class PageEngineMachine(RuleBasedStateMachine):
         index = self.engine.applied_index + 1
         editor = self.engine.tree.edit()
         announced: dict[bytes, Record | None] = {}
-        editor.put_all(edits.items(), index, lambda _editor, key, _version: announced.update({key: editor.get(key)}))
+        editor.put_all(edits.items(), index, lambda _editor, key, *_: announced.update({key: editor.get(key)}))
         for key, value in edits.items():
             assert announced.get(key) == self.model.get(key)
             self.model[key] = (index, value)

@@ -15,7 +15,7 @@ from mynode.mvcc.history import HORIZON_KEY, Samples, encode_number, history_key
 from mynode.mvcc.retention import Retention, put_retention, retention_of
 from mynode.mvcc.trickle import HISTORY_RECORDS, Trickle
 from mynode.mvcc.writeset import Write
-from mynode.storage.nodes import LONG_VALUE_BYTES
+from mynode.storage.nodes import LONG_VALUE_BYTES, Record
 from mynode.storage.tree import Tree, TreeEditor
 
 
@@ -69,12 +69,11 @@ class Past:
         size_bytes += editor.merge([prefix + key for key in replaced], records, self._keep)[2]
         return size_bytes + sum([len(value or b"") + LONG_VALUE_BYTES for _, value in singly])
 
-    def _keep(self, editor: TreeEditor, key: bytes, version: Version) -> None:
-        if (record := editor.get(key, False)) is not None:
-            if record[1] is None and keyspace.ROWS <= key < keyspace.MACHINE:
-                self._tombstones -= 1
-            if record[0] < version:
-                editor.keep_record(key, record, history_key(version, key))
+    def _keep(self, editor: TreeEditor, key: bytes, record: Record, version: Version) -> None:
+        if record[1] is None and keyspace.ROWS <= key < keyspace.MACHINE:
+            self._tombstones -= 1
+        if record[0] < version:
+            editor.keep_record(key, record, history_key(version, key))
 
     def end_entry(self, editor: TreeEditor, index: LogIndex, time_ms: int) -> Generator[None, None, None]:
         """Call this after each entry. May pause."""

@@ -31,6 +31,7 @@ from mynode.mvcc.history import (
     horizon,
 )
 from mynode.mvcc.writeset import Write
+from mynode.storage.nodes import Record
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
 
 HISTORY_RECORDS: Final = 200_000
@@ -201,7 +202,7 @@ class History:
     def __len__(self) -> int:
         return self._records
 
-    def keep(self, editor: TreeEditor, key: bytes, version: Version) -> None:
+    def keep(self, editor: TreeEditor, key: bytes, _record: Record, version: Version) -> None:
         """Entry `version` is about to write `key`: keep the value that it replaces."""
         replaced_version, value = editor.get(key) or (0, None)
         if value is None:

@@ -19,7 +19,7 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
 from random import Random
-from typing import Final, final
+from typing import Final, TypeAlias, final
 
 from mynode.base.errors import InvariantViolation
 from mynode.base.ids import Version
@@ -56,6 +56,9 @@ half empty.
 MERGE_FILL: Final = FAN_OUT * 3 // 4
 """Two neighbours that together hold at most this much are merged. The merged node has some room left, so that the next
 put does not split it again."""
+
+BeforePut: TypeAlias = Callable[["TreeEditor", bytes, Record, Version], None]
+"""Gets a key, its record without a long value, and the version that is about to overwrite it. It may put other keys."""
 
 
 class TreeReader:
@@ -370,12 +373,9 @@ class Tree(TreeReader):
     ) -> Iterator[tuple[Leaf, int, int]]:
         """The leaves that may hold keys of the range, each with the slots where these keys begin and end."""
         nodes, loaded = self._nodes, 0
-        stack: list[Iterator[Node | Ref]] = [iter((self.root,))]
-        while stack:
-            node = next(stack[-1], None)
-            if node is None:
-                stack.pop()
-                continue
+        waiting: list[Node | Ref] = [self.root]
+        while waiting:
+            node = waiting.pop()
             if isinstance(node, int):
                 if with_tombstones and not node & HAS_TOMBSTONES:
                     continue
@@ -385,7 +385,7 @@ class Tree(TreeReader):
                 first = bisect_right(node.separators, low)
                 last = len(node.separators) if high is None else bisect_left(node.separators, high)
                 children = node.children[first : last + 1]
-                stack.append(reversed(children) if reverse else iter(children))
+                waiting += children if reverse else children[::-1]
             else:
                 node.unpack()
                 keys = node.keys
@@ -461,12 +461,12 @@ class TreeEditor(TreeReader):
         return Tree(self.root, self.count, self._nodes, epoch=self._epoch)
 
     def merge(
-        self, keys: list[bytes], records: list[Record], before_put: Callable[[TreeEditor, bytes, Version], None]
+        self, keys: list[bytes], records: list[Record], before_put: BeforePut
     ) -> tuple[list[bytes], list[Record], int]:
         """Like `put` for ascending keys without long values, but it replaces runs of neighbouring leaves at once.
 
         Returns the keys that had a record, these records, and the memory of the new leaves, which are packed. A key
-        with a long value is not among them: `before_put` is called for it instead, and may add records.
+        with a long value is not among them: `before_put` is called for it instead.
         """
         replaced: tuple[list[bytes], list[Record]] = [], []
         start = size_bytes = 0
@@ -475,8 +475,7 @@ class TreeEditor(TreeReader):
             old, end = self._leaves_with(path, keys, start)
             if end == start:
                 self._lower_root()
-                before_put(self, keys[start], records[start][0])
-                self.put(keys[start], *records[start])
+                self.put(keys[start], *records[start], before_put)
                 start += 1
                 continue
             new = merged(old, keys[start:end], records[start:end], replaced, FAN_OUT, self._owner)
@@ -541,15 +540,9 @@ class TreeEditor(TreeReader):
         return marks
 
     def put_all(
-        self,
-        writes: Iterable[tuple[bytes, bytes | None]],
-        version: Version,
-        before_put: Callable[[TreeEditor, bytes, Version], None] | None = None,
+        self, writes: Iterable[tuple[bytes, bytes | None]], version: Version, before_put: BeforePut | None = None
     ) -> None:
-        """Like `put` for each key and value, but keys that go into one leaf share the way down from the root.
-
-        `before_put` is called at least for the keys that have a record. It may edit the tree.
-        """
+        """Like `put` for each key and value, but keys that go into one leaf share the way down from the root."""
         leaf = None
         for key, value in writes:
             if leaf is not None and value is not None and len(value) <= LONG_VALUE_BYTES:
@@ -564,20 +557,16 @@ class TreeEditor(TreeReader):
                     if before_put is None and keys[slot] == key and not leaf.long:
                         leaf.records[slot] = (version, value)
                         continue
-            if before_put is not None:
-                before_put(self, key, version)
-            leaf = self.put(key, version, value)
+            leaf = self.put(key, version, value, before_put)
 
-    def put(self, key: bytes, version: Version, value: bytes | None) -> Leaf | None:
+    def put(
+        self, key: bytes, version: Version, value: bytes | None, before_put: BeforePut | None = None
+    ) -> Leaf | None:
         """Set the record of `key`; a value of None is a tombstone. The versions of a key never go down.
 
-        Returns the leaf, for `put_all`, unless it is packed or was split.
+        `before_put` is called if the key has a record. Returns the leaf, for `put_all`, unless it is packed or was split.
         """
-        owner = self._owner
-        long = None
-        if value is not None and len(value) > LONG_VALUE_BYTES:
-            long, value = LongValue(owner, value), b""
-        node = self.root
+        owner, node = self._owner, self.root
         if node.owner != owner:
             node = self.root = self._copy(node)
         while isinstance(node, Inner):
@@ -587,31 +576,39 @@ class TreeEditor(TreeReader):
                 newest[slot] = version
             child = node.children[slot]
             if isinstance(child, int):
+                if child not in self._nodes:
+                    self._nodes.look_up(child, key)  # so that a leaf can stay packed
                 child = self._nodes[child]
             if child.owner != owner:
                 child = node.children[slot] = self._copy(child)
             node = child
+        is_long = value is not None and len(value) > LONG_VALUE_BYTES
         if (packed := node.packed) is not None:
-            if packed.key == key and long is None and packed.record[0] <= version:
+            if packed.key == key and not is_long and packed.record[0] <= version:
+                if before_put is not None:
+                    before_put(self, key, packed.record, version)
+                    return self.put(key, version, value)
                 node.packed = Packed(packed.content, packed.fill, key, (version, value))
                 return None
             node.unpack()
-        keys = node.keys
-        slot = bisect_left(keys, key)
-        if slot < len(keys) and keys[slot] == key:
+        keys, record = node.keys, (version, b"" if is_long else value)
+        slot, fill = bisect_left(keys, key), len(keys)
+        if slot < fill and keys[slot] == key:
             if node.records[slot][0] > version:
                 raise InvariantViolation("the versions of a key never go down")
-            node.records[slot] = (version, value)
+            if before_put is not None:
+                before_put(self, key, node.records[slot], version)
+                if len(keys) != fill:  # It has put a key into this very leaf, which may have been split.
+                    return self.put(key, version, value)
+            node.records[slot] = record
             if node.long is not None:
                 self._drop_long_value(node, key)
-            if long is not None:
-                node.long = {**(node.long or {}), key: long}
-            return node
-        keys.insert(slot, key)
-        node.records.insert(slot, (version, value))
-        if long is not None:
-            node.long = {**(node.long or {}), key: long}
-        self.count += 1
+        else:
+            keys.insert(slot, key)
+            node.records.insert(slot, record)
+            self.count += 1
+        if is_long and value is not None:
+            node.long = {**(node.long or {}), key: LongValue(owner, value)}
         if len(keys) > FAN_OUT:
             self._split_path(key)
             return None

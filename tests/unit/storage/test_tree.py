@@ -238,7 +238,7 @@ def test_a_merge_has_the_result_of_single_puts(seed, monkeypatch) -> None:
         editor, first, step, singly = tree.edit(), random.randrange(2_000), random.choice((1, 1, 2, 40)), []
         keys = [b"%05d" % (first + step * number) for number in range(random.choice((1, 20, 300)))]
         records = [(version, random.choice((None, b"", b"value"))) for _ in keys]
-        replaced, old, _ = editor.merge(keys, records, lambda _, key, __, singly=singly: singly.append(key))
+        replaced, old, _ = editor.merge(keys, records, lambda _, key, *__, singly=singly: singly.append(key))
         assert singly == [key for key in keys if key in model and len(model[key][1] or b"") > 5]
         assert list(zip(replaced, old, strict=True)) == [(k, model[k]) for k in keys if k in model and k not in singly]
         assert dict(tree.scan(b"", None)) == model
