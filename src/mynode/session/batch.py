@@ -11,6 +11,9 @@ among the clients of one node only.
 **Order.** The members take effect at the same version, so any serial order of them will do. A COMMIT usually comes
 after the others. If it has read what they overwrite, it can still come first, unless they depend on its writes.
 
+**Inserts.** If the same INSERT of one row follows itself, its rows are inserted together, as for `executemany`. That
+takes a third of the time. If it fails in any way, each job runs by itself, and that decides what it means.
+
 **Exactly once.** The entry names the session and the sequence number of each job, and is applied only if none of them
 has an outcome yet (`Machine`). So of all attempts at a statement, in batches or alone, the first in the log counts. A
 statement gets an outcome even if it fails or writes nothing, because what it read is validated with the batch.
@@ -18,7 +21,7 @@ statement gets an outcome even if it fails or writes nothing, because what it re
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from datetime import datetime
 from functools import cached_property
 from itertools import islice
@@ -32,7 +35,7 @@ import structlog
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
-from mynode.base.invariant import without_message
+from mynode.base.invariant import unreachable, without_message
 from mynode.base.limits import (
     BATCH_BYTES,
     BATCH_CONTEXTS,
@@ -53,21 +56,25 @@ from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.counters import Numbers
 from mynode.relation.databases import find_database
-from mynode.session.api import StatementRequest
+from mynode.session.api import Completion, StatementRequest
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
 from mynode.session.data import SessionData
 from mynode.session.explicit import ENCODED_COMMIT
 from mynode.session.short import NeedsSessionError, Shared, Shortcut
-from mynode.session.steps import encode_result
+from mynode.session.steps import WriteResult, encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
 from mynode.transactions.gate import implied_locks
 from mynode.values.packing import unpack_value
+from mynode.values.types import Row, python_types
 
 log = structlog.get_logger(__name__)
 
 _MOST: Final = 2**63 - 1
+_MOST_REPEATS: Final = 32
+"""So many rows are inserted well within the time of a short statement."""
 _UNFIT: Final = Returned(is_unsure=False, is_unfit=True)
+_INSERTED: Final = encode_result(WriteResult(Completion("INSERT 0 1", 1)))
 _request_of: Final = attrgetter("request")
 _session_of: Final = attrgetter("session")
 
@@ -76,7 +83,8 @@ class Member(Frozen):
     """A job in a batch.
 
     Attributes:
-        written, present: the keys that it has written, and those whose existence it was the first to rely on.
+        written, present: the keys that it has written, and those whose existence it was the first to rely on. They
+            are not known for a job of `Batch.repeat`.
         numbers: see `Settled`.
     """
 
@@ -132,6 +140,9 @@ class Batch:
         self._context = b""
         self._data: SessionData | None = None
         """That of the last statement's context, which the next one often shares."""
+        self._repeatable: StatementRequest | None = None
+        """The general form of the last job, if it has inserted a row."""
+        self._may_repeat = True
 
     @cached_property
     def _watermark(self) -> Version:
@@ -156,6 +167,7 @@ class Batch:
 
         Retries run alone, so a job hardly ever has an outcome. If so, its batch fails, and it comes again.
         """
+        self._repeatable = None
         try:
             return self._commit(job, is_again) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
         except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
@@ -164,6 +176,49 @@ class Batch:
             sql = without_literals(job.sql) if isinstance(job, BatchedStatement) else "COMMIT"
             log.error("internal error in a batch", sql=sql, exception=without_message(error))
             return _UNFIT
+
+    @property
+    def can_repeat(self) -> bool:
+        """Whether the job of the last `add` is an INSERT that `repeat` can run again."""
+        return self._repeatable is not None and self._shortcut.can_repeat(self._repeatable) and not self.is_full
+
+    def repeat(self, jobs: Iterable[Job]) -> list[Member]:
+        """If `can_repeat`: run those of the first jobs that are the same INSERT. They must be first attempts."""
+        last, data, transaction = self._repeatable, self._data, self._transaction
+        if last is None or data is None:
+            unreachable("a statement has run")
+        runs: dict[Request, tuple[Row, Numbers]] = {}
+        savepoint = transaction.writes.savepoint()
+        try:
+            runs = self._similar(last, jobs)
+            if runs:
+                self._shortcut.repeat(data, last, list(runs.values()), transaction, self._now)
+        except Exception as error:
+            if not isinstance(error, MyNodeError):
+                log.error("internal error in a batch", sql=without_literals(last.sql), exception=without_message(error))
+            transaction.writes.rollback_to(savepoint)
+            for _, numbers in reversed(runs.values()):
+                numbers.give_back()
+            runs, self._may_repeat = {}, False
+        finally:
+            transaction.writes.release(savepoint)
+            transaction.notes.is_explicit = False
+        return [self._join(Member(request, (), (), numbers.last)) for request, (_, numbers) in runs.items()]
+
+    def _similar(self, last: StatementRequest, jobs: Iterable[Job]) -> dict[Request, tuple[Row, Numbers]]:
+        """The first jobs that have the plan of `last`, each with its parameters."""
+        plan, sessions = _plan_of(last), set(self._members)
+        runs: dict[Request, tuple[Row, Numbers]] = {}
+        for job in islice(jobs, min(_MOST_REPEATS, BATCH_JOBS - len(sessions))):
+            if type(job) is not BatchedStatement or job.context != self._context or job.session in sessions:
+                break
+            general = self._shortcut.generalized(_statement_of(job))
+            if _plan_of(general) != plan or self._earlier(job.session, job.sequence, job.floor, False) is not None:
+                break
+            sessions.add(job.session)
+            request = Request(job.session, job.sequence, job.floor, _INSERTED)
+            runs[request] = general.parameters, Numbers(self._engine.numbers)
+        return runs
 
     def command(self) -> BatchCommand:
         """The entry to propose."""
@@ -257,19 +312,7 @@ class Batch:
             data = self._data_of(job.context)
             transaction.database = find_database(transaction, data.state.settings.database)
             self._data, self._context = data, job.context
-        parameters = msgpack.unpackb(job.parameters, use_list=False, ext_hook=unpack_value)
-        types, columns = job.parameter_types, job.known_columns
-        request = StatementRequest(
-            job.session,
-            job.sequence,
-            job.sql,
-            parameters,
-            0,
-            False,
-            job.floor,
-            parameter_types=types,
-            known_columns=columns,
-        )
+        request = _statement_of(job)
         general = self._shortcut.generalized(request)
         try:
             result = encode_result(
@@ -292,9 +335,32 @@ class Batch:
             result = encode_result(error)
         if len(result) > SHORT_RESULT_BYTES or transaction.notes.is_explicit:
             raise NeedsSessionError("the statement returns too much, or asks for locks")
+        if result == _INSERTED and self._may_repeat:
+            self._repeatable = general
         return result
 
     def _join(self, member: Member) -> Member:
         self._members[member.request.session] = member
         self._result_bytes += len(member.request.result)
         return member
+
+
+def _statement_of(job: BatchedStatement) -> StatementRequest:
+    parameters = msgpack.unpackb(job.parameters, use_list=False, ext_hook=unpack_value)
+    types, columns = job.parameter_types, job.known_columns
+    return StatementRequest(
+        job.session,
+        job.sequence,
+        job.sql,
+        parameters,
+        0,
+        False,
+        job.floor,
+        parameter_types=types,
+        known_columns=columns,
+    )
+
+
+def _plan_of(request: StatementRequest) -> object:
+    """What decides the plan of a statement, among those with the same context."""
+    return request.sql, request.parameter_types, request.known_columns, python_types(request.parameters)

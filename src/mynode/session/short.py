@@ -7,7 +7,7 @@ statement runs alone. So a batch never decides what a statement means.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from random import Random
@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final, NoReturn, cast
 from msgspec.structs import replace
 
 from mynode.base.errors import MyNodeError
-from mynode.base.ids import Version
 from mynode.base.limits import SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
 from mynode.base.pausing import without_pause
 from mynode.mvcc.transaction import Transaction
@@ -58,14 +57,14 @@ class ShortPlan:
         key: everything on which it depends, except the catalog and its `assumptions`.
         catalog: the version of the catalog for which it was prepared.
         records: the keys of the definitions on which it relies.
-        checked_at: a version of the data for which it is known to be valid, unless a transaction changes the catalog.
+        valid: versions of the data for which it is known to be valid, unless a transaction changes the catalog.
     """
 
     key: object
     prepared: PreparedStatement
     catalog: CatalogVersion
     records: tuple[bytes, ...]
-    checked_at: Version | None = None
+    valid: range = range(0)
 
 
 class Shared:
@@ -138,12 +137,12 @@ class Shortcut:
         plan = self._plans.get(request.sql)
         if plan is None or plan.key != key:
             plan = self._prepare(request, transaction, key)
-        elif plan.checked_at != transaction.version or (block is not None and changes_catalog(transaction)):
+        elif transaction.version not in plan.valid or (block is not None and changes_catalog(transaction)):
             is_same = plan.catalog == self._engine.catalog(transaction).version
             if not (is_same and plan.prepared.assumptions.still_hold(transaction)):
                 plan = self._prepare(request, transaction, key)
             elif not changes_catalog(transaction):
-                plan.checked_at = transaction.version
+                plan.valid = range(plan.catalog, max(plan.valid.stop, transaction.version + 1))
         prepared = plan.prepared
         most_bytes = writes.size_bytes + SHORT_WRITES_BYTES if may_write else 0
         if not (may_write or prepared.is_read_only) or (is_generalized and prepared.needs_literals):
@@ -166,6 +165,31 @@ class Shortcut:
                 return WriteResult(stop.value, prepared.columns, rows)
         run.close()
         raise NeedsSessionError("the statement returns or writes too much")
+
+    def can_repeat(self, request: StatementRequest) -> bool:
+        """Whether `repeat` is possible for the statement that has just run."""
+        return self._plans[request.sql].prepared.runs_for_all
+
+    def repeat(
+        self,
+        data: SessionData,
+        request: StatementRequest,
+        runs: Sequence[tuple[Row, Numbers]],
+        transaction: Transaction,
+        now: datetime,
+    ) -> None:
+        """Run the INSERT that has just run again, for all these parameters of the same types. Raises as `run` does."""
+        unowned, most_bytes = Numbers(self._engine.numbers), transaction.writes.size_bytes + SHORT_WRITES_BYTES
+        context = ExecutionContext(
+            transaction, (), now, self._random, self._clock, numbers=unowned, settings=NO_SETTINGS
+        )
+        prepared = self._plans[request.sql].prepared
+        try:
+            data.variables().run(without_pause, lambda: list(prepared.run_for_sessions(runs, context)))
+        finally:
+            unowned.give_back()
+        if unowned.last or transaction.notes.is_explicit or transaction.writes.size_bytes > most_bytes:
+            raise NeedsSessionError("a constraint takes numbers, or the rows ask for locks or are too long")
 
     def _prepare(self, request: StatementRequest, transaction: Transaction, key: object) -> ShortPlan:
         parsed = self._engine.parse(request.sql)

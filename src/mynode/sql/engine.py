@@ -47,7 +47,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
-from mynode.relation.counters import NumberPool
+from mynode.relation.counters import NumberPool, Numbers
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
 from mynode.relation.known_catalog import KnownCatalog
 from mynode.relation.roles import FIRST_IDENTITY, identity, viewer
@@ -72,6 +72,7 @@ from mynode.sql.binding.parameters import (
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.session_context import SessionContext, session_context
 from mynode.sql.execution.build import Builder
+from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, Export
 from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
@@ -346,7 +347,7 @@ class SqlEngine:
             if len(self._catalogs) == KEPT_CATALOGS:
                 del self._catalogs[next(iter(self._catalogs))]
             known = self._catalogs[database] = KnownCatalog(Catalog.load(source, database), source.version)
-        elif source.version != known.checked_at:
+        elif not known.catalog.version <= source.version <= known.checked_at:
             if known.may_differ(source) and source.newest_in(CATALOG, CATALOG_END) != known.catalog.version:
                 known.catalog = Catalog.load(source, database)
             known.checked_at = source.version
@@ -454,7 +455,7 @@ class _Planned(Frozen):
     needs: Needs
     execute: Execute
     export: Callable[[], Callable[[ExecutionContext], Export | None] | None]
-    insert_all: Callable[[], Callable[[Sequence[Row]], Execute] | None]
+    insert_all: Callable[[], BulkInsert | None]
     uses_routines: bool
     writes: bool
     intents: Locks
@@ -776,8 +777,8 @@ class PreparedStatement:
         Args:
             prepared: returns this statement, prepared for one of the rows.
         """
-        insert_all = self._insert_all()
-        if insert_all is None:
+        bulk = self._insert_all()
+        if bulk is None:
             return None
         if self._text_types is not None and are_texts(map(type, chain.from_iterable(rows))):
             converted = from_texts(self._text_types, rows)
@@ -789,4 +790,19 @@ class PreparedStatement:
                     return None
                 converted.append(statement._convert(row))
         context.load_catalog = self._load_catalog
-        return insert_all(converted)(context)
+        return bulk.insert(bulk.compute(converted, context))(context)
+
+    @property
+    def runs_for_all(self) -> bool:
+        """Whether `run_for_sessions` is possible."""
+        return not self.needs_literals and self._insert_all() is not None
+
+    def run_for_sessions(self, runs: Iterable[tuple[Row, Numbers]], context: ExecutionContext) -> Execution:
+        """Like `run_for_all`, for parameters of this statement's types. Each row takes its session's numbers."""
+        bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
+        context.load_catalog = self._load_catalog
+        rows: list[Row] = []
+        for parameters, context.numbers in runs:
+            rows += bulk.compute((self._convert(parameters),), context)
+        context.numbers = numbers
+        return bulk.insert(rows)(context)

@@ -118,7 +118,11 @@ class TreeReader:
                     break
                 node = node.children[slot]
             else:
-                if (record := self.get(key, False)) is not None and record[0] > version:
+                if isinstance(node, Leaf) and node.packed is None:
+                    slot = bisect_left(node.keys, key)
+                    if slot < len(node.keys) and node.keys[slot] == key and node.records[slot][0] > version:
+                        yield key
+                elif (record := self.get(key, False)) is not None and record[0] > version:
                     yield key
 
     def first_key(self, low: bytes) -> bytes | None:
@@ -564,7 +568,7 @@ class TreeEditor(TreeReader):
     ) -> Leaf | None:
         """Set the record of `key`; a value of None is a tombstone. The versions of a key never go down.
 
-        `before_put` is called if the key has a record. Returns the leaf, for `put_all`, unless it is packed or was split.
+        `before_put` is called if the key has a record. Returns the leaf, for `put_all`, unless it is packed or split.
         """
         owner, node = self._owner, self.root
         if node.owner != owner:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from math import inf
 from typing import Final, assert_never
@@ -50,6 +50,7 @@ class _Task(Struct):
         sender: the node, and the epoch of its front.
         tries: how many of its batches have lost a conflict.
         is_unsure: whether one of its batches may still be applied.
+        is_first: whether no batch with it has been proposed.
     """
 
     job: Job
@@ -58,6 +59,7 @@ class _Task(Struct):
     term: Term
     tries: int = 0
     is_unsure: bool = False
+    is_first: bool = True
 
 
 @dataclass(slots=True, eq=False)
@@ -245,6 +247,8 @@ class BatcherActor:
             added = batch.add(task.job, is_again=is_again) if task.term == term else Returned(is_unsure=False)
             if isinstance(added, Member):
                 members.append((task, added))
+                if len(waiting) > 1 and batch.can_repeat:
+                    members += [(waiting.popleft(), each) for each in batch.repeat(_first_attempts(waiting, term))]
             elif added is None:
                 later.append(task)
             elif task.is_unsure and not isinstance(added, Settled):
@@ -258,6 +262,7 @@ class BatcherActor:
         """The job's batch has lost a conflict, or was turned away, perhaps only because of other jobs."""
         locks = {} if turned_away is None else batch.blocking(member, turned_away.locks)
         task.tries += turned_away is None
+        task.is_first = False  # So it runs by itself, which shows the locks that it needs.
         # A node that gets its own entry in a snapshot proposes it again, and sees only the conflict of the copy.
         task.is_unsure |= batch.has_outcome(member, self._access.newest_view) or (
             turned_away is not None and not turned_away.is_final
@@ -282,3 +287,10 @@ class BatcherActor:
             else:
                 self._links.post(node, (BatchAnswers(epoch, answers),))
         self._answers.clear()
+
+
+def _first_attempts(tasks: Iterable[_Task], term: Term | None) -> Iterator[Job]:
+    for task in tasks:
+        if not task.is_first or task.term != term:
+            return
+        yield task.job

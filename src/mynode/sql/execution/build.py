@@ -264,8 +264,8 @@ class Builder:
         constraints, with_xmax = node.on_conflict.constraints, node.xmax is not None
         return _looking_back(node, insert_or(target, source, constraints, new_rows, returning, with_xmax=with_xmax))
 
-    def insert_all(self, node: plan.Plan) -> Callable[[Sequence[Row]], Execute] | None:
-        """For an INSERT of one row of VALUES: a function that executes it for many rows of parameters at once.
+    def insert_all(self, node: plan.Plan) -> changes.BulkInsert | None:
+        """For an INSERT of one row of VALUES: the way to execute it for many rows of parameters at once.
 
         None if the result could differ from executing the statement once for each row.
         """
@@ -282,8 +282,8 @@ class Builder:
                     return None
                 target, compute = self._target(node), Compiler().row_for_each(values)
                 if node.table.partitioning is not None:
-                    return partitions.insert_all(node, self._partitioned, compute)
-                return lambda rows: changes.insert(target, lambda context: iter((compute(rows, context),)), None)
+                    return changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
+                return changes.BulkInsert(compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), None))
         return None
 
     def export(self, node: plan.Plan) -> Callable[[ExecutionContext], Export | None] | None:

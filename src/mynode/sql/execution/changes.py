@@ -5,7 +5,7 @@ The builder ensures that the source does not read rows that the statement has wr
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Final
@@ -19,6 +19,7 @@ from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.rows import TableRows
+from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.foreign_keys import Consequences, ForeignKeys
 from mynode.sql.execution.output import KeptBatches, Returning
@@ -43,6 +44,18 @@ class Target(Frozen):
     check: RowCheck
     foreign_keys: ForeignKeys | None
     check_upsert: RowCheck | None = None
+
+
+class BulkInsert(Frozen):
+    """An INSERT of one row of VALUES, for many rows of parameters at once.
+
+    Attributes:
+        compute: makes the table's rows from rows of parameters.
+        insert: inserts such rows.
+    """
+
+    compute: RowsFunction
+    insert: Callable[[list[Row]], Execute]
 
 
 def finish(consequences: Consequences | None, returned: KeptBatches) -> Iterable[list[Row]]:

@@ -30,7 +30,6 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import row_rules
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import finish, microseconds
-from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow, in_batches
 from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
 from mynode.sql.execution.output import KeptBatches, Returning
@@ -398,11 +397,9 @@ def change(
     return run
 
 
-def insert_all(node: plan.Insert, catalog: Catalog, compute: RowsFunction) -> Callable[[Sequence[Row]], Execute]:
-    """See `Builder.insert_all`. `compute` makes the table's rows from rows of parameters."""
-    execute = change(
-        node, catalog, lambda context: (compute(each, context) for each in context.kept[insert_all]), None, None, {}
-    )
+def insert_all(node: plan.Insert, catalog: Catalog) -> Callable[[Sequence[Row]], Execute]:
+    """See `BulkInsert.insert`."""
+    execute = change(node, catalog, lambda context: context.kept[insert_all], None, None, {})
 
     def run(rows: Sequence[Row], context: ExecutionContext) -> Execution:
         context.kept[insert_all] = in_batches(rows)

@@ -1,0 +1,108 @@
+"""The same INSERT of several sessions runs once for all their rows, and each session gets its own outcome."""
+
+import pytest
+from trio.testing import wait_all_tasks_blocked
+
+from mynode.session.batch import Batch
+from tests.support.crowd import crowd_on, watch_shortcut
+
+SESSIONS = 12
+"""Enough for the tables to take their rows in bulk."""
+
+
+@pytest.fixture(autouse=True)
+def joint(monkeypatch):
+    """How many jobs each call of `Batch.repeat` has run."""
+    watch_shortcut(monkeypatch)
+    counts, repeat = [], Batch.repeat
+
+    def counted(self, jobs):
+        counts.append(len(members := repeat(self, jobs)))
+        return members
+
+    monkeypatch.setattr(Batch, "repeat", counted)
+    return counts
+
+
+async def together(crowd, sql, values):
+    return await crowd.run([crowd.request(session, sql, value) for session, value in enumerate(values)])
+
+
+@pytest.mark.parametrize(
+    "schema",
+    [
+        "CREATE TABLE u (v INTEGER)",
+        "CREATE TABLE u (v INTEGER PRIMARY KEY, w INTEGER GENERATED ALWAYS AS (v * 2) STORED UNIQUE)",
+        "CREATE TABLE u (v INTEGER) PARTITION BY RANGE (v); CREATE TABLE low PARTITION OF u FOR VALUES FROM (0) TO (5);"
+        " CREATE TABLE high PARTITION OF u DEFAULT",
+    ],
+)
+@pytest.mark.parametrize("has_literals", [False, True])
+async def test_all_rows_are_inserted_once(schema, has_literals, joint, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, schema + "; INSERT INTO u VALUES (100); INSERT INTO u VALUES (101)")
+        await crowd.script(0, "INSERT INTO u VALUES (102); DELETE FROM u")
+        await crowd.open(SESSIONS)
+        requests = [
+            crowd.request(v, f"INSERT INTO u VALUES ({v})")
+            if has_literals
+            else crowd.request(v, "INSERT INTO u VALUES (?)", v)
+            for v in range(SESSIONS)
+        ]
+        crowd.connection.submit(requests)
+        assert {reply.completion.tag for reply in await crowd.replies(SESSIONS)} == {"INSERT 0 1"}
+        assert joint == [SESSIONS - 1]
+        assert await crowd.other.execute("SELECT v FROM u ORDER BY v") == [(v,) for v in range(SESSIONS)]
+
+
+@pytest.mark.parametrize(
+    ("wrong", "sqlstate"), [(0, "23505"), (3, "23505"), (-1, "23514"), (99, "23503"), (None, "23502"), (2**40, "22003")]
+)
+async def test_a_wrong_row_fails_alone_and_wastes_only_its_number(wrong, sqlstate, autojump_clock):
+    async with crowd_on(1) as crowd:
+        await crowd.script(0, "INSERT INTO t SELECT g, 0 FROM generate_series(-1, 20) g")
+        await crowd.script(0, "CREATE TABLE u (v INTEGER PRIMARY KEY CHECK (v >= 0) REFERENCES t, id SERIAL)")
+        await crowd.script(0, "INSERT INTO u VALUES (20)")
+        await crowd.open(SESSIONS)
+        values = [*range(7), wrong, *range(8, SESSIONS)]
+        assert await together(crowd, "INSERT INTO u VALUES (?)", values) == [*[[]] * 7, sqlstate, *[[]] * 4]
+        ((count, last),) = await crowd.other.execute("SELECT count(DISTINCT id), max(id) FROM u")
+        assert count == SESSIONS
+        assert last <= SESSIONS + 1
+
+
+@pytest.mark.parametrize(
+    ("check", "is_joint"), [("", True), ("CHECK (nextval('other') > 0)", False)], ids=["value", "constraint"]
+)
+async def test_each_session_knows_its_own_numbers(check, is_joint, joint, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, f"CREATE SEQUENCE other; CREATE TABLE u (id INTEGER, v INTEGER {check})")
+        await crowd.other.execute("SELECT nextval('s'), nextval('other')")
+        await crowd.open(SESSIONS)
+        sql = "INSERT INTO u VALUES (CASE WHEN $1 % 3 > 0 THEN nextval('s') END, $1)"
+        assert await together(crowd, sql, range(SESSIONS)) == [[]] * SESSIONS
+        assert joint == [SESSIONS - 1 if is_joint else 0]
+        stored = await crowd.other.execute("SELECT id FROM u ORDER BY v")
+        last = await crowd.run([crowd.request(session, "SELECT currval('s')") for session in range(SESSIONS)])
+        assert last == ["55000" if row == (None,) else [row] for row in stored]
+
+
+async def test_only_the_session_whose_key_is_locked_waits(joint, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.open(SESSIONS)
+        await crowd.script(SESSIONS, "SET default_transaction_isolation = 'read committed'; BEGIN")
+        await crowd.script(SESSIONS, "INSERT INTO t VALUES (5, 1)")
+        crowd.connection.submit(crowd.inserts(*range(SESSIONS)))
+        assert await crowd.answers(SESSIONS - 1) == [[]] * (SESSIONS - 1)
+        assert joint[0] == sum(joint) == SESSIONS - 1
+        await wait_all_tasks_blocked()
+        crowd.connection.submit([crowd.request(SESSIONS, "COMMIT")])
+        assert await crowd.answers(2) == ["23505", []]
+
+
+async def test_sessions_with_other_settings_do_not_join(joint, autojump_clock):
+    async with crowd_on(1) as crowd:
+        await crowd.open(SESSIONS)
+        await crowd.script(6, "CREATE ROLE guest; SET ROLE guest")
+        assert await crowd.run(crowd.inserts(*range(SESSIONS))) == [*[[]] * 6, "42501", *[[]] * 5]
+        assert joint == [5, 4]
