@@ -11,7 +11,7 @@ from mynode.actors.plumbing.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS,
 DURATION_MS = 2_000
 
 
-def groups_of(transaction_ms: Sequence[int], load_percent: int = 0) -> list[list[int]]:
+def groups_of(transaction_ms: Sequence[int], load_percent: int = 0, add=CommitDelay.add) -> list[list[int]]:
     """The groups, if each session sends its next COMMIT this long after its last one was released."""
     delay, groups, waiting = CommitDelay(), [], []
     due = list(range(len(transaction_ms)))
@@ -27,7 +27,7 @@ def groups_of(transaction_ms: Sequence[int], load_percent: int = 0) -> list[list
     for now in range(DURATION_MS):
         for session in [session for session, time in enumerate(due) if time == now]:
             waiting.append(session)
-            delay.add(session, now / 1000, load_percent)
+            add(delay, session, now / 1000, load_percent)
             release_if_due(now)
         release_if_due(now)
     return groups
@@ -105,3 +105,19 @@ def test_a_commit_from_an_idle_node_is_not_held_back_with_those_of_a_busy_one() 
     assert delay.deadline == pytest.approx(0.5 + 10 * MOST_DELAY_S)
     delay.add(1, 0.5, 0)
     assert delay.deadline == 0.5 + MOST_DELAY_S
+
+
+@pytest.mark.parametrize("sessions", [FEWEST_SESSIONS, 4 * ENOUGH_COMMITS])
+def test_writers_without_transactions_fall_into_step(sessions: int) -> None:
+    groups = groups_of([10 + session % 3 for session in range(sessions)], 70, CommitDelay.add_statement)
+    assert set(map(len, groups[-50:])) == {sessions}
+
+
+def test_writers_that_pause_on_an_idle_node_never_wait() -> None:
+    assert set(map(len, groups_of([30] * ENOUGH_COMMITS, 0, CommitDelay.add_statement))) == {1}
+
+
+def test_an_occasional_statement_goes_at_once() -> None:
+    delay = waiting_for_the_others()
+    delay.add_statement("occasional", MOST_DELAY_S, 100)
+    assert not delay.holds_back(MOST_DELAY_S)

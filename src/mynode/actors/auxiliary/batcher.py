@@ -139,15 +139,15 @@ class BatcherActor:
         return is_free and len(self._statements) + len(self._commits) >= len(self._proposed[-1].members)
 
     async def _go_on(self, now: float) -> float:
-        """Run the next batch if it is due. If COMMITs are held back, returns when to look again."""
-        if self._statements or (self._commits and not self._delay.holds_back(now)):
+        """Run the next batch if it is due. If jobs are held back, returns when to look again."""
+        if self._statements or self._commits:
+            if self._delay.holds_back(now):
+                return self._delay.deadline
             self._delay.release(now)
             self._send_answers()
             await self._run_batch()
             if self._statements or self._commits:
                 self._wake_up()
-        elif self._commits:
-            return self._delay.deadline
         return inf
 
     def _wake_up(self) -> None:
@@ -182,6 +182,7 @@ class BatcherActor:
                 self._delay.add(job.session, now, requests.load_percent)
             else:
                 self._statements.append(task)
+                self._delay.add_statement(job.session, now, requests.load_percent)
         if epoch is not None:
             self._last_jobs[node] = epoch, last
 

@@ -13,6 +13,9 @@ So COMMITs wait for the sessions that have committed recently, unless those wait
 next attempts become rarer. A COMMIT never waits longer than its transaction took, or a slow session would set the pace
 of all others. Nor does it wait if its transaction had to wait for a lock: more are likely to be queuing for that lock.
 
+A write outside a transaction commits too, and waits in the same way. But it goes at once, with all that wait, unless
+its session has committed recently.
+
 The time limits below grow with the `Load` of the session's node. A node without idle time has longer transactions,
 and loses nothing by holding a COMMIT back. Fewer of them fail too, since the COMMITs of one batch can be put in any
 order (`session.batch`).
@@ -21,6 +24,7 @@ order (`session.batch`).
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
+from functools import lru_cache
 from math import inf
 from typing import Final
 
@@ -29,8 +33,11 @@ RECENT_S: Final = 0.1
 FEWEST_SESSIONS: Final = 6
 """With fewer recent sessions, the node has time for a round for each."""
 ENOUGH_COMMITS: Final = 16
+STATEMENT_WEIGHT: Final = 0.25
+"""A single statement counts as this part of a transaction: its time limits are shorter, and more of them may gather."""
 _MOST_SKIPS: Final = 1_024
 _MOST_EXCUSED: Final = 1_024
+_NEVER: Final = -inf, -inf
 _MOST_STRETCH: Final = 10
 _FULL_PERCENT: Final = 85
 """A process that is always ready to run gets about this much of a core that it shares with its clients."""
@@ -65,18 +72,27 @@ class CommitDelay:
         self._waiting: dict[Hashable, float] = {}
         """The sessions, each with the factor for its time limits."""
         self._excused: set[Hashable] = set()
-        """The sessions that have waited for a lock since their last COMMIT."""
+        """The sessions that have waited for a lock since their last COMMIT, or have a statement that goes at once."""
         self._recent: dict[Hashable, tuple[float, float]] = {}
         """When the last COMMIT of each session was released, and until when that is recent."""
+        self._weight = 0.0
         self._skips = self._penalty = 0
         """How many more batches do not wait, and how many will not after the next wait in vain."""
 
-    def add(self, session: Hashable, now: float, load_percent: int = 0) -> None:
+    def add(self, session: Hashable, now: float, load_percent: int = 0, weight: float = 1) -> None:
         """The session has sent a COMMIT, from a node with this `Load`."""
-        idle = 1 - max(0, load_percent) / _FULL_PERCENT
-        stretch = self._waiting[session] = 1 / max(idle, 1 / _MOST_STRETCH)
-        released, _ = self._recent.get(session, (-inf, -inf))
+        if not self._waiting:
+            self._recent = {other: times for other, times in self._recent.items() if now < times[1]}
+        self._weight += weight
+        stretch = self._waiting[session] = weight * _stretch(load_percent)
+        released, _ = self._recent.get(session, _NEVER)
         self.deadline = min(self.deadline, now + min(now - released, stretch * MOST_DELAY_S))
+
+    def add_statement(self, session: Hashable, now: float, load_percent: int = 0) -> None:
+        """Like `add`, for a write outside a transaction."""
+        if now >= self._recent.get(session, _NEVER)[1]:
+            self._excused.add(session)
+        self.add(session, now, load_percent, STATEMENT_WEIGHT)
 
     def excuse(self, sessions: Iterable[Hashable]) -> None:
         """These sessions wait for locks, perhaps those of a waiting COMMIT."""
@@ -88,11 +104,10 @@ class CommitDelay:
         """Whether the COMMITs should wait longer. If not, call `release`."""
         if not self._excused.isdisjoint(self._waiting):
             return False
-        self._forget(now)
         expected = self._recent.keys() | self._waiting
         if self._skips or not self._waiting or len(expected) < FEWEST_SESSIONS:
             self._skips = max(0, self._skips - 1)
-        elif len(self._waiting) >= ENOUGH_COMMITS or expected - self._excused <= self._waiting.keys():
+        elif self._weight >= ENOUGH_COMMITS or expected - self._excused <= self._waiting.keys():
             self._penalty //= 2
         elif now >= self.deadline:
             self._skips, self._penalty = self._penalty, min(2 * self._penalty + 2, _MOST_SKIPS)
@@ -101,13 +116,14 @@ class CommitDelay:
         return False
 
     def release(self, now: float) -> None:
-        """The waiting COMMITs go, perhaps early, with a batch of statements."""
+        """The waiting COMMITs go."""
         if self._waiting:
-            self._forget(now)
             for session, stretch in self._waiting.items():
                 self._recent[session] = now, now + stretch * RECENT_S
             self._excused.difference_update(self._waiting)
-            self._waiting, self.deadline = {}, inf
+            self._waiting, self._weight, self.deadline = {}, 0, inf
 
-    def _forget(self, now: float) -> None:
-        self._recent = {session: times for session, times in self._recent.items() if now < times[1]}
+
+@lru_cache(128)
+def _stretch(load_percent: int) -> float:
+    return 1 / max(1 - max(0, load_percent) / _FULL_PERCENT, 1 / _MOST_STRETCH)
