@@ -35,7 +35,7 @@ FEWEST_SESSIONS: Final = 6
 ENOUGH_COMMITS: Final = 16
 STATEMENT_WEIGHT: Final = 0.25
 """A single statement counts as this part of a transaction: its time limits are shorter, and more of them may gather."""
-_MOST_SKIPS: Final = 1_024
+_MOST_SKIPS: Final = 256
 _MOST_EXCUSED: Final = 1_024
 _NEVER: Final = -inf, -inf
 _MOST_STRETCH: Final = 10
