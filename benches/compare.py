@@ -1,9 +1,9 @@
-"""MyNode, etcd, rqlite and toyDB, one after another: `python benches/compare.py [--seconds S] [SYSTEM …]`.
+"""MyNode, etcd, rqlite and toyDB, side by side: `python benches/compare.py [--seconds S] [--rounds R] [SYSTEM …]`.
 
 Each system runs five durable nodes on this machine. Every workload runs twice, with all clients at the leader and with
-the clients spread over the nodes, and the better rate counts. Systems whose programs are not on the PATH are left out.
-The load comes from a program in Go, except that toyDB brings its own in Rust.
-The system "python" is MyNode with its own client instead.
+the clients spread over the nodes. The systems take turns in each round, and a figure is the median of the rounds.
+Systems whose programs are not on the PATH are left out. The load comes from a program in Go, except that toyDB brings
+its own in Rust. The system "python" is MyNode with its own client instead.
 """
 
 from __future__ import annotations
@@ -15,11 +15,19 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, ExitStack, asynccontextmanager, contextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import (
+    AbstractAsyncContextManager,
+    AsyncExitStack,
+    ExitStack,
+    asynccontextmanager,
+    contextmanager,
+    suppress,
+)
 from functools import partial
 from pathlib import Path
 from random import Random
+from statistics import median
 from urllib.request import urlopen
 
 import trio
@@ -145,28 +153,38 @@ SYSTEMS: dict[str, tuple[Start, tuple[str, ...], tuple[str, ...]]] = {
 """How to start each system, the programs that it needs, and its workloads."""
 
 
-async def main(systems: Sequence[str], seconds: float) -> None:
-    ours: dict[tuple[str, int], float] = {}
-    sys.stdout.write("system  workload clients  at leader    spread   MyNode's ratio\n")
-    for system in systems:
-        start, programs, workloads = SYSTEMS[system]
-        if not all(map(shutil.which, programs)):
-            sys.stdout.write(f"{system} is left out: it needs the programs {' and '.join(programs)}\n")
-            continue
-        with tempfile.TemporaryDirectory() as directory:
-            async with start(Path(directory)) as (load, nodes):
-                for case in (case for case in CASES if case[0] in workloads):
+async def main(systems: Sequence[str], seconds: float, rounds: int) -> None:
+    async with AsyncExitStack() as stack:
+        started: dict[str, tuple[Load, list[str]]] = {}
+        for system in systems:
+            start, programs, _ = SYSTEMS[system]
+            if all(map(shutil.which, programs)):
+                directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+                started[system] = await stack.enter_async_context(start(directory))
+            else:
+                sys.stdout.write(f"{system} is left out: it needs the programs {' and '.join(programs)}\n")
+        sys.stdout.write("system  workload clients  at leader    spread   MyNode's ratios\n")
+        for case in CASES:
+            rates: dict[str, list[list[float]]] = {system: [] for system in started if case[0] in SYSTEMS[system][2]}
+            for _ in range(rounds):
+                for system, found in rates.items():
+                    load, nodes = started[system]
                     # In reverse, so that a single client is at a follower.
-                    rates = [await load(*case, seconds, chosen) for chosen in (nodes[:1], nodes[::-1])]
-                    if system in ("mynode", "python"):
-                        ours.setdefault(case, max(rates))
-                    ratio = f"{ours[case] / max(rates):17.2f}" if case in ours else ""
-                    sys.stdout.write(f"{system:8}{case[0]:9}{case[1]:7}{rates[0]:11,.0f}{rates[1]:10,.0f}{ratio}\n")
+                    found.append([await load(*case, seconds, chosen) for chosen in (nodes[:1], nodes[::-1])])
+            show(case, {system: list(map(median, zip(*found, strict=True))) for system, found in rates.items()})
+
+
+def show(case: tuple[str, int], rates: Mapping[str, Sequence[float]]) -> None:
+    ours = rates.get("mynode") or rates.get("python")
+    for system, (at_leader, spread) in rates.items():
+        ratios = f"{ours[0] / at_leader:11.2f}{ours[1] / spread:7.2f}" if ours else ""
+        sys.stdout.write(f"{system:8}{case[0]:9}{case[1]:7}{at_leader:11,.0f}{spread:10,.0f}{ratios}\n")
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=float, default=5)
+    parser.add_argument("--seconds", type=float, default=3)
+    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("systems", nargs="*", default=list(SYSTEMS))
     arguments = parser.parse_args()
-    trio.run(main, arguments.systems, arguments.seconds)
+    trio.run(main, arguments.systems, arguments.seconds, arguments.rounds)

@@ -17,13 +17,14 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from datetime import date, timedelta
 from functools import partial
 from hashlib import md5
 from itertools import islice
+from operator import itemgetter
 from pathlib import Path
 from statistics import geometric_mean
 from tempfile import TemporaryDirectory, gettempdir
@@ -48,6 +49,7 @@ INDEXES: Final = ("lineitem (l_partkey, l_suppkey)", "orders (o_custkey)")
 ROWS_PER_WRITE: Final = 1_000
 COMPARED_ROWS: Final = 50_000
 START_S: Final = 120
+SAME: Final = "same"
 
 GENERATE: Final = """
 import sys, duckdb, duckdb_extension_tpch
@@ -101,18 +103,18 @@ def postgres(url: str) -> Iterator[Server]:
 
 
 @contextmanager
-def mynode(options: argparse.Namespace) -> Iterator[Server]:
+def mynode(source: Path, timeout_s: int, keep: Path | None = None, port: int | None = None) -> Iterator[Server]:
     with ExitStack() as stack:
-        directory = options.keep or stack.enter_context(TemporaryDirectory())
-        port = options.port or free_addresses(1)[0].port
+        directory = keep or stack.enter_context(TemporaryDirectory())
+        port = port or free_addresses(1)[0].port
         command = ["cluster", "--nodes=1", f"--base-port={port}", f"--data-dir={directory}"]
-        environment = os.environ | {"PYTHONPATH": str(options.source / "src"), "MYNODE_LOG_LEVEL": "warning"}
+        environment = os.environ | {"PYTHONPATH": str(source / "src"), "MYNODE_LOG_LEVEL": "warning"}
         launcher = stack.enter_context(
             subprocess.Popen([sys.executable, "-m", "mynode", *command], env=environment, stdout=subprocess.DEVNULL)
         )
         stack.callback(launcher.terminate)
         connection = stack.enter_context(connected(f"postgresql://mynode@127.0.0.1:{port}/mynode"))
-        connection.execute(f"SET statement_timeout = '{options.timeout}s'")
+        connection.execute(f"SET statement_timeout = '{timeout_s}s'")
         children = Path(f"/proc/{launcher.pid}/task").glob("*/children")
         (pid,) = (int(child) for path in children for child in path.read_text().split())
         yield Server(connection, pid)
@@ -163,60 +165,90 @@ def texts(result: PGresult) -> list[list[bytes | None]]:
     return [[result.get_value(row, column) for column in range(result.nfields)] for row in rows]
 
 
-def compare(name: str, sql: str, own: Server, other: Server, runs: int) -> tuple[float, float, bool]:
-    """Print a line of the table. Returns the ratios of the first and the best run, and whether the answers agree."""
-    own_s, other_s, verdict = [], [], "same"
+@dataclass
+class Outcome:
+    """The CPU seconds of each run of some work on one server, and how its answer compares with PostgreSQL's."""
+
+    seconds: list[float]
+    verdict: str = SAME
+
+
+def compare(sql: str, servers: Sequence[Server], runs: int) -> list[Outcome]:
+    """The servers take turns. PostgreSQL is the first."""
+    outcomes = [Outcome([]) for _ in servers]
     for _ in range(runs):
-        (mine_s, mine), (theirs_s, theirs) = (server.measure(partial(answer, sql)) for server in (own, other))
-        own_s.append(mine_s)
-        other_s.append(theirs_s)
-        if mine is None:
-            verdict = "timed out"
-            break
-        if mine.ntuples != theirs.ntuples or texts(mine) != texts(theirs):
-            verdict = "DIFFERS"
-    first, best = own_s[0] / min(other_s), min(own_s) / min(other_s)
-    times = " | ".join(f"{seconds * 1000:,.0f}" for seconds in (own_s[0], min(own_s), min(other_s)))
-    print(f"| {name} | {times} | {best:.1f} | {verdict} |", flush=True)
-    return first, best, verdict == "same"
+        expected = None
+        for server, outcome in zip(servers, outcomes, strict=True):
+            if outcome.verdict == SAME:
+                seconds, result = server.measure(partial(answer, sql))
+                outcome.seconds.append(seconds)
+                found = None if result is None else (result.ntuples, texts(result))
+                expected = expected or found
+                outcome.verdict = "timed out" if found is None else SAME if found == expected else "DIFFERS"
+    return outcomes
 
 
-def bulk(rows: int, own: Server, other: Server, runs: int) -> bool:
-    """COPY rows of about 100 bytes into a table with a primary key, and read them back."""
+def copy_all(rows: int, servers: Sequence[Server]) -> list[Outcome]:
+    """COPY rows of about 100 bytes into a table with a primary key."""
 
     def line(number: int) -> bytes:
         day, text = date(2020, 1, 1) + timedelta(number % 2_000), md5(b"%d" % number).hexdigest()
         return f"{number},{number % 1_000},{number * 37 % 100_000 / 100:.2f},{day},{text},{text[::-1]}\n".encode()
 
-    lines, seconds = list(map(line, range(rows))), []
-    for server in (own, other):
+    lines, outcomes = list(map(line, range(rows))), []
+    for server in servers:
         server.connection.execute("DROP TABLE IF EXISTS bulk")
         columns = "id INTEGER PRIMARY KEY, k INTEGER, amount NUMERIC(12, 2), day DATE, a TEXT, b TEXT"
         server.connection.execute(f"CREATE TABLE bulk ({columns})")
-        seconds.append(server.measure(partial(copy_in, "bulk", iter(lines)))[0])
-    mine, theirs = (f"{each * 1000:,.0f}" for each in seconds)
-    print(f"| COPY of {rows:,} rows in | {mine} | {mine} | {theirs} | {seconds[0] / seconds[1]:.1f} | |", flush=True)
-    return compare("`SELECT *` out", "SELECT * FROM bulk", own, other, runs)[2]
+        outcomes.append(Outcome([server.measure(partial(copy_in, "bulk", iter(lines)))[0]]))
+    return outcomes
+
+
+def ratios(outcomes: Sequence[Outcome], pick: Callable[[list[float]], float] = min) -> list[float]:
+    """The time of each node, in multiples of PostgreSQL's best."""
+    return [pick(outcome.seconds) / min(outcomes[0].seconds) for outcome in outcomes[1:]]
+
+
+def show(name: str, outcomes: Sequence[Outcome]) -> None:
+    theirs, own, *_ = outcomes
+    times = [f"{seconds * 1000:,.0f}" for seconds in (own.seconds[0], min(own.seconds), min(theirs.seconds))]
+    verdict = next((outcome.verdict for outcome in outcomes if outcome.verdict != SAME), SAME)
+    print_row(name, *times, *[f"{ratio:.1f}" for ratio in ratios(outcomes)], verdict)
+
+
+def summarize(name: str, combine: Callable[[Sequence[float]], float], rows: Iterable[list[float]]) -> None:
+    print_row(name, "", "", "", *[f"{combine(column):.1f}" for column in zip(*rows, strict=True)], "")
+
+
+def print_row(*cells: str) -> None:
+    print(f"| {' | '.join(cells)} |", flush=True)
 
 
 def main(options: argparse.Namespace) -> bool:
-    with postgres(options.postgres) as other, mynode(options) as own:
-        print("| work | MyNode, first run (ms) | MyNode, best (ms) | PostgreSQL, best (ms) | ratio | answer |")
-        print("|---|--:|--:|--:|--:|---|")
-        agree = True
+    with ExitStack() as stack:
+        servers = [stack.enter_context(postgres(options.postgres))]
+        servers.append(stack.enter_context(mynode(options.source, options.timeout, options.keep, options.port)))
+        if options.before:
+            servers.append(stack.enter_context(mynode(options.before, options.timeout)))
+        headings = ("ratio", "ratio before")[: len(servers) - 1]
+        print_row("work", "MyNode, first run (ms)", "MyNode, best (ms)", "PostgreSQL, best (ms)", *headings, "answer")
+        print_row("---", *["--:"] * (3 + len(headings)), "---")
+        results: list[list[Outcome]] = []
         if options.queries:
             folder = generated(options)
-            for server in (own, other):
+            for server in servers:
                 load(folder, server.connection)
-            queries = {f"Q{number}": (folder / f"q{number}.sql").read_text() for number in options.queries}
-            firsts, bests, same = zip(
-                *(compare(name, sql, own, other, options.runs) for name, sql in queries.items()), strict=True
-            )
-            agree, worst = all(same), list(queries)[bests.index(max(bests))]
-            print(f"| geometric mean at scale {options.scale} | | | | {geometric_mean(bests):.1f} | |")
-            print(f"| the same for first runs | | | | {geometric_mean(firsts):.1f} | |")
-            print(f"| the worst query, {worst} | | | | {max(bests):.1f} | |", flush=True)
-        return (bulk(options.rows, own, other, options.runs) if options.rows else True) and agree
+            for number in options.queries:
+                results.append(compare((folder / f"q{number}.sql").read_text(), servers, options.runs))
+                show(f"Q{number}", results[-1])
+            summarize(f"geometric mean at scale {options.scale}", geometric_mean, map(ratios, results))
+            summarize("the same for first runs", geometric_mean, [ratios(each, itemgetter(0)) for each in results])
+            summarize("the worst query", max, map(ratios, results))
+        if options.rows:
+            show(f"COPY of {options.rows:,} rows in", copy_all(options.rows, servers))
+            results.append(compare("SELECT * FROM bulk", servers, options.runs))
+            show("`SELECT *` out", results[-1])
+        return all(outcome.verdict == SAME for outcomes in results for outcome in outcomes)
 
 
 if __name__ == "__main__":
@@ -231,6 +263,7 @@ if __name__ == "__main__":
     add("--runs", type=int, default=3, help="of each query")
     add("--timeout", type=int, default=120, metavar="SECONDS", help="for a statement of MyNode")
     add("--source", type=Path, default=Path(__file__).parents[1], help="the checkout of MyNode to run")
+    add("--before", type=Path, metavar="CHECKOUT", help="another one, which takes turns with the first")
     add("--keep", type=Path, metavar="DIRECTORY", help="keep the node's data there, and load it only once")
     add("--port", type=int, help="of the node; any free port by default")
     sys.exit(not main(parser.parse_args()))
