@@ -4,6 +4,7 @@ import pytest
 from trio.testing import wait_all_tasks_blocked
 
 from mynode.session.batch import Batch
+from mynode.sql.execution.build import Builder
 from tests.support.crowd import crowd_on, watch_shortcut
 
 SESSIONS = 12
@@ -106,3 +107,11 @@ async def test_sessions_with_other_settings_do_not_join(joint, autojump_clock):
         await crowd.script(6, "CREATE ROLE guest; SET ROLE guest")
         assert await crowd.run(crowd.inserts(*range(SESSIONS))) == [*[[]] * 6, "42501", *[[]] * 5]
         assert joint == [5, 4]
+
+
+async def test_jobs_run_one_by_one_after_an_internal_error(joint, monkeypatch, autojump_clock):
+    monkeypatch.setattr(Builder, "insert_all", lambda *_: 1 / 0)
+    async with crowd_on(1) as crowd:
+        await crowd.open(SESSIONS)
+        assert await crowd.run(crowd.inserts(*range(SESSIONS))) == [[]] * SESSIONS
+        assert joint == [0]

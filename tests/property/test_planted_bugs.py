@@ -41,6 +41,7 @@ from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
 from mynode.session.data import SessionData
 from mynode.session.listeners import Listeners
+from mynode.session.short import Shortcut
 from mynode.session.short_statements import ShortStatements
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
@@ -187,6 +188,9 @@ BUGS = {
             "not overwrites(writes, self._reads)",
             "True",
             calm("write skew"),
+        ),
+        Bug(
+            "a joint INSERT leaves out a row", Shortcut, "repeat", "(runs, context)", "(runs[1:], context)", calm("set")
         ),
         Bug(
             "a batch succeeds despite a conflict",

@@ -11,8 +11,8 @@ among the clients of one node only.
 **Order.** The members take effect at the same version, so any serial order of them will do. A COMMIT usually comes
 after the others. If it has read what they overwrite, it can still come first, unless they depend on its writes.
 
-**Inserts.** If the same INSERT of one row follows itself, its rows are inserted together, as for `executemany`. That
-takes a third of the time. If it fails in any way, each job runs by itself, and that decides what it means.
+**Inserts.** If the same INSERT of one row follows itself, its rows are inserted together, as for `executemany`. If
+that fails in any way, each job runs by itself, and that decides what it means.
 
 **Exactly once.** The entry names the session and the sequence number of each job, and is applied only if none of them
 has an outcome yet (`Machine`). So of all attempts at a statement, in batches or alone, the first in the log counts. A
@@ -143,6 +143,7 @@ class Batch:
         self._repeatable: StatementRequest | None = None
         """The general form of the last job, if it has inserted a row."""
         self._may_repeat = True
+        """False after `repeat` has failed, or it would try the same jobs again after each of them."""
 
     @cached_property
     def _watermark(self) -> Version:
@@ -179,8 +180,8 @@ class Batch:
 
     @property
     def can_repeat(self) -> bool:
-        """Whether the job of the last `add` is an INSERT that `repeat` can run again."""
-        return self._repeatable is not None and self._shortcut.can_repeat(self._repeatable) and not self.is_full
+        """Whether the job of the last `add` has inserted a row, and others may follow it."""
+        return self._repeatable is not None and not self.is_full
 
     def repeat(self, jobs: Iterable[Job]) -> list[Member]:
         """If `can_repeat`: run those of the first jobs that are the same INSERT. They must be first attempts."""
@@ -190,8 +191,7 @@ class Batch:
         runs: dict[Request, tuple[Row, Numbers]] = {}
         savepoint = transaction.writes.savepoint()
         try:
-            runs = self._similar(last, jobs)
-            if runs:
+            if self._shortcut.can_repeat(data, last) and (runs := self._similar(last, jobs)):
                 self._shortcut.repeat(data, last, list(runs.values()), transaction, self._now)
         except Exception as error:
             if not isinstance(error, MyNodeError):

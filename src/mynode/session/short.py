@@ -166,9 +166,9 @@ class Shortcut:
         run.close()
         raise NeedsSessionError("the statement returns or writes too much")
 
-    def can_repeat(self, request: StatementRequest) -> bool:
-        """Whether `repeat` is possible for the statement that has just run."""
-        return self._plans[request.sql].prepared.runs_for_all
+    def can_repeat(self, data: SessionData, request: StatementRequest) -> bool:
+        """Whether `repeat` is possible for the statement that has just run. Raises as `run` does."""
+        return data.variables().run(self._plans[request.sql].prepared.can_run_for_sessions)
 
     def repeat(
         self,

@@ -792,9 +792,8 @@ class PreparedStatement:
         context.load_catalog = self._load_catalog
         return bulk.insert(bulk.compute(converted, context))(context)
 
-    @property
-    def runs_for_all(self) -> bool:
-        """Whether `run_for_sessions` is possible."""
+    def can_run_for_sessions(self) -> bool:
+        """Whether `run_for_sessions` is possible. The first call compiles what it needs."""
         return not self.needs_literals and self._insert_all() is not None
 
     def run_for_sessions(self, runs: Iterable[tuple[Row, Numbers]], context: ExecutionContext) -> Execution:
@@ -802,7 +801,7 @@ class PreparedStatement:
         bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
         context.load_catalog = self._load_catalog
         rows: list[Row] = []
-        for parameters, context.numbers in runs:
+        for parameters, context.numbers in with_pauses(runs):
             rows += bulk.compute((self._convert(parameters),), context)
         context.numbers = numbers
         return bulk.insert(rows)(context)
