@@ -24,7 +24,6 @@ order (`session.batch`).
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
-from functools import lru_cache
 from math import inf
 from typing import Final
 
@@ -84,7 +83,8 @@ class CommitDelay:
         if not self._waiting:
             self._recent = {other: times for other, times in self._recent.items() if now < times[1]}
         self._weight += weight
-        stretch = self._waiting[session] = weight * _stretch(load_percent)
+        idle = 1 - max(0, load_percent) / _FULL_PERCENT
+        stretch = self._waiting[session] = weight / max(idle, 1 / _MOST_STRETCH)
         released, _ = self._recent.get(session, _NEVER)
         self.deadline = min(self.deadline, now + min(now - released, stretch * MOST_DELAY_S))
 
@@ -122,8 +122,3 @@ class CommitDelay:
                 self._recent[session] = now, now + stretch * RECENT_S
             self._excused.difference_update(self._waiting)
             self._waiting, self._weight, self.deadline = {}, 0, inf
-
-
-@lru_cache(128)
-def _stretch(load_percent: int) -> float:
-    return 1 / max(1 - max(0, load_percent) / _FULL_PERCENT, 1 / _MOST_STRETCH)

@@ -96,9 +96,11 @@ def _reduced(
 def _sources(node: plan.QueryNode, scan: plan.Scan) -> list[plan.QueryNode]:
     """The parts of the node with this scan that can be copied: the scan with its filter, and its largest join."""
     parts = [part for part in nodes(node) if _is_plain(part) and any(each is scan for each in nodes(part))]
-    parts.sort(key=lambda part: sum(1 for _ in nodes(part)))
-    alone = [part for part in parts if part is scan or (isinstance(part, plan.Filter) and part.input is scan)]
-    return alone[-1:] + parts[len(alone) :][-1:]
+    if not parts:
+        return []
+    largest = parts[0]  # `nodes` begins at the top.
+    filtered = next((part for part in parts if isinstance(part, plan.Filter) and part.input is scan), scan)
+    return [filtered] if largest is filtered else [filtered, largest]
 
 
 def _is_plain(node: plan.QueryNode) -> bool:

@@ -41,8 +41,6 @@ _PIECE: Final = re.compile(
     r"""(["'0-9](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|(?<=[0-9])(?<![\w.$].)[0-9]{0,8}+(?![\w.])))"""
 )
 """A quoted name, a string, or an integer that fits INTEGER. With a set of first characters, `re` searches faster."""
-_MAYBE_PREFIXED: Final = re.compile(r"\0'(?<![\s(,=<>]..)")
-"""In the key of a shape, a string that may follow a letter."""
 _LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
 _FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
 _STRING, _INTEGER = "\0'", "\0" + "0"
@@ -118,19 +116,13 @@ def shape_of(text: str) -> Shape | None:
     pieces = _PIECE.split(text)
     if len(pieces) == 1:
         return None
-    if _MAYBE_PREFIXED.search(key := _key_of(pieces)) is None:
-        return Shape(key, pieces)
     for number in range(1, len(pieces), 2):
         prefix = pieces[number - 1][-1:]
         if pieces[number][0] == "'" and (prefix.isidentifier() or prefix == "&"):  # X'00' is not a plain string.
             pieces[number - 1 : number + 1] = pieces[number - 1][:-1], prefix + pieces[number]
-    return Shape(_key_of(pieces), pieces)
-
-
-def _key_of(pieces: list[str]) -> str:
     marked = pieces.copy()
     marked[1::2] = [_STRING if piece[0] == "'" else _INTEGER if piece[0].isdigit() else piece for piece in pieces[1::2]]
-    return "".join(marked)
+    return Shape("".join(marked), pieces)
 
 
 def without_literals(text: str) -> str:
