@@ -18,6 +18,7 @@ import pytest
 import structlog
 
 import mynode.machine.machine
+import mynode.session.short_statements
 import mynode.transactions.advisory
 import mynode.transactions.gate
 from mynode.actors.auxiliary.batcher import BatcherActor
@@ -42,7 +43,6 @@ from mynode.session.batch import Batch
 from mynode.session.data import SessionData
 from mynode.session.listeners import Listeners
 from mynode.session.short import Shortcut
-from mynode.session.short_statements import ShortStatements
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
 from mynode.transactions.advisory import AdvisoryLocks
@@ -159,7 +159,7 @@ BUGS = {
             "a read takes the node's own state",
             StateAccess,
             "ask_fresh_view",
-            "self._ask_raft(ReadAsk(reply))",
+            "self._ask_raft(ReadAsk(reply, meanwhile))",
             "reply.answer(self.newest_view)",
         ),
         Bug("a view is served too early", StateMachineActor, "_serve_views", "at_least <= applied_index", "True"),
@@ -167,9 +167,9 @@ BUGS = {
     "batches": [
         Bug(
             "a short read takes the node's own state",
-            ShortStatements,
-            "_read",
-            "_FRESH",
+            mynode.session.short_statements,
+            "_on_fresh_view",
+            "_EARLY",
             "_NEWEST",
             faulty("single registers", "set"),
         ),

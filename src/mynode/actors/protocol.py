@@ -98,9 +98,14 @@ class AbandonProposal(Frozen):
 
 
 class ReadAsk(Frozen):
-    """A session needs a view that includes every write acknowledged so far on any node. State_machine answers."""
+    """A session needs a view that includes every write acknowledged so far on any node. State_machine answers.
+
+    Attributes:
+        meanwhile: raft calls it with the newest view once the request has left, if that view is likely to be fresh.
+    """
 
     reply: Reply[ReadView]
+    meanwhile: Callable[[ReadView], None] | None = None
 
 
 class FromPeer(Frozen):
@@ -484,8 +489,17 @@ class WakeSession(Frozen):
     session_id: SessionId
 
 
+class RunEarly(Frozen):
+    """These short statements can run on this view while they wait for the answer to `fresh`."""
+
+    statements: list[Any]
+    fresh: Reply[ReadView]
+    view: ReadView
+
+
 FrontMessage: TypeAlias = (
     Submit
+    | RunEarly
     | SubmitEach
     | Disconnect
     | SessionBack

@@ -14,7 +14,6 @@ from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import repeat
 from math import inf
 from typing import Final, Protocol, TypeAlias, assert_never
 
@@ -35,6 +34,7 @@ from mynode.actors.protocol import (
     LinkBroken,
     NewLeader,
     RunAlone,
+    RunEarly,
     SessionBack,
     Submit,
     SubmitEach,
@@ -57,7 +57,7 @@ from mynode.session.api import (
     StatementRequest,
 )
 from mynode.session.batch_messages import BatchAnswers
-from mynode.session.effects import Answer, OpenFreshView, OpenView
+from mynode.session.effects import Answer, AwaitFreshView, OpenEarlyView, OpenFreshView, OpenView
 from mynode.session.short import NeedsSessionError, Shared
 from mynode.session.short_statements import ShortSteps
 from mynode.session.statistics import StatementCounts
@@ -111,6 +111,7 @@ class _Slot:
 
 
 _NO_SLOTS: Final[Mapping[SessionId, _Slot]] = {}
+_FRESH_VIEWS: Final = frozenset((OpenFreshView, OpenEarlyView, AwaitFreshView))
 
 
 class ShortStatement(Struct, eq=False):
@@ -257,11 +258,13 @@ class RpcFrontActor:
             nursery.start_soon(self._tell_members)
             try:
                 while True:
-                    for message in await self._inbox.drain():
+                    for message in await (self._gather() if waits.is_gathering else self._inbox.drain()):
                         self._handle(message, nursery)
-                    while waits.ready or self._startable:
+                    while True:
                         await self._work()
                         waits.flush()
+                        if not (waits.ready or self._startable):
+                            break
                     self._send_replies()
                     self._shared.reads.clear()
                     self._alarms.set(self._wake_up, waits.deadline)
@@ -272,6 +275,13 @@ class RpcFrontActor:
                 self._alarms.clear(self._wake_up)
                 for slot in self._all_slots():
                     self._alarms.clear(slot.wake)
+
+    async def _gather(self) -> list[FrontMessage]:
+        """Take the messages after the sockets have been read once more. Trio runs the tasks of a turn in any order."""
+        await trio.lowlevel.checkpoint()
+        await trio.lowlevel.checkpoint()
+        self._waits.end_gathering()
+        return self._inbox.clear()
 
     async def _tell_members(self) -> None:
         async for members in self._members.eventual_values():
@@ -296,7 +306,9 @@ class RpcFrontActor:
                     else:
                         self._control(message.connection, request)
             case Forwarded() if isinstance(message.subject, list):
-                self._waits.ready += zip(message.subject, repeat(message.outcome()))
+                self._waits.take(message, message.subject)
+            case RunEarly():
+                self._waits.run_early(message)
             case BatchAnswers():
                 self._waits.answered(message)
             case SessionBack(session, _Slot() as slot):
@@ -330,7 +342,7 @@ class RpcFrontActor:
                 if is_busy():
                     await self._pause()
                 if statement.slot.short is statement:
-                    if type(statement.session.effect) is OpenFreshView:
+                    if type(statement.session.effect) in _FRESH_VIEWS:
                         statement.session.took_view(now)
                     self._continue(statement, answer)
         if self._startable:

@@ -29,16 +29,19 @@ from mynode.mvcc.view import ReadView
 from mynode.session.api import ErrorInfo, StatementReply
 from mynode.session.effects import (
     Answer,
+    AwaitFreshView,
     Backoff,
     CollectMarks,
     Emit,
     Limit,
     Lock,
+    OpenEarlyView,
     OpenFreshView,
     OpenView,
     Propose,
     RunInBatch,
     SessionEffect,
+    ShortEffect,
 )
 from mynode.session.transaction_block import view_too_old
 from mynode.sql.syntax.similar import without_literals
@@ -235,7 +238,7 @@ class _Statement:
         raise self._why_interrupted()
 
     async def _wait_for(
-        self, effect: OpenView | RunInBatch | CollectMarks | Emit | Limit | Pause | Errand | Backoff
+        self, effect: OpenView | ShortEffect | CollectMarks | Emit | Limit | Pause | Errand | Backoff
     ) -> Answer:
         opened, services = self._open, self._services
         match effect:
@@ -259,7 +262,7 @@ class _Statement:
                 return result
             case Backoff(attempt):
                 await back_off(attempt, services.random)
-            case RunInBatch():
+            case RunInBatch() | OpenEarlyView() | AwaitFreshView():
                 unreachable("a statement that runs alone is not part of a batch")
             case _:
                 assert_never(effect)

@@ -104,13 +104,17 @@ class Switchboard:
         while True:
             await trio.lowlevel.wait_readable(descriptor)
             statements: list[tuple[ClientConnection, StatementRequest]] = []
-            for key, _ in selector.select(0):
-                line: Line = key.data
-                if line.is_running or (request := self._receive(line)) is None:
-                    self.recall(line)
-                else:
-                    line.is_running = True
-                    statements.append((line.connection, request))
+            ready = selector.select(0)
+            while ready:
+                for key, _ in ready:
+                    line: Line = key.data
+                    if line.is_running or (request := self._receive(line)) is None:
+                        self.recall(line)
+                    else:
+                        line.is_running = True
+                        statements.append((line.connection, request))
+                # Reading several took long enough for more to arrive. This ends, as no line is read twice.
+                ready = selector.select(0) if len(ready) > 1 else []
             if statements:
                 self._sessions.submit_each(statements)
 

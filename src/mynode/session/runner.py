@@ -141,10 +141,7 @@ class Runner:
             coordinator.skips_locks = not settings.has_levels  # as in the release without locks
             coordinator.keeps_view |= coordinator.level is _STRONGEST is not self.level_of(settings.isolation)
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
-            view = yield from open_view(OpenFreshView())
-            if not coordinator.move_to(view) and coordinator.transaction.record_reads:
-                raise serialization_failure(coordinator.level)
-            block.see(view)
+            block.move_to((yield from open_view(OpenFreshView())))
         elif not block.holds_view:
             block.see((yield from view_again(coordinator.transaction)))
         coordinator.may_move = not (block.has_snapshot and self.data.cursors.by_name)

@@ -11,11 +11,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import lru_cache, partial
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, TypeVar
 
 from mynode.base.errors import MyNodeError
+from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import SHORT_PARAMETER_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
 from mynode.base.sql_errors import DeadlockError, SqlError
@@ -35,7 +37,7 @@ from mynode.session.batch_messages import (
     Returned,
     Settled,
 )
-from mynode.session.effects import OpenFreshView, OpenView, RunInBatch
+from mynode.session.effects import AwaitFreshView, OpenEarlyView, OpenView, RunInBatch, Unconfirmed
 from mynode.session.explicit import BEGUN, COMMITTED, ENCODED_COMMIT, ROLLED_BACK, ExplicitTransactions, lost_conflict
 from mynode.session.runner import Runner
 from mynode.session.short import NeedsSessionError, Shared, Shortcut
@@ -48,6 +50,7 @@ from mynode.transactions.large_commits import needs_staging
 from mynode.values.packing import pack
 from mynode.values.sizes import has_long_value
 
+T = TypeVar("T")
 ShortSteps: TypeAlias = Steps[StatementReply | None]
 
 
@@ -62,7 +65,9 @@ BEGINS: Final[dict[str, str | None]] = {
 """What drivers send, and the level that it asks for. Other spellings run alone."""
 _ROLLBACKS: Final = _spellings("ROLLBACK")
 ENDS: Final = _spellings("COMMIT", "END") | _ROLLBACKS
-_FRESH: Final = OpenFreshView()
+_EARLY: Final = OpenEarlyView()
+_FRESH: Final = AwaitFreshView()
+_READ_COMMITTED: Final = Level.READ_COMMITTED
 _NEWEST: Final = OpenView(0)
 _decode_tag: Final = lru_cache(256)(decode_result)
 
@@ -123,26 +128,25 @@ class ShortStatements:
         return self._runner.reply(request, BEGUN, request.floor)
 
     def _read(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
-        if not isinstance(view := (yield _FRESH), ReadView):
-            unreachable(f"a view was answered with {view}")
-        data, reads, shortcut = self._data, self._shared.reads, self._shortcut
-        shared = reads.get(database := data.state.settings.database)
-        if shared is None or shared[0].view is not view:
-            shared = reads[database] = self._runner.transaction(view, record_reads=False), self._runner.now()
-        (transaction, now), general = shared, shortcut.generalized(request)
-        try:
-            result = shortcut.run(
-                data,
-                general,
-                transaction,
-                now,
-                self._no_numbers,
-                may_write=False,
-                is_generalized=general is not request,
-            )
-            return self._runner.reply(request, result, view.version)
-        except MyNodeError:
+        result, version = yield from _on_fresh_view(partial(self._query, request))
+        if result is None:
             counts.has_failed()
+            return None
+        return self._runner.reply(request, result, version)
+
+    def _query(self, request: StatementRequest, view: ReadView) -> WriteResult | None:
+        """Run a query without changing the session. Returns None if it fails, or is not short."""
+        data, reads, shortcut = self._data, self._shared.reads, self._shortcut
+        try:
+            shared = reads.get(database := data.state.settings.database)
+            if shared is None or shared[0].view is not view:
+                shared = reads[database] = self._runner.transaction(view, record_reads=False), self._runner.now()
+            (transaction, now), general = shared, shortcut.generalized(request)
+            is_generalized = general is not request
+            return shortcut.run(
+                data, general, transaction, now, self._no_numbers, may_write=False, is_generalized=is_generalized
+            )
+        except MyNodeError:
             return None
 
     def _write(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
@@ -204,6 +208,15 @@ class ShortStatements:
             return None
         if block.is_read_only and not parsed.is_read_only:
             return None
+        coordinator = block.coordinator
+        if parsed.is_read_only and coordinator is not None and coordinator.level is _READ_COMMITTED:
+            transaction, block.has_snapshot = coordinator.transaction, True
+
+            def query(view: ReadView) -> WriteResult:
+                block.move_to(view)  # If it stays unconfirmed, the next statement moves on anyway.
+                return self._run(general, general is not request, counts, block, False, transaction)
+
+            return self._runner.reply(request, *(yield from _on_fresh_view(query)))
         coordinator = yield from self._runner.opened(block)
         if parsed.is_read_only:
             result = self._run(general, general is not request, counts, block, False, coordinator.transaction)
@@ -262,6 +275,17 @@ class ShortStatements:
             data.locks.release_all(is_committed=answer.numbers is not None)
         data.use(data.end_block())
         return self._runner.reply(request, COMMITTED, version)
+
+
+def _on_fresh_view(query: Callable[[ReadView], T]) -> Steps[tuple[T, Version]]:
+    """The result of a query on a fresh view, and the version of that view. The query may run twice."""
+    view, early = (yield _EARLY), None
+    if type(view) is Unconfirmed:
+        early = query(view.view), view.view.version
+        view = yield _FRESH
+    if not isinstance(view, ReadView):
+        unreachable(f"a view was answered with {view}")
+    return early if early is not None and early[1] == view.version else (query(view), view.version)
 
 
 def _commit_of(submission: Submission, final: Transaction) -> BatchedCommit:

@@ -24,7 +24,7 @@ from mynode.sql.binding.late import materialized
 from mynode.sql.engine import Deferral, ParsedStatement, PreparedStatement
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import first_words
-from mynode.transactions.coordinator import Coordinator
+from mynode.transactions.coordinator import Coordinator, serialization_failure
 
 _OPEN: Final = TransactionStatus.OPEN
 _FAILED: Final = TransactionStatus.FAILED
@@ -137,6 +137,13 @@ class TransactionBlock:
         if self.transaction is not None:
             self.transaction.see(view)
             self.holds_view = True
+
+    def move_to(self, view: ReadView) -> None:
+        """Continue on a newer view. Raises `SerializationFailureError` if `Coordinator.move_to` refuses."""
+        coordinator = self.coordinator
+        if coordinator is not None and not coordinator.move_to(view) and coordinator.transaction.record_reads:
+            raise serialization_failure(coordinator.level)
+        self.see(view)
 
     def fail(self) -> None:
         """Note that a statement has failed.

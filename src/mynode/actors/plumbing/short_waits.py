@@ -1,28 +1,50 @@
-"""Carries out the effects of short statements for rpc_front, so that those which wait together share one request."""
+"""Carries out the effects of short statements for rpc_front, so that those which wait together share one request.
+
+Queries run early, on the newest view, while their fresh view is on its way. Later ones then wait for the next request,
+and that waits until the clients have had a moment to send more. So busy clients share one round trip instead of taking
+turns in two groups. That matters, because a round trip costs as much processor time as a dozen reads by key.
+
+    rpc_front      begins 16 ─ runs them on the newest view ─ it was fresh: replies ─ begins 16 ─ …
+    raft                   └── a round trip to a majority ──┘                                 └── …
+"""
 
 from __future__ import annotations
 
+from itertools import repeat
 from math import inf
 from random import Random
-from typing import Generic, TypeVar
+from typing import Any, Final, Generic, TypeVar
 
 import trio
 
 from mynode.actors.plumbing.commit_delay import Load
 from mynode.actors.plumbing.links import PeerLinks
-from mynode.actors.plumbing.mailbox import Forwarded, Inbox
+from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
 from mynode.actors.plumbing.state_access import StateAccess
-from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs
+from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, RunEarly
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId, Term
 from mynode.base.invariant import unreachable
 from mynode.base.limits import BATCH_JOBS, BATCH_PATIENCE_S
 from mynode.mvcc.view import ReadView
 from mynode.session.batch_messages import BatchAnswers, BatchRequests, Job, Returned
-from mynode.session.effects import Answer, Lock, OpenFreshView, OpenView, RunInBatch, SessionEffect
+from mynode.session.effects import (
+    Answer,
+    AwaitFreshView,
+    Lock,
+    OpenEarlyView,
+    OpenFreshView,
+    OpenView,
+    RunInBatch,
+    SessionEffect,
+    Unconfirmed,
+)
 from mynode.transactions.lock_messages import Busy
 
 T = TypeVar("T")
+
+FEWEST_EARLY: Final = 3
+"""Fewer queries take less time than waking rpc_front once more."""
 
 
 class ShortWaits(Generic[T]):
@@ -30,8 +52,10 @@ class ShortWaits(Generic[T]):
 
     Attributes:
         ready: statements that can continue, each with its answer or its error.
+        is_gathering: whether statements wait for the next fresh view, which is asked for after `end_gathering`.
 
-    Invariant: `_sent` has the jobs that the batcher of `_leader` has not answered, oldest first.
+    Invariants: `_sent` has the jobs that the batcher of `_leader` has not answered, oldest first. `_early` is a part of
+    `_readers`. A statement gets its `RunEarly` before its fresh view, or not at all.
     """
 
     def __init__(
@@ -54,15 +78,22 @@ class ShortWaits(Generic[T]):
         self._epoch = random.getrandbits(62)
         self._leader: tuple[NodeId, Term] | None = None
         self._readers: list[T] = []
+        self._early: list[T] = []
+        self._fresh: Reply[ReadView] | None = None
+        """The request whose statements have run early, until the next one may leave."""
         self._jobs: list[tuple[T, Job]] = []
         self._sent: dict[int, tuple[T, float]] = {}
         self._number = 0
         self.ready: list[tuple[T, Answer]] = []
+        self.is_gathering = False
 
     def begin(self, statement: T, effect: SessionEffect) -> None:
         """Begin to wait for an effect. What can be shared leaves with `flush`."""
         if type(effect) is RunInBatch:
             self._jobs.append((statement, effect.job))
+        elif type(effect) is OpenEarlyView:
+            self._readers.append(statement)
+            self._early.append(statement)
         elif type(effect) is OpenFreshView:
             self._readers.append(statement)
         elif type(effect) is Lock:
@@ -70,17 +101,13 @@ class ShortWaits(Generic[T]):
             self._access.ask_locks(effect, granted)
         elif type(effect) is OpenView:
             self._access.ask_view(effect.at_least, Forwarded(self._front.post, [statement]))
-        else:
+        elif type(effect) is not AwaitFreshView:
             unreachable(f"a short statement cannot wait for {effect}")
 
     def flush(self) -> None:
-        """Send one request for a fresh view, and the jobs for the batcher."""
-        if self._readers:
-            readers, self._readers = self._readers, []
-            try:
-                self._access.ask_fresh_view(Forwarded(self._front.post, readers))
-            except MyNodeError as error:
-                self.ready += [(statement, error) for statement in readers]
+        """Send the jobs for the batcher, and ask for a fresh view. Without a leader, no request waits for another."""
+        if self._readers and (self._fresh is None or self._leader is None):
+            self._ask_for_view()
         while self._jobs:
             jobs, self._jobs = self._jobs[:BATCH_JOBS], self._jobs[BATCH_JOBS:]
             numbered = list(enumerate([job for _, job in jobs], self._number + 1))
@@ -90,6 +117,35 @@ class ShortWaits(Generic[T]):
                 self._number += len(jobs)
             else:
                 self.ready += [(statement, Returned(is_unsure=False)) for statement, _ in jobs]
+
+    def _ask_for_view(self) -> None:
+        readers, early, self._readers, self._early = self._readers, self._early, [], []
+        fresh: Forwarded[ReadView] = Forwarded(self._front.post, readers)
+
+        def meanwhile(view: ReadView) -> None:
+            self._front.post(RunEarly(early, fresh, view))
+
+        try:
+            self._access.ask_fresh_view(fresh, meanwhile if len(early) >= FEWEST_EARLY else None)
+        except MyNodeError as error:
+            self.ready += zip(readers, repeat(error))
+
+    def run_early(self, message: RunEarly) -> None:
+        """Let the statements run, and hold further requests for a fresh view back."""
+        self.ready += zip(message.statements, repeat(Unconfirmed(message.view)))
+        self._fresh = message.fresh
+
+    def take(self, reply: Forwarded[Any], statements: list[T]) -> None:
+        """Take a view or a lock for these statements."""
+        self.ready += zip(statements, repeat(reply.outcome()))
+        if reply is self._fresh:
+            self.is_gathering = bool(self._readers)
+            if not self.is_gathering:
+                self._fresh = None
+
+    def end_gathering(self) -> None:
+        """Let the next `flush` ask for a fresh view."""
+        self.is_gathering, self._fresh = False, None
 
     def _send(self, jobs: list[tuple[int, Job]]) -> bool:
         if self._leader is None:

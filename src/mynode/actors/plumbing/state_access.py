@@ -111,9 +111,9 @@ class StateAccess:
         self.ask_fresh_view(fresh)
         return await fresh.wait()
 
-    def ask_fresh_view(self, reply: Reply[ReadView]) -> None:
-        """Like `open_fresh_view`, but the caller waits for the reply."""
-        self._ask_raft(ReadAsk(reply))
+    def ask_fresh_view(self, reply: Reply[ReadView], meanwhile: Callable[[ReadView], None] | None = None) -> None:
+        """Like `open_fresh_view`, but the caller waits for the reply. For `meanwhile`, see `ReadAsk`."""
+        self._ask_raft(ReadAsk(reply, meanwhile))
 
     def ask_locks(self, lock: Lock, reply: Reply[ReadView | Busy]) -> None:
         """Carry out this effect. A release of its locks withdraws the request."""

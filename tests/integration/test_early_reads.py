@@ -1,0 +1,113 @@
+"""Queries that run while their fresh view is on its way answer only what that view would have. In virtual time."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+
+from mynode.session.api import CancelRequest
+from mynode.session.short import Shortcut
+from mynode.verification.simulation.in_process import LATENCY_S
+from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
+
+short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+SESSIONS = range(3)
+IN_A_TRANSACTION = f"BEGIN ISOLATION LEVEL READ COMMITTED; {COUNT}"
+anywhere = pytest.mark.parametrize("opening", [COUNT, IN_A_TRANSACTION])
+
+
+@pytest.fixture
+def runs(monkeypatch):
+    """When each run of a short query has begun."""
+    times, run = [], Shortcut.run
+
+    def noted(*arguments, **options):
+        if not options["may_write"]:
+            times.append(trio.current_time())
+        return run(*arguments, **options)
+
+    monkeypatch.setattr(Shortcut, "run", noted)
+    return times
+
+
+async def settle(crowd, opening, runs):
+    for session in SESSIONS:
+        await crowd.script(session, opening)
+    runs.clear()
+
+
+def ask(crowd, sql=COUNT):
+    requests = [crowd.request(session, sql) for session in SESSIONS]
+    crowd.connection.submit(requests)
+    return requests
+
+
+@anywhere
+async def test_queries_run_once_and_before_their_view_is_confirmed(opening, runs, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await settle(crowd, opening, runs)
+        asked = trio.current_time()
+        ask(crowd)
+        assert await crowd.answers(3) == [[(0,)]] * 3
+        assert runs == [asked] * 3
+        assert trio.current_time() > asked
+
+
+@anywhere
+@pytest.mark.parametrize(
+    ("change", "sql", "rows"),
+    [("INSERT INTO t VALUES (1)", COUNT, [(1,)]), ("CREATE TABLE u (id INTEGER)", "SELECT * FROM u", [])],
+)
+async def test_an_early_answer_from_an_outdated_view_is_dropped(opening, change, sql, rows, runs, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await settle(crowd, opening, runs)
+        crowd.isolate()
+        await crowd.other.execute(change)
+        ask(crowd, sql)
+        await trio.sleep(LATENCY_S)
+        assert len(runs) == 3
+        crowd.cluster.network.heal()
+        assert await crowd.answers(3) == [rows] * 3
+
+
+@anywhere
+async def test_a_node_that_is_cut_off_gives_no_early_answer(opening, runs, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await settle(crowd, opening, runs)
+        await crowd.open(4)
+        crowd.isolate()
+        ask(crowd)
+        await trio.sleep(LATENCY_S)
+        assert len(runs) == 3
+        crowd.connection.submit([crowd.request(3, COUNT)])
+        assert await crowd.answers(3) == ["57P03"] * 4  # The one that was held back waits no longer than the others.
+        crowd.cluster.network.heal()
+        await trio.sleep(2)
+        assert await crowd.script(3, COUNT) == [[(0,)]]
+
+
+async def test_a_transaction_does_not_keep_the_view_of_a_cancelled_query(runs, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await settle(crowd, IN_A_TRANSACTION + "; SAVEPOINT s", runs)
+        crowd.isolate()
+        await crowd.other.execute(INSERT, 1)
+        first, *_ = ask(crowd)
+        await trio.sleep(LATENCY_S)
+        crowd.connection.submit([CancelRequest(first.session_id, first.sequence)])
+        assert await crowd.answers(1) == ["57014"]
+        crowd.cluster.network.heal()
+        assert await crowd.answers(2) == [[(1,)]] * 2
+        assert await crowd.script(0, f"ROLLBACK TO s; {COUNT}") == [[], [(1,)]]
+
+
+async def test_a_query_that_was_held_back_gets_a_view_of_its_own(runs, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.open(4)
+        await settle(crowd, COUNT, runs)
+        ask(crowd)
+        await trio.sleep(LATENCY_S / 2)
+        crowd.connection.submit([crowd.request(3, COUNT)])
+        assert await crowd.answers(3) == [[(0,)]] * 3
+        confirmed = trio.current_time()
+        assert await crowd.answers(1) == [[(0,)]]
+        assert trio.current_time() > confirmed
