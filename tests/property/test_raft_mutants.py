@@ -276,6 +276,14 @@ FOUND_BY_SCHEDULES = [
 
 FOUND_BY_SCRIPTS = [
     Bug(
+        "a follower's request alone confirms the leader of five nodes",
+        ReadRounds,
+        "confirm",
+        " and state.has_majority((state.node_id, origin))",
+        "",
+    ),
+    Bug("a follower's request counts for the reads of others", ReadRounds, "confirm", "len(origins) == 1", "origins"),
+    Bug(
         "votes of learners count",
         NodeState,
         "has_majority",

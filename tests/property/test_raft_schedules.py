@@ -58,6 +58,14 @@ def test_no_lease_outlives_what_keeps_votes_back(size: int, batch: int) -> None:
             raise
 
 
+@pytest.mark.parametrize("size", [3, 4, 5])
+def test_the_nodes_of_a_deposed_leader_read_nothing_old(size: int) -> None:
+    for seed in range(500 if IS_SOAK else 4):
+        schedule = RandomSchedule(seed, size, joining=0)
+        schedule.secede()
+        schedule.finish()
+
+
 @pytest.mark.parametrize("size", [3, 5] if IS_SOAK else [3])
 def test_everything_happens_within_a_few_schedules(size: int) -> None:
     """Every event of a core, every message, every action of the schedules; every effect but those of lies."""

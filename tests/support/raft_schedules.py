@@ -145,18 +145,50 @@ class RandomSchedule:
         asked = [*self.waiting.values(), *(read[0] for read in self.checker.reads.values())]
         return all(node.applied == self.checker.committed and not any(at is node for at in asked) for node in members)
 
+    def _calm_down(self) -> NodeId:
+        for _ in range(10 * ELECTION_TICKS):
+            self._tick_all(1)
+            self.cluster.settle()
+        leader = self.cluster.leader()
+        assert leader is not None, "a calm cluster has a leader"
+        return leader
+
+    def secede(self) -> None:
+        """A majority elects another leader, while time stands still for the rest, whose nodes are then read at.
+
+        With their requests, the old leader gets some that the majority had sent before it left.
+        """
+        cluster, random, leader = self.cluster, self.random, self._calm_down()
+        others = [each for each in cluster.nodes if each != leader]
+        gone = random.sample(others, len(cluster.nodes) // 2 + 1)
+        loyal = [each for each in cluster.nodes if each not in gone]
+        for each in random.sample(gone, random.randint(0, 2)):
+            self._read_at(each)
+        late = cluster.network[:]
+        cluster.network.clear()
+        cluster.partition(loyal, gone)
+        for _ in range(4 * ELECTION_TICKS):
+            for each in gone:
+                self._tick(each)
+            self._propose(random.choice(gone))
+            cluster.settle()
+        cluster.heal()
+        cluster.network += late
+        for each in random.sample(loyal, random.randint(1, len(loyal))):
+            self._read_at(each)
+        cluster.deliver_all_to(leader)
+        cluster.partition(loyal, gone)
+        self._tick(leader)  # It asks all nodes now.
+        cluster.settle()
+        cluster.heal()
+
     def usurp(self) -> None:
         """In a calm cluster one node hears nothing for a while, then gets the others' votes, if they give them.
 
         The leader, which is cut off by then, is read at all the while. Leases are to be no longer than what keeps the
         votes back: here it is shaken by restarts, handing over and changes of the members.
         """
-        cluster, random = self.cluster, self.random
-        for _ in range(10 * ELECTION_TICKS):
-            self._tick_all(1)
-            cluster.settle()
-        leader = cluster.leader()
-        assert leader is not None, "a calm cluster has a leader"
+        cluster, random, leader = self.cluster, self.random, self._calm_down()
         others = [each for each in cluster.nodes if each != leader]
         usurper = random.choice(others)
         if random.random() < 0.3:
@@ -319,6 +351,9 @@ class RandomSchedule:
         leader = self.cluster.leader()
         if leader is not None and leader not in self._paused and self.random.random() < 0.5:
             node_id = leader
+        self._read_at(node_id)
+
+    def _read_at(self, node_id: NodeId) -> None:
         node = self.cluster.nodes[node_id]
         if node.alive:
             self._tokens += 1

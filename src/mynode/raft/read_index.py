@@ -11,6 +11,8 @@ The read sees every write acknowledged before it began. Node 1 or an earlier lea
 
 - A new leader does not know what is committed until an entry of its own term is; until then reads wait.
 - A round proves nothing about reads that arrive after it began; they wait for the next round, and share it.
+- A follower's request counts like its answer to a heartbeat, but only for its own reads: it was sent in this term, and
+  after they began. So its reads need one answer less. With three nodes, they need no round at all.
 - With a lease (see `lease`) no round is needed: reads are answered in the step in which they arrive.
 """
 
@@ -38,6 +40,8 @@ class ReadRounds:
         self._asked: dict[tuple[NodeId, int], None] = {}
         self._round = 0
         self._index: LogIndex = 0
+        self._asker = state.node_id
+        """The node from which all reads of the round come; this node if there are several."""
 
     def ask(self, origin: NodeId, token: int) -> None:
         """A node, perhaps this one, wants a read index. If it asks twice, it may be answered twice."""
@@ -56,38 +60,47 @@ class ReadRounds:
         return [token for origin, token in (*self._asked, *self._waiting) if origin == self._state.node_id]
 
     def confirm(self) -> None:
-        """Answer the reads of a confirmed round; then serve the waiting reads by the lease, or begin the next round."""
+        """Answer the reads of a confirmed round, and the waiting ones that need none. Then begin the next round."""
         state, leadership = self._state, self._leadership
-        if self._round and leadership.round_is_confirmed(self._round):
-            self._answer()
+        if self._round and leadership.round_is_confirmed(self._round, self._asker):
+            self._end_round()
         if not self._waiting or state.commit < leadership.first_index:
             return
         if leadership.has_lease:
             self._asked |= self._waiting
             self._waiting = {}
             self._index = state.commit
-            self._answer()
-        elif not self._round:
+            self._end_round()
+            return
+        for origin, token in list(self._waiting):
+            if origin != state.node_id and state.has_majority((state.node_id, origin)):
+                del self._waiting[origin, token]
+                self._answer(origin, token, state.commit)
+        if self._waiting and not self._round:
             self._asked, self._waiting = self._waiting, {}
-            self._index = state.commit
-            self._round = leadership.ask_quorum()
-            if leadership.round_is_confirmed(self._round):
-                self._answer()
+            origins = dict(self._asked.keys())
+            self._index, self._asker = state.commit, next(iter(origins)) if len(origins) == 1 else state.node_id
+            self._round = leadership.ask_quorum(self._asker)
+            if leadership.round_is_confirmed(self._round, self._asker):
+                self._end_round()
 
     def tick(self) -> None:
         """The running round has no quorum yet: ask everybody, not only the nodes that were quick last time."""
         if self._round:
             self._leadership.send_heartbeats()
 
-    def _answer(self) -> None:
-        state = self._state
+    def _end_round(self) -> None:
         for origin, token in self._asked:
-            if origin == state.node_id:
-                state.effects.read_ready.append(ReadReady(token, self._index))
-            else:
-                state.send(origin, ReadIndexResponse(state.term, token, self._index))
+            self._answer(origin, token, self._index)
         self._asked = {}
         self._round = 0
+
+    def _answer(self, origin: NodeId, token: int, index: LogIndex) -> None:
+        state = self._state
+        if origin == state.node_id:
+            state.effects.read_ready.append(ReadReady(token, index))
+        else:
+            state.send(origin, ReadIndexResponse(state.term, token, index))
 
 
 @dataclass(slots=True)

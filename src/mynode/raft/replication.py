@@ -107,19 +107,19 @@ class Leadership:
         self.snapshots.heartbeat_sent(round_)
         return round_
 
-    def ask_quorum(self) -> int:
-        """Begin a heartbeat round with just enough peers for a quorum, the quickest ones: half the messages.
+    def ask_quorum(self, asker: NodeId) -> int:
+        """Begin a heartbeat round with just enough peers for a quorum with the asker, the quickest ones.
 
         If one of them has failed, the next round with all members confirms this one too.
         """
-        return self._begin_round(self._quorum(_quickness), is_for_reads=True)
+        return self._begin_round(self._quorum(_quickness, asker), is_for_reads=True)
 
-    def _quorum(self, key: Callable[[Progress], tuple[int, ...]]) -> list[Progress]:
-        """The voters with the highest keys, just enough to form a quorum with this node."""
+    def _quorum(self, key: Callable[[Progress], tuple[int, ...]], known: NodeId | None = None) -> list[Progress]:
+        """The voters with the highest keys, just enough to form a quorum with this node and the known one."""
         voters = self._state.membership.voters
-        others = [progress for progress in self.progress.values() if progress.peer in voters]
+        others = [progress for progress in self.progress.values() if progress.peer in voters and progress.peer != known]
         others.sort(key=key, reverse=True)
-        return others[: self._state.quorum - self._state.is_voter]
+        return others[: max(0, self._state.quorum - (len(voters) - len(others)))]
 
     def _begin_round(self, peers: Iterable[Progress], *, is_for_reads: bool) -> int:
         """While reads wait, a follower gets no entries to apply unless it needs them; see `send_appends`."""
@@ -132,10 +132,10 @@ class Leadership:
             state.send(progress.peer, Heartbeat(state.term, progress.commit_sent, self.newest_round))
         return self.newest_round
 
-    def round_is_confirmed(self, round_: int) -> bool:
-        """Whether a quorum, including this node if it votes, answered this round or a later one."""
+    def round_is_confirmed(self, round_: int, asker: NodeId) -> bool:
+        """Whether this node, the asker, and those that answered this round or a later one include a quorum."""
         answered = [progress.peer for progress in self.progress.values() if progress.answered_round >= round_]
-        return self._state.has_majority([self._state.node_id, *answered])
+        return self._state.has_majority([self._state.node_id, asker, *answered])
 
     @property
     def has_lease(self) -> bool:
