@@ -499,7 +499,8 @@ class Node:
 
     def _refusal(self) -> MyNodeError | None:
         """The error that sends clients to other nodes; None if this node is fine, or if no others can serve them."""
-        refusal = self.health.refusal()
+        if (refusal := self.health.refusal()) is None:
+            return None
         leader = self.raft.leader.value
         has_others = len(self.raft.membership.voters) > 2 and leader is not None and leader.leader is not None
         return refusal if has_others else None

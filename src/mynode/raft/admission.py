@@ -65,6 +65,7 @@ from mynode.raft.state import NodeState
 MAX_TERM_JUMP: Final = 2**32
 """Enough for one election per second for 136 years."""
 _COMMAND: Final = EntryKind.COMMAND
+_OF_LEADERS: Final = AppendRequest, Heartbeat, SnapshotChunk, TimeoutNow, Removed
 
 
 def objection(
@@ -77,10 +78,10 @@ def objection(
     """
     if message.term > term_before + MAX_TERM_JUMP:
         return f"term {message.term} is more than 2**32 above {term_before}"
+    if isinstance(message, _OF_LEADERS):
+        return None if message.term < state.term else _objection_to_leader(state, sender, message)
     match message:
-        case AppendRequest() | Heartbeat() | SnapshotChunk() | TimeoutNow() | Removed():
-            return None if message.term < state.term else _objection_to_leader(state, sender, message)
-        case AppendResponse() | HeartbeatResponse():
+        case HeartbeatResponse() | AppendResponse():
             if leadership is None or message.term != state.term:
                 return None
             index = message.match_index if isinstance(message, AppendResponse) else message.last_index

@@ -81,7 +81,7 @@ class ReadRounds:
             origins = dict(self._asked.keys())
             self._index, self._asker = state.commit, next(iter(origins)) if len(origins) == 1 else state.node_id
             self._round = leadership.ask_quorum(self._asker)
-            if leadership.round_is_confirmed(self._round, self._asker):
+            if state.quorum == 1 and leadership.round_is_confirmed(self._round, self._asker):
                 self._end_round()
 
     def tick(self) -> None:
