@@ -19,10 +19,10 @@ CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value INTEGER NOT NULL)"
 
 
 @asynccontextmanager
-async def cluster_with(*, lease_reads: bool) -> AsyncIterator[InProcessCluster]:
-    """Three nodes and a table t of one row (1, 0), which all of them have applied."""
+async def cluster_with(*, lease_reads: bool, size: int = 3) -> AsyncIterator[InProcessCluster]:
+    """A table t of one row (1, 0), which all nodes have applied."""
     async with trio.open_nursery() as nursery:
-        cluster = InProcessCluster(3, seed=1, nursery=nursery, lease_reads=lease_reads)
+        cluster = InProcessCluster(size, seed=1, nursery=nursery, lease_reads=lease_reads)
         await cluster.start_all()
         client = SqlClient(cluster.nodes[await cluster.leader()])
         await client.execute(CREATE)
@@ -40,14 +40,16 @@ async def time_of_read(cluster: InProcessCluster, node_id: int) -> float:
     return trio.current_time() - before
 
 
-@pytest.mark.parametrize("lease_reads", [False, True])
-async def test_what_a_read_waits_for(lease_reads: bool, autojump_clock: MockClock) -> None:
-    async with cluster_with(lease_reads=lease_reads) as cluster:
+@pytest.mark.parametrize(
+    ("size", "lease_reads", "round_trips"),
+    [(3, False, (1, 1)), (5, False, (1, 2)), (3, True, (0, 1)), (5, True, (0, 1))],
+)
+async def test_what_a_read_waits_for(size, lease_reads, round_trips, autojump_clock: MockClock) -> None:
+    async with cluster_with(lease_reads=lease_reads, size=size) as cluster:
         leader = await cluster.leader()
         follower = next(node_id for node_id in cluster.nodes if node_id != leader)
-        round_trips = 0 if lease_reads else 1
-        assert await time_of_read(cluster, leader) == pytest.approx(2 * LATENCY_S * round_trips)
-        assert await time_of_read(cluster, follower) == pytest.approx(2 * LATENCY_S * (1 + round_trips))
+        for node_id, expected in zip((leader, follower), round_trips, strict=True):
+            assert await time_of_read(cluster, node_id) == pytest.approx(2 * LATENCY_S * expected)
 
 
 async def test_a_leader_that_is_cut_off_reads_no_longer_than_its_lease(autojump_clock: MockClock) -> None:
