@@ -279,8 +279,8 @@ FOUND_BY_SCRIPTS = [
         "a follower's request alone confirms the leader of five nodes",
         ReadRounds,
         "confirm",
-        " and state.has_majority((state.node_id, origin))",
-        "",
+        "state.has_majority((state.node_id, origin))",
+        "origin != state.node_id",
     ),
     Bug("a follower's request counts for the reads of others", ReadRounds, "confirm", "len(origins) == 1", "origins"),
     Bug(

@@ -73,16 +73,14 @@ class ReadRounds:
             self._end_round()
             return
         for origin, token in list(self._waiting):
-            if origin != state.node_id and state.has_majority((state.node_id, origin)):
+            if state.has_majority((state.node_id, origin)):
                 del self._waiting[origin, token]
                 self._answer(origin, token, state.commit)
         if self._waiting and not self._round:
             self._asked, self._waiting = self._waiting, {}
-            origins = dict(self._asked.keys())
-            self._index, self._asker = state.commit, next(iter(origins)) if len(origins) == 1 else state.node_id
+            origins = {origin for origin, _ in self._asked}
+            self._index, self._asker = state.commit, origins.pop() if len(origins) == 1 else state.node_id
             self._round = leadership.ask_quorum(self._asker)
-            if state.quorum == 1 and leadership.round_is_confirmed(self._round, self._asker):
-                self._end_round()
 
     def tick(self) -> None:
         """The running round has no quorum yet: ask everybody, not only the nodes that were quick last time."""
