@@ -192,6 +192,12 @@ async def test_certificates_of_a_foreign_ca(node: Node, certs: Path) -> None:
         await GrpcTransport(node.address, Access(mixed)).status()
 
 
+async def test_a_postgresql_client_learns_that_its_certificate_is_foreign(node: Node, certs: Path) -> None:
+    own = f"sslcert={certs}/foreign/ada.crt&sslkey={certs}/foreign/ada.key"
+    with pytest.raises(psycopg.OperationalError, match="alert"):
+        await in_thread(lambda: psycopg.connect(f"{node.url}&sslmode=verify-full&{own}"))
+
+
 async def test_an_expired_certificate(certs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     create_node(certs / "foreign", 2, ["127.0.0.1"], 0)
     async with serving(ScriptedNode(), certificates=of(certs / "foreign", "node-2")) as address:

@@ -6,6 +6,7 @@ import socket
 from contextlib import suppress
 from dataclasses import replace
 from struct import pack
+from unittest.mock import Mock
 
 import pytest
 import trio
@@ -117,6 +118,7 @@ async def test_an_internal_error_ends_only_its_connection(monkeypatch: pytest.Mo
 @pytest.mark.parametrize("beginning", [b"", b"\0", b"\0\0\0\x08", b"GET /health/live"])
 async def test_connections_that_say_nothing_make_room(beginning: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("mynode.listener.port.MAX_UNKNOWN_CONNECTIONS", 2)
+    monkeypatch.setattr("mynode.listener.port.log", log := Mock())
     async with serving(ScriptedNode()) as address:
         silent = [await trio.open_tcp_stream("127.0.0.1", address.port) for _ in range(3)]
         with trio.fail_after(9):  # After ten seconds, they would be closed anyway.
@@ -128,3 +130,4 @@ async def test_connections_that_say_nothing_make_room(beginning: bytes, monkeypa
             assert (await say(address.port, b"GET /health/live HTTP/1.1\r\nHost: test\r\n\r\n")).endswith(b"live\n")
         for stream in silent:
             await stream.aclose()
+    log.exception.assert_not_called()

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import os
 import socket
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from random import Random
 from struct import pack
+from unittest.mock import Mock
 
 import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
+from mynode.base.security.certificates import Certificates
+from mynode.cluster.admin.certificates import create_ca, create_node
 from mynode.embedded import open_embedded
 from mynode.postgres.rounds import Rounds
 from mynode.postgres.server import PostgresServer
@@ -20,6 +25,7 @@ from mynode.postgres.switchboard import Switchboard
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query
 
 READY = b"Z\0\0\0\5"
+ASK_FOR_TLS = pack("!ii", 8, 80_877_103)
 START = pack("!ii", 21, 196_608) + b"user\0mynode\0\0"
 
 
@@ -90,12 +96,18 @@ EXCHANGES = [
 
 @asynccontextmanager
 async def connected(
-    directory: Path, *, lends: bool, buffer_bytes: int = 4_096
-) -> AsyncIterator[tuple[PostgresServer, trio.SocketStream]]:
-    async with open_embedded(directory) as transport, trio.open_nursery() as nursery:
+    directory: Path, *, lends: bool, tls: bool = False, buffer_bytes: int = 4_096
+) -> AsyncIterator[tuple[PostgresServer, trio.abc.Stream]]:
+    certs = directory / "certs"
+    create_ca(certs)
+    create_node(certs, 1, ["localhost"], 1)
+    certificates = Certificates(certs / "ca.crt", certs / "node-1.crt", certs / "node-1.key")
+    async with open_embedded(directory / "data") as transport, trio.open_nursery() as nursery:
         switchboard = Switchboard(transport.sessions)
         nursery.start_soon(switchboard.run)
-        server = PostgresServer(transport.sessions, Random(1), switchboard=switchboard if lends else None)
+        server = PostgresServer(
+            transport.sessions, Random(1), certificates=certificates, switchboard=switchboard if lends else None
+        )
         with socket.create_server(("127.0.0.1", 0)) as listener:
             client = await trio.open_tcp_stream(*listener.getsockname())
             accepted = trio.socket.from_stdlib_socket(listener.accept()[0])
@@ -103,12 +115,19 @@ async def connected(
         nursery.start_soon(server.serve, trio.SocketStream(accepted))
         async with client:
             with trio.fail_after(60):
-                await answer(client, START)
-                yield server, client
+                stream = await encrypted(client, certs / "ca.crt") if tls else client
+                await answer(stream, START)
+                yield server, stream
         nursery.cancel_scope.cancel()
 
 
-async def answer(client: trio.SocketStream, data: bytes) -> bytes:
+async def encrypted(client: trio.SocketStream, ca: Path) -> trio.SSLStream:
+    await client.send_all(ASK_FOR_TLS)
+    assert await client.receive_some() == b"S"
+    return trio.SSLStream(client, ssl.create_default_context(cafile=ca), server_hostname="localhost")
+
+
+async def answer(client: trio.abc.Stream, data: bytes) -> bytes:
     await client.send_all(data)
     received, count = b"", 2 if data.count(b"Q\0\0\0") == 2 else 1
     while received.count(READY) < count or not received[:-1].endswith(READY):
@@ -116,8 +135,8 @@ async def answer(client: trio.SocketStream, data: bytes) -> bytes:
     return received
 
 
-async def answers(directory: Path, *, lends: bool) -> list[bytes]:
-    async with connected(directory, lends=lends) as (_, client):
+async def answers(directory: Path, *, lends: bool, tls: bool = False) -> list[bytes]:
+    async with connected(directory, lends=lends, tls=tls) as (_, client):
         return [await answer(client, data) for data in EXCHANGES]
 
 
@@ -131,22 +150,69 @@ async def test_rounds_are_answered_like_single_requests(tmp_path: Path, monkeypa
     monkeypatch.setattr(Switchboard, "_write", noted)
     lent, kept = await answers(tmp_path / "lent", lends=True), await answers(tmp_path / "kept", lends=False)
     assert min(sent.count(True), sent.count(False)) > 5
+    sent.clear()
+    assert await answers(tmp_path / "encrypted", lends=True, tls=True) == lent
+    assert min(sent.count(True), sent.count(False)) > 5
     monkeypatch.setattr(Rounds, "request", lambda *_: None)
     assert lent == kept == await answers(tmp_path / "single", lends=False)
 
 
-async def test_a_client_that_reads_slowly_gets_its_whole_result(tmp_path: Path) -> None:
-    async with connected(tmp_path, lends=True) as (_, client):
+@pytest.mark.parametrize("tls", [False, True])
+async def test_a_client_that_reads_slowly_gets_its_whole_result(tmp_path: Path, tls: bool) -> None:
+    async with connected(tmp_path, lends=True, tls=tls) as (_, client):
         await answer(client, query("SELECT 1"))
         assert (await answer(client, query("SELECT repeat('x', 300000)"))).count(b"x") == 300_000
         assert b"SELECT 1" in await answer(client, query("SELECT 1"))
 
 
-async def test_a_stopping_node_answers_the_running_round_first(tmp_path: Path) -> None:
-    async with connected(tmp_path, lends=True) as (server, client):
+@pytest.mark.parametrize("tls", [False, True])
+async def test_a_stopping_node_answers_the_running_round_first(tmp_path: Path, tls: bool) -> None:
+    async with connected(tmp_path, lends=True, tls=tls) as (server, client):
         await answer(client, query("SELECT 1"))
         await client.send_all(query("SELECT pg_sleep(0.05), 'last'"))
         await wait_all_tasks_blocked()
         await server.stop()
         received = b"".join([data async for data in client])
         assert received.index(b"last") < received.index(READY) < received.index(b"57P01")
+
+
+async def test_a_reply_that_the_socket_takes_in_part_arrives_whole(tmp_path: Path, monkeypatch) -> None:
+    async with connected(tmp_path, lends=True, tls=True) as (_, client):
+        expected, write = await answer(client, query("SELECT 'whole'")), os.write
+        monkeypatch.setattr(
+            "mynode.postgres.client_stream.os", Mock(read=os.read, write=lambda to, b: write(to, b[:9]))
+        )
+        for _ in range(3):
+            assert await answer(client, query("SELECT 'whole'")) == expected
+
+
+async def test_a_record_of_tls_can_arrive_in_pieces(tmp_path: Path) -> None:
+    async with connected(tmp_path, lends=True, tls=True) as (_, client):
+        expected, plain = await answer(client, query("SELECT 1")), client.transport_stream
+
+        async def send_bytewise(data: bytes) -> None:
+            for byte in data:
+                await wait_all_tasks_blocked()
+                await plain.send_all(bytes([byte]))
+
+        client.transport_stream = Mock(send_all=send_bytewise, receive_some=plain.receive_some)
+        for _ in range(2):
+            assert await answer(client, query("SELECT 1")) == expected
+
+
+async def test_unencrypted_bytes_end_an_encrypted_connection(tmp_path: Path) -> None:
+    async with connected(tmp_path, lends=True, tls=True) as (_, client):
+        await answer(client, query("SELECT 1"))
+        await wait_all_tasks_blocked()
+        await client.transport_stream.send_all(query("SELECT 'injected'"))
+        with pytest.raises(trio.BrokenResourceError) as raised:
+            await client.receive_some()
+        assert isinstance(raised.value.__cause__, ssl.SSLError)
+        assert await client.transport_stream.receive_some() == b""
+
+
+async def test_a_client_that_ends_tls_gets_the_same_goodbye(tmp_path: Path) -> None:
+    async with connected(tmp_path, lends=True, tls=True) as (_, client):
+        await answer(client, query("SELECT 1"))
+        plain, rest = await client.unwrap()
+        assert rest + await plain.receive_some() == b""

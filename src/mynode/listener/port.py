@@ -40,7 +40,7 @@ from mynode.base.security.certificates import GRPC, HTTP, POSTGRESQL, PROTOCOLS,
 from mynode.base.security.cluster_token import ClusterToken
 from mynode.listener.client_hello import MAX_HELLO_BYTES, offered_protocols
 from mynode.listener.http import serve_http
-from mynode.postgres.client_stream import ClientStream, encrypted
+from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.switchboard import Switchboard
 from mynode.rpc.http2 import goodbye
@@ -170,7 +170,7 @@ class _Port:
         """Serve one connection, or hand it to gRPC. Errors end this connection, never the server."""
         keep_from_children(stream.socket)
         _notice_dead_client(stream)
-        first = b""
+        first, client, is_postgres = b"", None, False
         try:
             with self._waiting():
                 with trio.move_on_after(FIRST_BYTES_TIMEOUT_S):
@@ -192,19 +192,22 @@ class _Port:
                 if protocol == GRPC:
                     await self._hand_on(stream, context)
                     return
-                connection: trio.abc.Stream = stream
+                client = ClientStream(stream)
                 if context is not None:
                     with trio.fail_after(FIRST_BYTES_TIMEOUT_S):
-                        connection = await encrypted(stream, context)
+                        await client.encrypt(context)
                 if protocol == HTTP:
-                    async with connection:
-                        await self._serve_http(ClientStream(connection))
-            if protocol == POSTGRESQL:
-                await self._postgres.serve(connection, self._waiting())
+                    await self._serve_http(client)
+                is_postgres = protocol == POSTGRESQL
+            if is_postgres and client is not None:
+                await self._postgres.serve(client, self._waiting())
         except (OSError, trio.BrokenResourceError, trio.TooSlowError) as error:
             log.info("connection closed", reason=str(error.__cause__ or error))
         except Exception:
             log.exception("internal error", first_bytes=first[:2])
+        finally:
+            if client is not None:
+                await client.close()
 
     async def _hand_on(self, stream: trio.SocketStream, context: ssl.SSLContext | None) -> None:
         if context is None:

@@ -13,42 +13,77 @@ from mynode.actors.plumbing.logins import Caller
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.invariant import invariant
 from mynode.base.security.certificates import ServerContext
-from mynode.postgres.exchange import RECEIVE_BYTES
+from mynode.postgres.tls import Tls
 
+RECEIVE_BYTES: Final = 64 * 1024
 GOODBYE_TIMEOUT_S: Final = 0.5
 _QUIET_S: Final = 0.02
 
 
-async def encrypted(stream: trio.abc.Stream, context: ssl.SSLContext) -> trio.SSLStream[trio.abc.Stream]:
-    """Wrap the stream in TLS. Raises `trio.BrokenResourceError` if the handshake fails."""
-    secured = trio.SSLStream(stream, context, server_side=True)
-    await secured.do_handshake()
-    return secured
-
-
 class ClientStream:
-    """A `ByteStream` over TCP or TLS. `encrypt` switches from the first to the second."""
+    """A `ByteStream` over TCP or TLS. `encrypt` switches from the first to the second. It owns the given stream.
+
+    Attributes:
+        descriptor: that of the socket; -1 if it is closed, or the stream is of another kind.
+
+    Invariant: `_unsent` is sent before anything else. It is encrypted already.
+    """
+
+    __slots__ = ("_stream", "_tls", "_unsent", "descriptor")
 
     def __init__(self, stream: trio.abc.Stream) -> None:
         self._stream = stream
+        self._tls: Tls | None = None
+        self._unsent: bytes | bytearray | memoryview = b""
+        self.descriptor = stream.socket.fileno() if type(stream) is trio.SocketStream else -1
+
+    def receive_nowait(self) -> bytes:
+        """The data that has arrived, if any. Only `receive_some` reports the end of the stream, and errors."""
+        try:
+            data = os.read(self.descriptor, RECEIVE_BYTES)
+        except OSError:
+            return b""
+        return data if self._tls is None else self._tls.decrypt(data)
 
     async def receive_some(self, max_bytes: int = RECEIVE_BYTES) -> bytes | bytearray:
+        """The next data; empty at the end of the stream. With TLS, it can be longer by one record."""
+        if (tls := self._tls) is None:
+            return await self._receive(max_bytes)
+        data = tls.decrypt(b"")  # It may have arrived with the handshake.
+        while not (data or tls.has_ended) and (received := await self._receive(max_bytes)):
+            data = tls.decrypt(received)
+        return data
+
+    async def _receive(self, max_bytes: int = RECEIVE_BYTES) -> bytes | bytearray:
         """Wait before reading: right after a reply, a read would find nothing and waste a system call."""
-        stream = self._stream
-        if type(stream) is trio.SocketStream and (descriptor := stream.socket.fileno()) >= 0:
-            await trio.lowlevel.wait_readable(descriptor)
+        if self.descriptor >= 0:
+            await trio.lowlevel.wait_readable(self.descriptor)
             with suppress(OSError):  # Trio tries again, and reports a broken connection in its usual way.
-                return os.read(descriptor, max_bytes)
-        return await stream.receive_some(max_bytes)
+                return os.read(self.descriptor, max_bytes)
+        return await self._stream.receive_some(max_bytes)
+
+    def send_nowait(self, data: bytes | bytearray | memoryview) -> bool:
+        """Whether the socket has taken all of the data. If not, `flush` must come next, and sends the rest."""
+        if self._tls is not None:
+            data = self._tls.encrypt(data)
+        try:
+            self._unsent = data[os.write(self.descriptor, data) :]
+        except OSError:  # as in `_receive`
+            self._unsent = data
+        return not self._unsent
+
+    async def flush(self) -> None:
+        """Send what `send_nowait` has left."""
+        if self._unsent:
+            data, self._unsent = self._unsent, b""
+            await self._stream.send_all(data)
 
     async def send_all(self, data: bytes | bytearray | memoryview) -> None:
         """Send without a task switch if the socket takes everything at once."""
-        stream, sent = self._stream, 0
-        if type(stream) is trio.SocketStream:
-            with suppress(OSError):
-                sent = os.write(stream.socket.fileno(), data)
-        if sent < len(data):
-            await stream.send_all(data[sent:])
+        if self._unsent:
+            await self.flush()
+        if not self.send_nowait(data):
+            await self.flush()
 
     async def close(self, last: bytes = b"", *, lingers: bool = False) -> None:
         """Send the last bytes if the client still reads, end TLS with its close_notify, and close the connection.
@@ -60,42 +95,53 @@ class ClientStream:
                 and then the client can lose replies that were already sent.
         """
         with trio.move_on_after(GOODBYE_TIMEOUT_S, shield=True):
-            async with self._stream:
+            try:
                 with suppress(trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError):
                     await self.send_all(last)
+                    if self._tls is not None:
+                        self._tls.close()
+                        await self.send_all(b"")
                     while lingers:
                         with trio.fail_after(_QUIET_S):
-                            lingers = bool(await self.receive_some())
+                            lingers = bool(await self._receive())
+            finally:
+                self.descriptor = -1
+                await self._stream.aclose()
 
     @property
     def end_point(self) -> bytes | None:
         """What a login can be bound to (`ServerContext.end_point`); None without TLS."""
-        context = self._stream.context if isinstance(self._stream, trio.SSLStream) else None
+        context = None if self._tls is None else self._tls.connection.context
         return context.end_point if isinstance(context, ServerContext) else None
 
     @property
     def caller(self) -> Caller:
         """What is known about the client."""
-        stream, certificate = self._stream, None
-        if isinstance(stream, trio.SSLStream):
-            certificate, stream = stream.getpeercert(), stream.transport_stream
+        stream, certificate = self._stream, None if self._tls is None else self._tls.connection.getpeercert()
         if not isinstance(stream, trio.SocketStream):
             return Caller("", is_here=True)
         return Caller.of(stream.socket.getpeername(), stream.socket.getsockname(), certificate)
 
     @property
-    def descriptor(self) -> int | None:
-        """The socket, unless the connection is encrypted."""
-        return self._stream.socket.fileno() if type(self._stream) is trio.SocketStream else None
-
-    @property
     def is_encrypted(self) -> bool:
         """Whether this is TLS."""
-        return isinstance(self._stream, trio.SSLStream)
+        return self._tls is not None
 
-    async def encrypt(self, context: ssl.SSLContext, *, nothing_waits: bool) -> None:
-        """Switch to TLS. `nothing_waits` confirms that no unencrypted data is buffered (CVE-2021-23214)."""
+    async def encrypt(self, context: ssl.SSLContext, *, nothing_waits: bool = True) -> None:
+        """Switch to TLS. `nothing_waits` confirms that no unencrypted data is buffered (CVE-2021-23214).
+
+        Raises `trio.BrokenResourceError` if the handshake fails. Then `close` tells the client why.
+        """
         invariant(not self.is_encrypted, "a connection changes to TLS once")
         if not nothing_waits:
             raise ProtocolViolationError("received unencrypted data after SSL request")
-        self._stream = await encrypted(self._stream, context)
+        tls = self._tls = Tls(context)
+        is_done = False
+        while not is_done:
+            if not (received := await self._receive()):
+                raise trio.BrokenResourceError("the client left during the TLS handshake")
+            try:
+                is_done = tls.shake_hands(bytes(received))
+            except ssl.SSLError as error:
+                raise trio.BrokenResourceError from error
+            await self.send_all(b"")

@@ -222,13 +222,13 @@ class PostgresConnection:
         exchange, session, rounds = self._exchange, self._session, self._rounds
         if any(self._portals):  # Those with names may have to end with the transaction.
             return
-        descriptor, may_lend = exchange.descriptor, False
+        socket, may_lend = exchange.socket, False
         while exchange.is_drained and not session.has_signals:
             if exchange.replies:
                 await exchange.flush()
                 continue
-            if may_lend and self._switchboard is not None and descriptor is not None:
-                await self._lend(self._switchboard, Line(descriptor, session.connection, rounds))
+            if may_lend and self._switchboard is not None and socket is not None:
+                await self._lend(self._switchboard, Line(socket, session.connection, rounds))
                 may_lend = False
             elif await self._serve_round():
                 may_lend = True
@@ -260,11 +260,11 @@ class PostgresConnection:
             await switchboard.serve(line)
         finally:
             exchange.recall = None
-            exchange.replies += line.unsent
         if line.reply is not None:
             self._session.put_back(line.reply)
         if line.received:
             exchange.put_back(line.received)
+        await line.stream.flush()
 
     async def _finish_round(self) -> None:
         portal = self._rounds.take_portal() or unreachable("a round is running")

@@ -20,8 +20,9 @@ from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES
 from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import SqlError
 from mynode.postgres import replies
+from mynode.postgres.client_stream import RECEIVE_BYTES
 from mynode.postgres.copy_data import CopyWriter, Fields, TextReader, reader_for
-from mynode.postgres.exchange import RECEIVE_BYTES, Exchange
+from mynode.postgres.exchange import Exchange
 from mynode.postgres.formats import Encode, decoder, shape
 from mynode.postgres.long_values import encoded, send_long
 from mynode.postgres.long_work import in_turns

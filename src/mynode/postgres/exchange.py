@@ -10,10 +10,10 @@ from typing import Final, Protocol
 import trio
 
 from mynode.base.errors import ShuttingDownError
+from mynode.postgres.client_stream import RECEIVE_BYTES, ClientStream
 from mynode.postgres.kept_memory import Share
 from mynode.postgres.requests import Close, CopyData, Flush, Request, RequestReader, Sync
 
-RECEIVE_BYTES: Final = 64 * 1024
 SEND_BYTES: Final = 64 * 1024
 READ_AT_ONCE: Final = 1_000
 """A request can be just a few bytes long, so parsing all that arrive together could take too long."""
@@ -124,9 +124,9 @@ class Exchange:
         return not (self._requests or self._is_stopping) and self._reader.is_between_requests
 
     @property
-    def descriptor(self) -> int | None:
-        """The socket, if its bytes can be read and written directly."""
-        return getattr(self._stream, "descriptor", None)
+    def socket(self) -> ClientStream | None:
+        """The stream, if it can be polled."""
+        return self._stream if isinstance(self._stream, ClientStream) and self._stream.descriptor >= 0 else None
 
     async def receive(self) -> bytes | bytearray | None:
         """The next bytes; empty if the client has left, None if there are replies. Raises `ShuttingDownError`."""

@@ -119,14 +119,16 @@ class PostgresServer:
             with trio.move_on_after(STOP_TIMEOUT_S):
                 await self._all_closed.wait()
 
-    async def serve(self, connection: trio.abc.Stream, opening: AbstractContextManager[object] = _NOTHING) -> None:
+    async def serve(
+        self, connection: trio.abc.Stream | ClientStream, opening: AbstractContextManager[object] = _NOTHING
+    ) -> None:
         """Serve one client until it leaves, or until the node stops. Errors of the connection end it without an
         exception.
 
         Args:
             opening: a context for the start-up, which can cancel it.
         """
-        stream = ClientStream(connection)
+        stream = connection if isinstance(connection, ClientStream) else ClientStream(connection)
         last = b""
         try:
             await self._serve(stream, opening)
@@ -143,7 +145,7 @@ class PostgresServer:
 
     async def _serve(self, stream: ClientStream, opening: AbstractContextManager[object]) -> None:
         reader = RequestReader()
-        user = None
+        start = user = None
         with opening, trio.fail_after(OPENING_TIMEOUT_S):
             start = await self._opening(stream, reader)
             if start is None:

@@ -9,7 +9,6 @@ link to another node, whoever has a reply writes it to the socket, if that needs
 
 from __future__ import annotations
 
-import os
 import selectors
 from contextvars import copy_context
 from functools import partial
@@ -19,7 +18,7 @@ import trio
 
 from mynode.actors.plumbing.mailbox import Reply
 from mynode.actors.plumbing.ports import ClientConnection, SessionPort
-from mynode.postgres.exchange import RECEIVE_BYTES
+from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.rounds import Rounds
 from mynode.session.api import StatementReply, StatementRequest
 
@@ -34,20 +33,17 @@ class Line:
         is_running: whether a round has not been answered.
         received: bytes that are not a round.
         reply: the first reply to the running round, unless it comes from the connection.
-        unsent: replies that the socket has not taken.
+        stream: must be flushed, in case the socket has not taken all replies.
     """
 
-    __slots__ = (
-        "back", "connection", "context", "descriptor", "is_polled", "is_running",
-        "received", "reply", "rounds", "unsent",
-    )  # fmt: skip
+    __slots__ = ("back", "connection", "context", "is_polled", "is_running", "received", "reply", "rounds", "stream")
 
-    def __init__(self, descriptor: int, connection: ClientConnection, rounds: Rounds) -> None:
-        self.descriptor, self.connection, self.rounds = descriptor, connection, rounds
+    def __init__(self, stream: ClientStream, connection: ClientConnection, rounds: Rounds) -> None:
+        self.stream, self.connection, self.rounds = stream, connection, rounds
         self.context = copy_context()
         self.back: Reply[Line] = Reply()
         self.is_polled = self.is_running = False
-        self.received = self.unsent = b""
+        self.received = b""
         self.reply: StatementReply | None = None
 
 
@@ -74,7 +70,7 @@ class Switchboard:
 
     async def serve(self, line: Line) -> None:
         """Take an idle connection, and return when its task is needed."""
-        self._selector.register(line.descriptor, selectors.EVENT_READ, line)
+        self._selector.register(line.stream.descriptor, selectors.EVENT_READ, line)
         self._lines[line] = None
         line.is_polled, line.connection.diversion = True, partial(self._write, line)
         try:
@@ -88,13 +84,13 @@ class Switchboard:
             self._give_back(line)
         elif line.is_polled:
             line.is_polled = False
-            self._selector.unregister(line.descriptor)
+            self._selector.unregister(line.stream.descriptor)
 
     def _give_back(self, line: Line) -> None:
         if not line.back.is_answered:
             if line.is_polled:
                 line.is_polled = False
-                self._selector.unregister(line.descriptor)
+                self._selector.unregister(line.stream.descriptor)
             del self._lines[line]
             line.connection.diversion = None
             line.back.answer(line)
@@ -120,10 +116,7 @@ class Switchboard:
 
     @staticmethod
     def _receive(line: Line) -> StatementRequest | None:
-        try:
-            data = os.read(line.descriptor, RECEIVE_BYTES)
-        except OSError:  # The task reads again, and reports a broken connection in its usual way.
-            return None
+        data = line.stream.receive_nowait()
         try:
             request = line.context.run(line.rounds.request, data)
         except Exception:  # If it comes again in the task, it ends only this connection.
@@ -143,9 +136,5 @@ class Switchboard:
             line.reply = reply
         else:
             line.is_running = False
-            try:
-                line.unsent = data[os.write(line.descriptor, data) :]
-            except OSError:
-                line.unsent = data
-        if data is None or line.unsent or not line.is_polled:
+        if data is None or not line.stream.send_nowait(data) or not line.is_polled:
             self._give_back(line)
