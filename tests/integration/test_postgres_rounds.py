@@ -10,19 +10,20 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from random import Random
 from struct import pack
-from unittest.mock import Mock
+from unittest.mock import Mock, create_autospec
 
 import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
+from mynode.actors.rpc_front import RpcFrontActor
 from mynode.base.security.certificates import Certificates
 from mynode.cluster.admin.certificates import create_ca, create_node
 from mynode.embedded import open_embedded
 from mynode.postgres.rounds import Rounds
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.switchboard import Switchboard
-from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query
+from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query, told
 
 READY = b"Z\0\0\0\5"
 ASK_FOR_TLS = pack("!ii", 8, 80_877_103)
@@ -39,6 +40,20 @@ def unnamed(sql: str, *values: str, describes: bool = True) -> bytes:
     return parse(sql) + execute(*values, describes=describes) + SYNC
 
 
+def limited(sql: str, max_rows: int) -> bytes:
+    return parse(sql) + execute(max_rows=max_rows, describes=True) + SYNC
+
+
+LIMITED = [
+    data
+    for sql in (
+        "SELECT id FROM t WHERE id IN (1, 2) ORDER BY id",
+        "UPDATE t SET v = '' WHERE id IN (1, 2) RETURNING id",
+    )
+    for max_rows in (3, 2, 1, -1)
+    for data in (query("SELECT 1"), limited(sql, max_rows), go_on(max_rows=2) + SYNC, go_on(max_rows=1) + SYNC)
+    if "SELECT" in sql or max_rows == 1
+]
 EXCHANGES = [
     query("CREATE TABLE t (id int PRIMARY KEY, v text, at timestamptz DEFAULT '2020-01-01 00:00+00')"),
     parse("INSERT INTO t VALUES ($1, $2) RETURNING at", "add") + parse("SELECT * FROM t WHERE id = $1", "get") + SYNC,
@@ -91,6 +106,12 @@ EXCHANGES = [
     query("SELECT 1"),
     query("SELECT 1") + query("SELECT 2"),
     query("SELECT 3"),
+    query("BEGIN") + unnamed("SELECT id FROM t WHERE id = $1", "1"),
+    query("COMMIT") + query("SELECT x") + query("SELECT 4"),
+    query("SELECT 1"),
+    query("SELECT 1") + query("") + query("SELECT 5"),
+    *(data for _ in range(3) for data in (query("BEGIN"), *LIMITED, query("ROLLBACK"))),
+    *LIMITED,
 ]
 
 
@@ -129,7 +150,7 @@ async def encrypted(client: trio.SocketStream, ca: Path) -> trio.SSLStream:
 
 async def answer(client: trio.abc.Stream, data: bytes) -> bytes:
     await client.send_all(data)
-    received, count = b"", 2 if data.count(b"Q\0\0\0") == 2 else 1
+    received, count = b"", data.count(b"Q\0\0\0") + data.count(SYNC) or 1
     while received.count(READY) < count or not received[:-1].endswith(READY):
         received += await client.receive_some() or pytest.fail(f"the connection has ended after {received!r}")
     return received
@@ -216,3 +237,42 @@ async def test_a_client_that_ends_tls_gets_the_same_goodbye(tmp_path: Path) -> N
         await answer(client, query("SELECT 1"))
         plain, rest = await client.unwrap()
         assert rest + await plain.receive_some() == b""
+
+
+@pytest.mark.parametrize("begin", ["BEGIN", "SELECT 1"])
+@pytest.mark.parametrize(
+    ("max_rows", "expected", "rest"),
+    [
+        (1, ["1", "s"], ["2", "SELECT 1"]),
+        (2, ["1", "2", "s"], ["SELECT 0"]),
+        (3, ["1", "2", "SELECT 2"], ["SELECT 0"]),
+        (-1, ["1", "2", "SELECT 2"], ["SELECT 0"]),
+    ],
+)
+async def test_a_row_limit_works_as_in_postgresql(tmp_path: Path, begin, max_rows, expected, rest) -> None:
+    async with connected(tmp_path, lends=True) as (_, client):
+        await answer(client, query(begin))
+        for _ in range(3):  # The first run is alone, and opens a cursor in a transaction.
+            replies = await answer(client, limited("SELECT generate_series(1, 2)", max_rows))
+            assert list(told(replies))[1:-1] == expected
+            if begin == "BEGIN":
+                assert list(told(await answer(client, go_on() + SYNC)))[:-1] == rest
+
+
+async def test_what_drivers_send_needs_no_task(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    mixed = message(b"B", b"\0\0", pack("!hhhhiii", 2, 1, 0, 2, 4, 1, 1), b"a", pack("!h", 0))
+    transaction = [
+        query("BEGIN") + limited("SELECT v FROM t WHERE id = 1", 1),  # JDBC's beginning, asyncpg's fetchrow
+        parse("UPDATE t SET v = $2 WHERE id = $1", "", 23, 0) + mixed + go_on() + SYNC,  # psycopg's number and text
+        limited("COMMIT", 1),  # JDBC
+    ]
+    async with connected(tmp_path, lends=True) as (_, client):
+        await answer(client, query("CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'a')"))
+        for _ in range(2):
+            expected = [await answer(client, data) for data in transaction]
+        assert b"UPDATE 1" in expected[1]
+        monkeypatch.setattr(Switchboard, "_give_back", give_back := create_autospec(Switchboard._give_back))
+        monkeypatch.setattr(RpcFrontActor, "_hand_over", hand_over := create_autospec(RpcFrontActor._hand_over))
+        assert [await answer(client, data) for data in transaction] == expected
+        monkeypatch.undo()
+        assert (give_back.call_count, hand_over.call_count) == (0, 0)

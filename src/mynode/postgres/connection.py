@@ -97,6 +97,8 @@ class PostgresConnection:
         self._skips = False
         self._new_bytes = 0
         self._rounds = Rounds(session, self._statements)
+        self._had_rounds = False
+        """Whether a round came before the last other requests. Then the next request is probably a round again."""
         self._is_ready = False
         """Whether the last reply has told the client that it can send the next query."""
         session.driver_statements = self._listed
@@ -222,7 +224,7 @@ class PostgresConnection:
         exchange, session, rounds = self._exchange, self._session, self._rounds
         if any(self._portals):  # Those with names may have to end with the transaction.
             return
-        socket, may_lend = exchange.socket, False
+        socket, may_lend = exchange.socket, self._had_rounds
         while exchange.is_drained and not session.has_signals:
             if exchange.replies:
                 await exchange.flush()
@@ -236,6 +238,7 @@ class PostgresConnection:
                 break
             if session.is_running:
                 await self._finish_round()
+        self._had_rounds = rounds.statement is not None
         if (portal := rounds.take_portal()) is not None:
             self._keep_unnamed(portal)
 
@@ -245,6 +248,8 @@ class PostgresConnection:
         if (request := self._rounds.request(bytes(data))) is None:
             self._exchange.put_back(data)
             return False
+        if self._rounds.rest:
+            self._exchange.put_back(self._rounds.rest)
         self._session.connection.submit((request,))
         reply = await self._session.unchecked_reply()
         if (answer := self._rounds.answer(reply)) is None:
@@ -270,7 +275,7 @@ class PostgresConnection:
         portal = self._rounds.take_portal() or unreachable("a round is running")
         self._exchange.replies += self._rounds.before
         try:
-            await self._runner.finish(portal, is_simple=self._rounds.is_simple)
+            await self._runner.finish(portal, self._rounds.max_rows, is_simple=self._rounds.is_simple)
         except (MyNodeError, StatementFailed) as error:
             if isinstance(error, _ENDS):
                 raise

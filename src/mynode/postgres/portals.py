@@ -5,6 +5,7 @@
 | nothing follows it but Sync         | a normal statement: the client cannot fetch the rows after the limit         |
 | a query in an open transaction      | a cursor of the session (`session.cursors`), which the next Execute continues|
 | another statement in a transaction  | a normal statement: the rows after the limit wait here                       |
+| a short query without a portal name | the same, if the session prefers that (`session.short_statements`)           |
 
 If a client sends many statements at once (a pipeline), the node does not wait for the reply to each of them. Within a
 transaction, ordinary statements run ahead: the session gets them one after another, while this class keeps the messages
@@ -168,12 +169,13 @@ class Portals:
             while portal.rows and (not max_rows or sent < max_rows):
                 self._exchange.replies += portal.rows.popleft()
                 sent += 1
-        self._complete(portal)
+            if portal.completion is _ALL_SENT:
+                portal.completion = Completion(f"SELECT {sent}", sent)
+        self._complete(portal, sent, max_rows)
 
-    async def finish(self, portal: Portal, *, is_simple: bool) -> None:
-        """Send the whole result of a statement that has been started."""
-        await self._receive(portal, 0, is_simple=is_simple)
-        self._complete(portal)
+    async def finish(self, portal: Portal, max_rows: int = 0, *, is_simple: bool) -> None:
+        """Send the result of a statement that has been started."""
+        self._complete(portal, await self._receive(portal, max_rows, is_simple=is_simple), max_rows)
 
     def _start(self, portal: Portal, request: PortalRequest | None = None) -> None:
         statement = portal.statement
@@ -187,15 +189,18 @@ class Portals:
             takes_records=1 not in portal.formats,
         )
 
-    def _complete(self, portal: Portal) -> None:
-        if portal.completion is None or portal.rows:
+    def _complete(self, portal: Portal, sent: int, max_rows: int) -> None:
+        if (completion := portal.completion) is None:
             self._exchange.replies += replies.SUSPENDED
             return
-        for notice in portal.completion.notices:
+        for notice in completion.notices:
             self._exchange.replies += replies.notice(notice)
-        self._exchange.replies += replies.command_complete(portal.completion.tag)
-        if portal.completion.tag.startswith("SELECT"):
+        has_more = portal.rows or is_suspended(completion, sent, max_rows)
+        self._exchange.replies += replies.SUSPENDED if has_more else replies.command_complete(completion.tag)
+        if completion.tag.startswith("SELECT"):
             portal.completion = _ALL_SENT
+        elif completion.notices:
+            portal.completion = replace(completion, notices=())
 
     async def close(self, portal: Portal) -> None:
         """Close the portal and its cursor. (The session replaces an unnamed cursor by the next one.)"""
@@ -281,6 +286,11 @@ class Portals:
         portal.statement.known_columns = columns
         if columns or not is_simple:
             portal.encoders = self.tell_columns(columns, portal.formats)
+
+
+def is_suspended(completion: Completion, sent: int, max_rows: int) -> bool:
+    """Whether a query has reached its row limit. PostgreSQL does not look whether more rows follow."""
+    return 0 < max_rows == sent and completion.tag.startswith("SELECT")
 
 
 def _is_query(portal: Portal, reply: StatementReply) -> bool:

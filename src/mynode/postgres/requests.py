@@ -479,7 +479,7 @@ _PARSERS: Final[Mapping[int, Callable[[_Fields], Request]]] = {
     ord("P"): _parse_parse,
     ord("B"): _parse_bind,
     ord("D"): lambda fields: Describe(fields.is_portal(), fields.text()),
-    ord("E"): lambda fields: Execute(fields.text(), fields.int32()),
+    ord("E"): lambda fields: Execute(fields.text(), max(0, fields.int32())),
     ord("C"): lambda fields: Close(fields.is_portal(), fields.text()),
     ord("F"): _parse_call,
     ord("H"): lambda _: Flush(),

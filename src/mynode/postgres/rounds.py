@@ -5,6 +5,7 @@
 | Bind, Execute and Sync, perhaps with Describe        | any driver's prepared statement   |
 | the same after Parse of the unnamed statement        | a statement with parameters       |
 | Query with a single statement                        | a statement with literals         |
+| such a Query, and at once the next round             | the BEGIN of JDBC and Npgsql      |
 
 From one round of a statement to the next, only the values of its parameters change. So a `Codec` is made once. It
 compares the bytes around these values, instead of reading them as messages. This module never reports an error and
@@ -23,7 +24,7 @@ from mynode.base.errors import MyNodeError
 from mynode.base.limits import PORTION, SHORT_STATEMENT_CHARS
 from mynode.postgres import replies
 from mynode.postgres.formats import Encode, shape
-from mynode.postgres.portals import Portal, lacks_types
+from mynode.postgres.portals import Portal, is_suspended, lacks_types
 from mynode.postgres.requests import Bind, Describe, Execute, Parse, Request, RequestReader, Sync
 from mynode.postgres.rows import data_rows
 from mynode.postgres.session import PostgresSession
@@ -34,7 +35,7 @@ from mynode.values.sizes import has_long_value
 
 _BIND, _PARSE, _QUERY = b"BPQ"
 _INT32: Final = Struct("!i").unpack_from
-_ENDS: Final[Sequence[list[Request]]] = ([Execute("", 0), Sync()], [Describe(True, ""), Execute("", 0), Sync()])
+_DESCRIBE: Final = [Describe(True, "")]
 _LONGEST_END: Final = 22
 _KEPT: Final = 256
 _DECLINED: Final = (MyNodeError, ValueError, struct_error)
@@ -49,18 +50,19 @@ class Codec:
         rest_bytes: how many of these come after `Bind`.
         formats: those of the result.
         tells_columns: whether the client asks for the columns.
+        max_rows: its limit for the rows; 0 for none.
         before: the replies that come before the result.
     """
 
     __slots__ = (
         "_columns", "_encoders", "_opening",
-        "before", "decoders", "formats", "head", "rest_bytes", "tail", "tells_columns", "types",
+        "before", "decoders", "formats", "head", "max_rows", "rest_bytes", "tail", "tells_columns", "types",
     )  # fmt: skip
 
     def __init__(self, before: bytes, *, tells_columns: bool) -> None:
         self.before, self.tells_columns = before, tells_columns
         self.head = self.tail = b""
-        self.rest_bytes = 0
+        self.rest_bytes = self.max_rows = 0
         self.decoders: Sequence[Callable[[bytes], Value]] = ()
         self.types: tuple[str | None, ...] = ()
         self.formats: tuple[int, ...] = ()
@@ -74,17 +76,18 @@ class Codec:
         end = 1 + _INT32(data, 1)[0]
         if len(data) - end > _LONGEST_END:
             return None
-        requests = _requests(data)
-        bind, others = requests[0] if requests else None, requests[1:]
-        if not (isinstance(bind, Bind) and not bind.portal and others in _ENDS and is_ordinary(statement.sql)):
+        match _requests(data):
+            case [Bind(portal="") as bind, *others, Execute("", max_rows), Sync()] if others in ([], _DESCRIBE):
+                codec = cls(before, tells_columns=bool(others))
+            case _:
+                return None
+        is_wide = len(bind.values) + len(bind.result_formats) > DECODERS_KEPT
+        if is_wide or not is_ordinary(statement.sql) or statement.needs_description(bind):
             return None
-        if len(bind.values) + len(bind.result_formats) > DECODERS_KEPT or statement.needs_description(bind):
-            return None
-        codec = cls(before, tells_columns=isinstance(others[0], Describe))
         codec.head = data[5 : data.index(0, 6) + 5 + 2 * len(bind.formats)]
         codec.tail, codec.rest_bytes = data[end - 2 - 2 * len(bind.result_formats) :], len(data) - end
         codec.decoders, codec.types = statement.decoders_for(bind), statement.parameter_types
-        codec.formats = bind.result_formats
+        codec.formats, codec.max_rows = bind.result_formats, max_rows
         return codec
 
     def values(self, data: bytes) -> Row | None:
@@ -125,9 +128,10 @@ class Rounds:
 
     Attributes:
         statement: that of the last round; None before the first, and after `take_portal`.
+        rest: the bytes after the last round.
     """
 
-    __slots__ = ("_codec", "_offset", "_outcome", "_query", "_session", "_statements", "_values", "statement")
+    __slots__ = ("_codec", "_offset", "_outcome", "_query", "_session", "_statements", "_values", "rest", "statement")
 
     def __init__(self, session: PostgresSession, statements: dict[str, Statement]) -> None:
         self._session = session
@@ -137,9 +141,10 @@ class Rounds:
         self._offset = 0
         self._outcome: tuple[Completion, tuple[ColumnInfo, ...]] | None = None
         self.statement: Statement | None = None
+        self.rest = b""
 
     def request(self, data: bytes) -> StatementRequest | None:
-        """If the bytes are exactly one round, its request, which the caller must submit. Otherwise nothing changes."""
+        """If the bytes begin with a round, its request, which the caller must submit. Otherwise nothing changes."""
         if not 5 < len(data) <= PORTION or self._session.has_signals:
             return None
         try:
@@ -155,7 +160,7 @@ class Rounds:
             return None
         self._outcome = None
         known = () if codec.tells_columns else statement.known_columns
-        return self._session.request(statement.sql, self._values, codec.types, known, 1 not in codec.formats)
+        return self._session.request(statement.sql, self._values, codec.types, known, codec.formats, codec.max_rows)
 
     def _bind(self, statement: Statement, keeper: Statement, data: bytes, before: bytes) -> bool:
         codec = keeper.codec
@@ -164,7 +169,7 @@ class Rounds:
             if codec is None or (values := codec.values(data)) is None:
                 return False
             keeper.codec = codec
-        self.statement, self._codec, self._values = statement, codec, values[: statement.used]
+        self.statement, self._codec, self._values, self.rest = statement, codec, values[: statement.used], b""
         return True
 
     def _parse(self, data: bytes) -> bool:
@@ -180,14 +185,14 @@ class Rounds:
         return True
 
     def _read_query(self, data: bytes) -> bool:
-        if not _INT32(data, 1)[0] == len(data) - 1 == data.index(0, 5):
+        if (end := _INT32(data, 1)[0]) != data.index(0, 5):
             return False
-        located = _only_statement(data[5:-1].decode())
+        located = _only_statement(data[5:end].decode())
         if located is None or not is_ordinary(located[1]):
             return False
         self._offset, sql = located
         self._statements.pop("", None)
-        self.statement, self._codec, self._values = Statement(sql), self._query, ()
+        self.statement, self._codec, self._values, self.rest = Statement(sql), self._query, (), data[end + 1 :]
         return True
 
     def answer(self, reply: StatementReply) -> bytes | None:
@@ -200,7 +205,12 @@ class Rounds:
             return None
         if not (codec.tells_columns or columns == (statement.known_columns or columns)):
             return None
-        if has_long_value(reply.rows):
+        tag: str | None = completion.tag
+        if codec.max_rows:
+            if len(reply.rows) > codec.max_rows or completion.tag.startswith("PORTAL"):
+                return None
+            tag = None if is_suspended(completion, len(reply.rows), codec.max_rows) else tag
+        if reply.rows and has_long_value(reply.rows):
             return None
         try:
             result = codec.result(columns, reply.rows)
@@ -211,7 +221,7 @@ class Rounds:
         if codec.tells_columns:
             statement.known_columns = columns
         self._outcome = completion, columns
-        return result + _ending(completion.tag, status)
+        return result + _ending(tag, status)
 
     @property
     def is_simple(self) -> bool:
@@ -227,6 +237,11 @@ class Rounds:
     def before(self) -> bytes:
         """The replies of the last round that come before its result."""
         return self._codec.before
+
+    @property
+    def max_rows(self) -> int:
+        """The last round's limit for the rows; 0 for none."""
+        return self._codec.max_rows
 
     def take_portal(self) -> Portal | None:
         """The unnamed portal as the last round has bound it; None if there was no round since the last call."""
@@ -266,5 +281,5 @@ def _unnamed(data: bytes) -> Statement | None:
 
 
 @lru_cache(_KEPT)
-def _ending(tag: str, status: TransactionStatus) -> bytes:
-    return replies.command_complete(tag) + replies.ready(status)
+def _ending(tag: str | None, status: TransactionStatus) -> bytes:
+    return (replies.SUSPENDED if tag is None else replies.command_complete(tag)) + replies.ready(status)

@@ -232,9 +232,15 @@ class PostgresSession:
         self.connection.submit([request])
 
     def request(
-        self, sql: str, parameters: Row, types: TypeNames, known: tuple[ColumnInfo, ...], takes_records: bool
+        self,
+        sql: str,
+        parameters: Row,
+        types: TypeNames,
+        known: tuple[ColumnInfo, ...],
+        formats: tuple[int, ...],
+        max_rows: int,
     ) -> StatementRequest:
-        """Like `start` while no statement runs, but the caller submits the request."""
+        """Like `start` for the unnamed portal while no statement runs, but the caller submits the request."""
         self._sequence = sequence = self._sequence + 1
         return StatementRequest(
             self._id,
@@ -244,9 +250,10 @@ class PostgresSession:
             NO_TIMEOUT_MS,
             False,
             0,
+            portal=Portal("", max_rows, False) if max_rows and self.is_in_transaction else None,
             parameter_types=types,
             known_columns=known,
-            takes_records=takes_records,
+            takes_records=1 not in formats,
         )
 
     def accept(self, reply: StatementReply, status: TransactionStatus) -> bool:

@@ -97,7 +97,11 @@ class Statement:
     def _lacks_types(self, formats: Sequence[int]) -> bool:
         oids = self.declared
         has_more = bool(oids) and f"${len(oids)}" not in self.sql
-        return has_more or (any(formats) and (len(oids) < len(formats) or not all(map(type_of_oid, oids))))
+        if has_more or not any(formats):
+            return has_more
+        return len(oids) < len(formats) or any(
+            not type_of_oid(oid) and (oid or format_) for oid, format_ in zip(oids, formats, strict=False)
+        )
 
     def decoders_for(self, bind: Bind) -> Sequence[Callable[[bytes], Value]]:
         """What reads each of these parameters. Raises `ProtocolViolationError` or `ParameterCountError`."""

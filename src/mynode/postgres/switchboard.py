@@ -31,7 +31,7 @@ class Line:
     Attributes:
         context: the session's settings, by which values are read and written.
         is_running: whether a round has not been answered.
-        received: bytes that are not a round.
+        received: bytes that are not a round, or that follow the running one.
         reply: the first reply to the running round, unless it comes from the connection.
         stream: must be flushed, in case the socket has not taken all replies.
     """
@@ -104,10 +104,9 @@ class Switchboard:
             while ready:
                 for key, _ in ready:
                     line: Line = key.data
-                    if line.is_running or (request := self._receive(line)) is None:
+                    if line.is_running or (request := self._begin(line, line.stream.receive_nowait())) is None:
                         self.recall(line)
                     else:
-                        line.is_running = True
                         statements.append((line.connection, request))
                 # Reading several took long enough for more to arrive. This ends, as no line is read twice.
                 ready = selector.select(0) if len(ready) > 1 else []
@@ -115,8 +114,7 @@ class Switchboard:
                 self._sessions.submit_each(statements)
 
     @staticmethod
-    def _receive(line: Line) -> StatementRequest | None:
-        data = line.stream.receive_nowait()
+    def _begin(line: Line, data: bytes) -> StatementRequest | None:
         try:
             request = line.context.run(line.rounds.request, data)
         except Exception:  # If it comes again in the task, it ends only this connection.
@@ -124,12 +122,14 @@ class Switchboard:
             request = None
         if request is None:
             line.received = data
+        else:
+            line.is_running, line.received = True, line.rounds.rest
         return request
 
     def _write(self, line: Line, reply: StatementReply | None) -> None:
         try:
             data = None if reply is None else line.context.run(line.rounds.answer, reply)
-        except Exception:  # as in `_receive`
+        except Exception:  # as in `_begin`
             log.exception("internal error")
             data = None
         if data is None:
@@ -138,3 +138,8 @@ class Switchboard:
             line.is_running = False
         if data is None or not line.stream.send_nowait(data) or not line.is_polled:
             self._give_back(line)
+        elif line.received:
+            if (request := self._begin(line, line.received)) is None:
+                self._give_back(line)
+            else:
+                self._sessions.submit_each([(line.connection, request)])

@@ -56,6 +56,7 @@ class StatementRequest(Frozen):
         declared: if given, the statement is only described. These are the names of its first parameters' types, or None
             where the statement decides. The reply has the columns of the result, and the types of all parameters.
         portal: asks for a portion of the rows. It is ignored unless the statement is a query in an open transaction.
+            Without a name, a short query may return all its rows instead, with the usual command tag.
         parameter_types: the names of the types that the client has declared for its parameters, or that the node has
             told it; None where the statement and the value decide.
         runs_ahead: whether the statement was sent before the final reply to the last one. It is refused unless that one

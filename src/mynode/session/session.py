@@ -301,7 +301,9 @@ class Session:
     def if_short(self, request: StatementRequest) -> StatementCounts | None:
         """The statement's counts, if it should be tried in a batch. Never in a failed or lost transaction."""
         data, sql = self.data, request.sql
-        if request.is_retry or request.more or request.portal or not request.timeout_ms or data.temporary:
+        if request.is_retry or request.more or not request.timeout_ms or data.temporary:
+            return None
+        if request.portal is not None and (request.portal.name or request.portal.goes_on):
             return None
         if request.state is not None or request.declared is not None or data.state.settings.is_tracing:
             return None
