@@ -196,6 +196,14 @@ async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[st
         + "INSERT INTO u (n) VALUES (setval('u_id_seq', 50)); " * 2
         + "SELECT id FROM u ORDER BY id",
         "INSERT INTO t SELECT generate_series(1, 3); SELECT 1 / (3 - id) FROM t",
+        "ROLLBACK; BEGIN; SAVEPOINT a; SET TRANSACTION READ ONLY; RELEASE a; INSERT INTO t VALUES (1); RELEASE a",
+        "INSERT INTO t VALUES (1); SAVEPOINT a; RELEASE b; SAVEPOINT c; ROLLBACK TO a; RELEASE a; BEGIN",
+        "SET LOCAL timezone = 'Asia/Tokyo'; SHOW timezone; COMMIT AND CHAIN; SHOW timezone; SET timezone = 'x'",
+        "SET a.b = 1; SET LOCAL a.b = 2; COMMIT; SHOW a.b; BEGIN; RESET ALL; SHOW a.b; ROLLBACK; SHOW a.b; ABORT",
+        "DECLARE c CURSOR FOR SELECT 1; CLOSE c; CLOSE ALL; UNLISTEN *; CLOSE c",
+        "ROLLBACK; START TRANSACTION READ ONLY, ISOLATION LEVEL READ COMMITTED; SHOW transaction_isolation",
+        "COMMIT; SAVEPOINT a; WITH n AS (INSERT INTO t VALUES (1) RETURNING id) SELECT * FROM n; VALUES (1)",
+        "WITH n AS (INSERT INTO t VALUES (1) RETURNING id) SELECT * FROM n; WITH n AS (SELECT 1) SELECT * FROM n",
     ],
 )
 async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
@@ -209,6 +217,19 @@ async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
     assert short
     monkeypatch.setattr(Session, "run_short", lambda *_: None)
     assert await answers() == with_shortcut
+
+
+async def test_what_frameworks_send_around_their_queries_is_short(short: list[str], autojump_clock: MockClock) -> None:
+    script = (
+        'BEGIN READ WRITE; SAVEPOINT "s1_x1"; SET LOCAL lock_timeout = 10; WITH n AS (SELECT 1) SELECT * FROM n; '
+        'RELEASE SAVEPOINT "s1_x1"; SAVEPOINT "s1_x2"; ROLLBACK; CLOSE ALL; UNLISTEN *; RESET ALL'
+    )
+    async with crowd_on(1) as crowd:
+        short.clear()
+        await crowd.script(0, script)
+        assert short == script.split("; ")
+        counted = await crowd.script(0, "SELECT query, calls FROM pg_stat_statements WHERE query ~ 'SAVE' ORDER BY 1")
+        assert counted == [[("RELEASE SAVEPOINT $1", 1), ("SAVEPOINT $1", 2)]]
 
 
 def test_only_repeated_failures_keep_a_statement_out_of_batchs() -> None:

@@ -511,7 +511,7 @@ class RpcFrontActor:
         except StopIteration as stop:
             reply = stop.value
         except MyNodeError as error:
-            reply = session.session.short_failed(statement.request, error)
+            reply = session.session.short_failed(statement.request, statement.counts, error)
         except Exception as error:  # If it comes again when the statement runs alone, the client gets it.
             log.error("internal error", sql=statement.counts.text, exception=without_message(error))
         else:

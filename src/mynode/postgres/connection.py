@@ -13,8 +13,8 @@ After an error in the extended protocol, all requests up to the client's next `S
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Sequence
+from functools import lru_cache, partial
 from itertools import repeat
 from typing import Final, assert_never
 
@@ -74,6 +74,7 @@ log = structlog.get_logger(__name__)
 _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 """After these errors, the connection ends."""
 _COUNTED_BYTES: Final = 128 * KIB
+_REMEMBERED_CHARS: Final = 256
 _CURSOR: Final = Statement("SELECT 1")
 """Stands for the query of an SQL cursor, which is already open."""
 _OF_UNNAMED_PORTAL: Final = (Execute("", 0), Describe(True, ""))
@@ -296,7 +297,8 @@ class PostgresConnection:
     async def _query(self, sql: str) -> None:
         await self._close("", is_portal=True)
         self._statements.pop("", None)
-        statements = await in_turns(len(sql), partial(_checked_statements, sql))
+        check = _remembered_statements if len(sql) <= _REMEMBERED_CHARS else _checked_statements
+        statements = await in_turns(len(sql), partial(check, sql))
         if not statements:
             self._exchange.replies += replies.EMPTY_QUERY
         for number, (offset, text) in enumerate(statements, 1):
@@ -484,7 +486,7 @@ class PostgresConnection:
         self._ready()
 
 
-def _checked_statements(sql: str) -> list[tuple[int, str]]:
+def _checked_statements(sql: str) -> Sequence[tuple[int, str]]:
     """The statements of a text, each with the number of characters before it.
 
     Raises `StatementFailed` if one of them has a syntax error: then none of them may run.
@@ -497,6 +499,10 @@ def _checked_statements(sql: str) -> list[tuple[int, str]]:
             except SqlError as error:
                 raise StatementFailed(ErrorInfo.of(error)).moved(offset) from error
     return statements
+
+
+_remembered_statements: Final = lru_cache(64)(_checked_statements)
+"""Connection pools send the same text each time they take a connection back."""
 
 
 def _with_trace_comment(sql: str, statements: list[tuple[int, str]]) -> list[tuple[int, str]]:

@@ -336,6 +336,8 @@ class SessionData:
         """
         settings = self.state.settings.without_local()
         if self.block is not None:
+            if settings is not self.block.settings and settings == self.block.settings:
+                settings = self.block.settings  # It has its cached values already.
             self.use(self.block.settings)
             self.block = None
             self.cursors.end_transaction()

@@ -29,7 +29,7 @@ from mynode.session.data import SessionRegistry
 from mynode.session.effects import Limit, OpenView
 from mynode.session.explicit import ExplicitTransactions
 from mynode.session.runner import Runner, as_of
-from mynode.session.short_statements import BEGINS, ENDS, ShortStatements, ShortSteps
+from mynode.session.short_statements import SHORT_WORDS, ShortStatements, ShortSteps
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, open_view
@@ -90,7 +90,7 @@ class Session:
         self._autocommit = Autocommit(runner, random)
         self._explicit = ExplicitTransactions(runner)
         self._cursors = CursorControl(runner)
-        self._short = ShortStatements(runner, self._explicit, engine, registry.shared, random)
+        self._short = ShortStatements(runner, self._explicit, self._run, engine, registry.shared, random)
         self.data.locks.session = session_id
         self._state_control = StateControl(runner, self._autocommit, engine)
 
@@ -313,7 +313,7 @@ class Session:
         if request.transaction not in (None, block.number if block else 0) or (block and block.status is not _OPEN):
             return None
         counts = self._registry.statistics.known(sql) if len(sql) <= SHORT_STATEMENT_CHARS else None
-        if counts is None or (counts.kind == "other" and sql not in (ENDS if block else BEGINS)):
+        if counts is None or counts.word not in SHORT_WORDS:
             return None
         if counts.detours:
             counts.detours -= 1
@@ -325,9 +325,11 @@ class Session:
         self.began(request)
         return self._short.run(request, counts)
 
-    def short_failed(self, request: StatementRequest, error: MyNodeError) -> StatementReply | None:
+    def short_failed(
+        self, request: StatementRequest, counts: StatementCounts, error: MyNodeError
+    ) -> StatementReply | None:
         """What the steps of `run_short` would have returned, if they raise this error."""
-        return self._short.failed(request, error)
+        return self._short.failed(request, counts, error)
 
     def is_unsure(self, request: StatementRequest) -> bool:
         """Whether the statement has come back from a batch that may still commit it."""

@@ -159,8 +159,8 @@ class Settings:
 
         The session stays in its database, because connection pools send RESET ALL between two users of a connection.
         """
-        remaining = {name: value for name, value in self.session.items() if name in kept}
-        return replace(self, session={**self.initial, **remaining}, local={})
+        session = {**self.initial, **{name: value for name, value in self.session.items() if name in kept}}
+        return replace(self, session=session, local={}) if self.local or session != self.session else self
 
     @cached_property
     def changed(self) -> Mapping[str, str]:

@@ -7,6 +7,7 @@
 | a query or a write in a transaction  | here, by the usual coordinator   | its fresh view, its lock message   |
 | COMMIT of a small transaction        | in the batcher                   | its entry                          |
 | BEGIN, ROLLBACK, any other COMMIT    | here                             |                                    |
+| SAVEPOINT, SET and the like          | here, by their usual steps       |                                    |
 """
 
 from __future__ import annotations
@@ -37,14 +38,16 @@ from mynode.session.batch_messages import (
     Returned,
     Settled,
 )
-from mynode.session.effects import AwaitFreshView, OpenEarlyView, OpenView, RunInBatch, Unconfirmed
-from mynode.session.explicit import BEGUN, COMMITTED, ENCODED_COMMIT, ROLLED_BACK, ExplicitTransactions, lost_conflict
+from mynode.session.effects import AwaitFreshView, Emit, OpenEarlyView, OpenView, RunInBatch, Unconfirmed
+from mynode.session.explicit import BEGUN, COMMITTED, ENCODED_COMMIT, ExplicitTransactions, lost_conflict
 from mynode.session.runner import Runner
+from mynode.session.settings import AUTHORIZATION, DATABASE, REPLICATION_ROLE, ROLE
 from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, decode_result, open_view
 from mynode.session.transaction_block import TransactionBlock
-from mynode.sql.engine import SqlEngine
+from mynode.sql.engine import ParsedStatement, SqlEngine
+from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Level, Submission
 from mynode.transactions.large_commits import needs_staging
 from mynode.values.packing import pack
@@ -53,18 +56,26 @@ from mynode.values.sizes import has_long_value
 T = TypeVar("T")
 ShortSteps: TypeAlias = Steps[StatementReply | None]
 
-
-def _spellings(*statements: str) -> frozenset[str]:
-    return frozenset(text + end for each in statements for text in (each, each.lower()) for end in ("", ";"))
-
-
-BEGINS: Final[dict[str, str | None]] = {
-    **dict.fromkeys(_spellings("BEGIN", "BEGIN TRANSACTION", "START TRANSACTION")),
-    **{text: level.value for level in Level for text in _spellings(f"BEGIN ISOLATION LEVEL {level.value.upper()}")},
-}
-"""What drivers send, and the level that it asks for. Other spellings run alone."""
-_ROLLBACKS: Final = _spellings("ROLLBACK")
-ENDS: Final = _spellings("COMMIT", "END") | _ROLLBACKS
+_QUERIES: Final = frozenset(("select", "with", "values", "(select"))
+_CONTROL: Final = frozenset(
+    [
+        "begin",
+        "start",
+        "commit",
+        "end",
+        "rollback",
+        "abort",
+        "savepoint",
+        "release",
+        "set",
+        "reset",
+        "close",
+        "unlisten",
+    ]
+)
+SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete"}
+"""How the statements begin that may be short."""
+_NEED_CATALOG: Final = (AUTHORIZATION, DATABASE, REPLICATION_ROLE, ROLE)
 _EARLY: Final = OpenEarlyView()
 _FRESH: Final = AwaitFreshView()
 _READ_COMMITTED: Final = Level.READ_COMMITTED
@@ -75,15 +86,25 @@ _decode_tag: Final = lru_cache(256)(decode_result)
 class ShortStatements:
     """Runs the short statements of one session.
 
+    Args:
+        usual_steps: those of a statement that runs alone.
+
     Its driver can end any wait by throwing `NeedsSessionError`. Invariant: when the steps return None, the statement
     has left nothing behind but a read set, and `Runner.submission` tells whether a batch may still commit it.
     """
 
-    __slots__ = ("_data", "_engine", "_explicit", "_no_numbers", "_runner", "_shared", "_shortcut")
+    __slots__ = ("_data", "_engine", "_explicit", "_no_numbers", "_runner", "_shared", "_shortcut", "_usual_steps")
 
     def __init__(
-        self, runner: Runner, explicit: ExplicitTransactions, engine: SqlEngine, shared: Shared, random: Random
+        self,
+        runner: Runner,
+        explicit: ExplicitTransactions,
+        usual_steps: Callable[[StatementRequest, ParsedStatement], Steps[None]],
+        engine: SqlEngine,
+        shared: Shared,
+        random: Random,
     ) -> None:
+        self._usual_steps = usual_steps
         self._runner = runner
         self._data = runner.data
         self._explicit = explicit
@@ -94,25 +115,43 @@ class ShortStatements:
 
     def run(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         """The steps of a statement. They return its only reply, or None if it must run alone; see also `failed`."""
-        block, kind = self._data.block, counts.kind
+        block, word = self._data.block, counts.word
         if block is not None:
-            return self._end(request, block) if kind == "other" else self._in_block(request, counts, block)
+            return self._control(request) if word in _CONTROL else self._in_block(request, counts, block)
         if self._data.needs_defaults:
             return self._with_defaults(request, counts)
-        if kind == "select":
+        if word in _QUERIES:
             return self._read(request, counts)
-        return self._begin(request) if kind == "other" else self._write(request, counts)
+        return self._control(request) if word in _CONTROL else self._write(request, counts)
 
-    def failed(self, request: StatementRequest, error: MyNodeError) -> StatementReply | None:
+    def failed(self, request: StatementRequest, counts: StatementCounts, error: MyNodeError) -> StatementReply | None:
         """The reply to a statement whose steps have raised this error; None if it must run alone."""
         block = self._data.block
         if isinstance(error, NeedsSessionError) or self._runner.is_unsure(request):
             return None
-        if request.sql in ENDS:
+        if counts.word in ("commit", "end"):
             self._data.end_block()
         elif block is not None:
             block.fail()
         return self._runner.error(request, error, retryable=error.retryable and block is None).reply
+
+    def _control(self, request: StatementRequest) -> ShortSteps:
+        try:
+            parsed = self._engine.parse(request.sql)
+        except SqlError:
+            return None
+        control, block = parsed.control, self._data.block
+        if type(control) is ast.Begin and block is None:
+            self._explicit.begin(request.sequence, control.isolation, control.is_read_only)
+            return self._runner.reply(request, BEGUN, request.floor)
+        if type(control) is ast.Commit:
+            return None if block is None or control.chains else (yield from self._commit(request, block))
+        if not _is_immediate(control):
+            return None
+        send, answer = self._usual_steps(request, parsed).send, None
+        while type(effect := self._data.variables().run(send, answer)) is not Emit:
+            answer = yield effect
+        return effect.reply
 
     # --- outside a transaction ----------------------------------------------------------------------------------------
 
@@ -121,11 +160,6 @@ class ShortStatements:
         data.take_defaults(view, self._engine.catalog(view))
         data.locks.timeout_ms = data.state.settings.lock_timeout_ms
         return None if data.is_tracing else (yield from self.run(request, counts))
-
-    def _begin(self, request: StatementRequest) -> ShortSteps:
-        yield from ()
-        self._explicit.begin(request.sequence, BEGINS[request.sql])
-        return self._runner.reply(request, BEGUN, request.floor)
 
     def _read(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         result, version = yield from _on_fresh_view(partial(self._query, request))
@@ -248,11 +282,8 @@ class ShortStatements:
             data.last_numbers = numbers.last
         return result
 
-    def _end(self, request: StatementRequest, block: TransactionBlock) -> ShortSteps:
+    def _commit(self, request: StatementRequest, block: TransactionBlock) -> ShortSteps:
         data, coordinator = self._data, block.coordinator
-        if request.sql in _ROLLBACKS:
-            data.end_block()
-            return self._runner.reply(request, ROLLED_BACK, request.floor)
         if block.deferral.has_notes or data.cursors.by_name:
             return None
         version = request.floor if coordinator is None else coordinator.transaction.version
@@ -275,6 +306,15 @@ class ShortStatements:
             data.locks.release_all(is_committed=answer.numbers is not None)
         data.use(data.end_block())
         return self._runner.reply(request, COMMITTED, version)
+
+
+def _is_immediate(control: object) -> bool:
+    """Whether the usual steps are quick, and wait at most for a view, before they change anything."""
+    if type(control) is ast.SetVariable:
+        return control.name not in _NEED_CATALOG
+    if type(control) is ast.SetTransaction:
+        return control.snapshot is None
+    return type(control) in (ast.Rollback, ast.Savepoint, ast.Release, ast.CloseCursor, ast.Unlisten)
 
 
 def _on_fresh_view(query: Callable[[ReadView], T]) -> Steps[tuple[T, Version]]:

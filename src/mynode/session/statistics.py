@@ -5,10 +5,13 @@ are ever shown:
 
     SELECT name FROM users WHERE id = 7 AND password = 'x'
     SELECT name FROM users WHERE id = $1 AND password = $2
+
+The names of savepoints are replaced too, since frameworks invent a new one each time.
 """
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from math import inf
 from typing import Final
@@ -20,14 +23,17 @@ from mynode.sql.syntax.similar import shape_of, without_literals
 STATEMENTS_KEPT: Final = 5_000
 _MOST_DETOURS: Final = 256
 _SOON_CALLS: Final = 32
+_WORD_CHARS: Final = 20
+_KINDS: Final = frozenset(KINDS)
+_SAVEPOINT: Final = re.compile(r'((?:RELEASE |ROLLBACK TO )?SAVEPOINT) (?:"\w+"|\w+);?', re.IGNORECASE)
 
 
 @dataclass(slots=True, eq=False)
 class StatementCounts:
-    """The runs of similar statements. `kind` is a key of `Measures.statements`."""
+    """The runs of similar statements. `word` is their first one, in lower case."""
 
     text: str
-    kind: str
+    word: str
     calls: int = 0
     errors: int = 0
     rows: int = 0
@@ -64,23 +70,17 @@ class Statistics:
         """The counts for this statement and similar ones."""
         found = self._known.get(sql)
         if found is None:
-            shape = shape_of(sql)
-            key = sql if shape is None else shape.key
-            found = self._known.get(key)
+            found = self._known.get(key := _key_of(sql))
             if found is None:
-                text = without_literals(sql)
-                kind = text.partition(" ")[0].lower()
-                found = self._known.get(text) or StatementCounts(text, kind if kind in KINDS else "other")
+                text = key if _SAVEPOINT.fullmatch(sql) else without_literals(sql)
+                found = self._known.get(text) or StatementCounts(text, text.partition(" ")[0][:_WORD_CHARS].lower())
                 for name in {key, text}:
                     self._known.put(name, len(name), found)
         return found
 
     def known(self, sql: str) -> StatementCounts | None:
         """Like `counts_of`, but None if no similar statement has run."""
-        found = self._known.get(sql)
-        if found is None and (shape := shape_of(sql)) is not None:
-            return self._known.get(shape.key)
-        return found
+        return self._known.get(sql) or self._known.get(_key_of(sql))
 
     def add(self, counts: StatementCounts, seconds: float, rows: int, sqlstate: str | None) -> None:
         """Count a statement that has ended. `sqlstate` is its error code, if it failed."""
@@ -90,11 +90,20 @@ class Statistics:
         counts.total_s += seconds
         if not counts.least_s <= seconds <= counts.most_s:
             counts.least_s, counts.most_s = min(counts.least_s, seconds), max(counts.most_s, seconds)
-        self._measures.statements[counts.kind].add(seconds)
+        kind = counts.word if counts.word in _KINDS else "other"
+        self._measures.statements[kind].add(seconds)
         if sqlstate is not None:
             counts.errors += 1
-            self._measures.errors[counts.kind, sqlstate] += 1
+            self._measures.errors[kind, sqlstate] += 1
 
     def all(self) -> list[StatementCounts]:
         """The counts of all statements."""
         return list({id(counts): counts for counts in self._known.entries()}.values())
+
+
+def _key_of(sql: str) -> str:
+    """The same for similar statements, as far as that can be seen without tokenizing."""
+    if (savepoint := _SAVEPOINT.fullmatch(sql)) is not None:
+        return f"{savepoint[1]} $1"
+    shape = shape_of(sql)
+    return sql if shape is None else shape.key
