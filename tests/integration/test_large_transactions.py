@@ -14,6 +14,7 @@ from mynode.mvcc import keyspace
 from mynode.relation.index_check import check_indexes
 from mynode.session.api import CancelRequest, short_id
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.crowd import watch_shortcut
 
 ROWS = 600
 LOAD = f"INSERT INTO t SELECT g, g * 7 % {ROWS}, 0 FROM generate_series(1, {ROWS}) g"
@@ -356,3 +357,15 @@ async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch):
         await one.execute(LOAD)
         assert len(lags) > 10
         assert max(lags[1:]) <= 3
+
+
+@pytest.mark.parametrize("first", ["SELECT 1", "DELETE FROM t WHERE id = 0", "SAVEPOINT s"])
+async def test_a_transaction_can_grow_large_after_a_short_statement(first, monkeypatch, autojump_clock):
+    short = watch_shortcut(monkeypatch)
+    async with three_nodes() as (cluster, one, other):
+        staged = at_proposal(monkeypatch, cluster.nodes[await cluster.leader() % 3 + 1], StageCommand, 1)
+        for sql in ("BEGIN", first, LOAD, "COMMIT"):
+            await one.execute(sql)
+        assert first in short
+        assert staged.is_set()
+        assert await other.execute(TOTALS) == [(ROWS, 0)]

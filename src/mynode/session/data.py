@@ -224,8 +224,13 @@ class SessionData:
         use_search_path(self.search_path)
         ROW_SECURITY.set(self.state.settings.has_row_security)
         IS_REPLICA.set(self.state.settings.is_replica)
+        use_allowance(self.allowance)
+
+    @property
+    def allowance(self) -> Allowance:
+        """The memory and the files that its statements and transactions may use."""
         usual, limits = self._others.allowance, self.state.settings.work_limits
-        use_allowance(usual if limits is None else Allowance(usual.files, usual.total_bytes, *limits))
+        return usual if limits is None else Allowance(usual.files, usual.total_bytes, *limits)
 
     def variables(self) -> Context:
         """A context with these variables, for use in any task. The session must not have temporary tables."""

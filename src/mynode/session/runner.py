@@ -61,7 +61,6 @@ from mynode.sql.binding.privileges import current_role, hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext, Export
 from mynode.sql.execution.output import KeptBatches
-from mynode.sql.execution.work_memory import allowance
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 from mynode.values.sizes import has_long_value
@@ -182,7 +181,7 @@ class Runner:
         """The coordinator for a new transaction."""
         data = self.data
         if self._engine.numbers.source.is_available():  # All nodes can apply a staged transaction.
-            allowed = allowance()
+            allowed = data.allowance
             transaction.writes.use_files(allowed.files, allowed.work_bytes)
         return Coordinator(transaction, level, data.locks, self._engine.committed_catalog, data.advisory)
 
