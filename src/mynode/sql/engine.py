@@ -92,7 +92,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import SessionControl, TransactionControl
 from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import parse, parse_stored_query
-from mynode.sql.syntax.similar import General, Opening, Shape, general_of, opening_of, shape_of
+from mynode.sql.syntax.similar import General, Opening, Shape, general_of, narrowed, opening_of, shape_of, widened
 from mynode.values.types import JSON, TEXT, Row, SqlType, python_types, uncollated
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
@@ -152,7 +152,8 @@ class SqlEngine:
         self._parsed: RecentlyUsed[str, ParsedStatement] = RecentlyUsed(plan_cache_entries)
         self._prepared: RecentlyUsed[_PreparedKey, PreparedStatement] = RecentlyUsed(plan_cache_entries)
         self._planned: RecentlyUsed[_PlannedKey, _Planned] = RecentlyUsed(plan_cache_entries)
-        self._similar: RecentlyUsed[str, _FirstOfShape | Opening | None] = RecentlyUsed(plan_cache_entries)
+        self._similar: RecentlyUsed[str, Shape | Opening | None] = RecentlyUsed(plan_cache_entries)
+        """By the key of a shape: its first text, until a second one comes."""
         self._catalogs: dict[DatabaseId, KnownCatalog] = {}
         self._changed: tuple[object, Catalog] | None = None
         self.numbers = NumberPool()
@@ -166,7 +167,7 @@ class SqlEngine:
             shape = shape_of(text)
             parsed = (shape and self._parse_as_general(text, shape)) or _parse(text)
             if shape is not None and shape.key not in self._similar:
-                self._similar.put(shape.key, len(shape.key), _FirstOfShape(shape, parsed.ast))
+                self._similar.put(shape.key, len(text), shape)
             self._parsed.put(text, len(text), parsed)
         return parsed
 
@@ -179,18 +180,24 @@ class SqlEngine:
     def _parse_as_general(self, text: str, shape: Shape) -> ParsedStatement | None:
         """Parse the text with its literals as parameters. None if its shape is new or has no such general form."""
         opening = self._similar.get(shape.key)
-        if isinstance(opening, _FirstOfShape):
-            opening = opening_of(opening.shape, opening.tree)
-            self._similar.put(shape.key, len(shape.key), opening)
         if opening is None:
             return None
-        general = general_of(shape, opening)
+        opening = opening_of(opening) if isinstance(opening, Shape) else opening
+        opening = opening and widened(opening, shape)
+        self._similar.put(shape.key, len(text), opening)
+        if opening is None or (general := general_of(shape, opening)) is None:
+            return None
         try:
             statement = self.parse(general.text)
         except SqlError:
-            self._similar.put(shape.key, len(shape.key), None)
+            self._narrow(text)
             return None
         return replace(statement, text=text, general=general)
+
+    def _narrow(self, text: str) -> None:
+        """The general statement of this text is of no use."""
+        if (shape := shape_of(text)) is not None and isinstance(opening := self._similar.get(shape.key), Opening):
+            self._similar.put(shape.key, len(text), narrowed(opening, shape))
 
     def prepare(
         self,
@@ -237,7 +244,7 @@ class SqlEngine:
         prepared = PreparedStatement(planned, convert, value_types, self.catalog, is_read_only=parsed.is_read_only)
         self._prepared.put(key, len(parsed.text), prepared)
         if general is not None:
-            self._similar.put(general.shape, len(general.shape), None)  # Only the exact text has a plan.
+            self._narrow(parsed.text)
         return prepared
 
     def _prepare_as_general(
@@ -245,8 +252,7 @@ class SqlEngine:
     ) -> PreparedStatement | None:
         """Prepare the general statement with these literals.
 
-        None if the exact text needs its own plan, either to get a better plan (`needs_literals`) or to report its
-        error.
+        None if the exact text needs its own plan, either for its literals (`needs_literals`) or to report its error.
         """
         if len(parameters) != general.first - 1:
             return None
@@ -391,13 +397,6 @@ class ParsedStatement(Frozen):
     general: General | None = None
 
 
-class _FirstOfShape(Frozen):
-    """Marks a shape that was seen once. Turning literals into parameters pays only from the second text on."""
-
-    shape: Shape
-    tree: ast.Statement
-
-
 def _parse(text: str) -> ParsedStatement:
     return parsed_from(text, parse(text))
 
@@ -438,7 +437,7 @@ class _Planned(Frozen):
         tables: the tables that it uses.
         views: the keys and the catalog records of the views that it uses.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
-        needs_literals: whether the plan can be better with literals instead of the parameters.
+        needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
         export, insert_all, uses_routines: see `Builder`.
         writes: whether it locks rows, or calls a function that can write, perhaps through a view.
@@ -544,7 +543,7 @@ def _plan(
     assumptions = Assumptions(knowledge.rows if knowledge.is_used else (), source)
     used = tuple(builder.tables.values())
     has_expressions = any(index.expressions for rows in used for index in rows.table.indexes)
-    needs_literals = has_expressions and depends_on_literals(node)
+    needs_literals = parameters.needs_literals or (has_expressions and depends_on_literals(node))
     needs = Needs(tuple(tables.needs.values()))
     calls_writer = any(routine.volatility == "v" for routine, _ in calls)
     writes = calls_writer or bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
@@ -670,7 +669,7 @@ class PreparedStatement:
         is_read_only: whether it cannot change data.
         needs: the privileges that it needs.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
-        needs_literals: whether the plan can be better with literals instead of the parameters.
+        needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         table_ids: the ids of the tables that it uses.
         uses_routines: whether it calls user-defined functions or fires triggers, which can use other tables.
     """

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import re
+from pathlib import Path
+
 import pytest
 
 from mynode.base.sql_errors import InvalidDatetimeError, ParameterCountError
 from mynode.mvcc.transaction import Transaction
 from mynode.sql import engine
-from mynode.sql.syntax.parser import parse
-from mynode.sql.syntax.similar import general_of, opening_of, shape_of
+from mynode.sql.syntax.similar import general_of, opening_of, shape_of, widened
+from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
+from tests.support.sql_script import run_sql_script
+
+SCRIPTS = sorted((Path(__file__).parents[2] / "scripts" / "sql").glob("*.txt"))
 
 
 @pytest.fixture
@@ -20,10 +26,16 @@ def database() -> SqlDatabase:
     return database
 
 
+def wide_opening(shape):
+    """The opening after texts have differed in all their literals."""
+    opening = opening_of(shape)
+    return opening and widened(opening._replace(fixed=dict.fromkeys(opening.fixed, "")), shape)
+
+
 def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
-    """The general statement of a text, and its values."""
+    """The most general statement of a text, and its values."""
     shape = shape_of(text)
-    opening = shape and opening_of(shape, parse(text))
+    opening = shape and wide_opening(shape)
     if not shape or not opening:
         return None
     found = general_of(shape, opening)
@@ -40,8 +52,30 @@ def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
         ("SELECT 1 FROM t WHERE a = $2 AND b IN (3, $1)", ("SELECT 1 FROM t WHERE a = $2 AND b IN ($3, $1)", (3,))),
         ("INSERT INTO t VALUES (1, 'a'), (2, 'b')", ("INSERT INTO t VALUES ($1, $2), ($3, $4)", (1, "a", 2, "b"))),
         (
-            "UPDATE t SET a = a + 1, b = 2 WHERE c < 12345678901",
-            ("UPDATE t SET a = a + 1, b = $1 WHERE c < 12345678901", (2,)),
+            "UPDATE t SET a = a + -1, b = 2.50, c = c -3 WHERE c < 12345678901",
+            ("UPDATE t SET a = a + $1, b = $2, c = c -3 WHERE c < $3", (-1, "2.50", 12345678901)),
+        ),
+        (
+            "SELECT f('a') FROM t WHERE b = 'x'::uuid AND c = DATE 'today' AND d LIKE 'y%' AND (e, f) > (1, 2)",
+            (
+                "SELECT f($1) FROM t WHERE b = $2::uuid AND c = DATE 'today' AND d LIKE $3 AND (e, f) > ($4, $5)",
+                ("a", "x", "y%", 1, 2),
+            ),
+        ),
+        (
+            "SELECT a + 1 FROM t WHERE b = 2 GROUP BY ROLLUP (a, a + 1) HAVING a + 1 > 3",
+            ("SELECT a + 1 FROM t WHERE b = $1 GROUP BY ROLLUP (a, a + 1) HAVING a + 1 > 3", (2,)),
+        ),
+        (
+            r"INSERT INTO t VALUES ('$5 -- /*', 'a\', E'b\\''c')",
+            ("INSERT INTO t VALUES ($1, $2, $3)", ("$5 -- /*", "a\\", "b\\'c")),
+        ),
+        (r"SELECT a FROM t WHERE b = E'\' AND c = ' AND d = 5", None),
+        (r"SELECT a FROM t WHERE b = E'\n' AND d = 5", None),
+        ("SELECT a FROM t WHERE b = E'x'\n'\\' AND c = ' AND d = 5", None),
+        (
+            "SELECT a FROM t WHERE b LIKE'x' AND d = 5 LIMIT 1",
+            ("SELECT a FROM t WHERE b LIKE'x' AND d = $1 LIMIT 1", (5,)),
         ),
         ("SELECT a FROM t WHERE b = X'00' AND c = 5", ("SELECT a FROM t WHERE b = X'00' AND c = $1", (5,))),
         ("SELECT a FROM t ORDER BY 1", None),
@@ -61,6 +95,66 @@ def test_a_third_text_is_neither_parsed_nor_planned(database: SqlDatabase, monke
     monkeypatch.delattr(engine, "_parse")
     monkeypatch.delattr(engine, "_plan")
     assert database.rows("SELECT name FROM t WHERE id = 3") == [("c",)]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT count(*) FROM t WHERE day > '2025-01-0{}'::date",
+        "SELECT count(*) FROM t WHERE upper(name) <> upper('x{}')",
+        "SELECT count(*) FROM t WHERE id > -{0} AND id < {0}.5 + 3 AND id <> 1234567890{0}",
+        "SELECT count(*) FROM t WHERE name NOT LIKE '{}$%' /* a */",
+        "SELECT count(*) FROM t WHERE id <> ALL (ARRAY[1{0}, 2{0}])",
+    ],
+)
+def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, text) -> None:
+    first, second = (database.rows(text.format(number)) for number in (1, 2))
+    monkeypatch.delattr(engine, "_parse")
+    monkeypatch.delattr(engine, "_plan")
+    assert database.rows(text.format(3)) == first == second != [(0,)]
+
+
+def test_a_literal_becomes_a_parameter_when_it_first_differs() -> None:
+    statements, text = engine.SqlEngine(), "SELECT a FROM t WHERE a = {} AND b = '{}' LIMIT {}"
+    parsed = [statements.parse(text.format(*values)) for values in ("1x1", "2x1", "3x2", "3y1", "4x1")]
+    assert [each.general and each.general.text.partition("WHERE ")[2] for each in parsed] == [
+        None,
+        "a = $1 AND b = 'x' LIMIT 1",
+        "a = $1 AND b = 'x' LIMIT 2",
+        "a = $1 AND b = $2 LIMIT 1",
+        "a = $1 AND b = $2 LIMIT 1",
+    ]
+
+
+def test_a_nested_literal_that_must_stay_keeps_no_other_in_the_text(database, monkeypatch) -> None:
+    database.execute("CREATE INDEX ON t (left(name, 1))")
+    text = "SELECT count(*) FROM t WHERE left(name, {}) <> '' AND id <> {}"
+    assert [database.rows(text.format(1 + number % 2, 10 + number)) for number in range(8)] == [[(3,)]] * 8
+    monkeypatch.delattr(engine, "_plan")
+    assert [database.rows(text.format(length, 1)) for length in (1, 2)] == [[(2,)]] * 2
+
+
+def test_the_unit_of_an_interval_comes_from_its_column(database) -> None:
+    database.execute("CREATE TABLE stay (id INTEGER PRIMARY KEY, time INTERVAL DAY TO MINUTE)")
+    for number in range(1, 4):
+        database.execute(f"INSERT INTO stay VALUES ({number}, '{number}')")
+    assert database.rows("SELECT time::text FROM stay ORDER BY id") == [("00:01:00",), ("00:02:00",), ("00:03:00",)]
+
+
+@pytest.mark.parametrize("path", SCRIPTS if IS_SOAK else SCRIPTS[::12], ids=lambda path: path.stem)
+def test_the_golden_scripts_answer_the_same_with_parameters(path, monkeypatch) -> None:
+    """Only a value that does not fit its column has no position in the error, as in PostgreSQL."""
+    parse = engine.SqlEngine.parse
+
+    def parse_as_general(self, text):
+        if "$" not in text and (shape := shape_of(text)) is not None:
+            engine._parse(text)
+            self._similar.put(shape.key, 0, wide_opening(shape))
+        return parse(self, text)
+
+    monkeypatch.setattr(engine.SqlEngine, "parse", parse_as_general)
+    script, caret = path.read_text(), re.compile(r"^LINE \d+: .*\n *\^\n", re.MULTILINE)
+    assert caret.sub("", run_sql_script(script)) == caret.sub("", script)
 
 
 def test_an_error_is_that_of_the_text(database: SqlDatabase) -> None:
@@ -103,5 +197,5 @@ def test_literals_still_find_a_partial_index(database: SqlDatabase, monkeypatch:
 def test_a_last_comment_is_not_a_part_of_the_shape() -> None:
     plain = shape_of("SELECT a FROM t WHERE b = 'x' ")
     assert shape_of("SELECT a FROM t WHERE b = 'x' /*traceparent='00-1'*/;") == plain
-    for text in ("SELECT 1 /* a */ + 2", "SELECT 1 /* a /*/", "SELECT '/* a */', 1", "SELECT 1 /* a */ */"):
+    for text in ("SELECT 1 /* a */ + 2", "SELECT 1 /* a /*/", "SELECT 1, 'a /* ' */", "SELECT 1 /* a */ */"):
         assert shape_of(text) is None

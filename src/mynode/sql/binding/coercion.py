@@ -49,8 +49,9 @@ def coerce(
     pause_if_due()
     written = expression
     try:
-        if target.base is INTERVAL and target.modifiers and isinstance(expression, Constant):
-            expression = _with_unit(expression, target)
+        if target.base is INTERVAL and target.modifiers:
+            parameters.needs_literals |= isinstance(expression, ParameterValue)
+            expression = _with_unit(expression, target) if isinstance(expression, Constant) else expression
         if target.base is BIT and expression.type in INTEGERS and level is CastLevel.EXPLICIT:
             return _call_or_constant(from_integer(expression.type, target), expression)
         converted = _converted(expression, target.base, level, parameters)

@@ -48,13 +48,15 @@ class ParameterTypes:
     A parameter without a declared type is UNKNOWN until the first use that requires a type.
     """
 
-    __slots__ = ("_types", "count", "variables")
+    __slots__ = ("_types", "count", "needs_literals", "variables")
 
     def __init__(self, declared: Mapping[int, SqlType], variables: Variables | None = None) -> None:
         self.variables = variables
         self._types = dict(declared)
         self.count = 0
         """The highest parameter number used so far."""
+        self.needs_literals = False
+        """Whether a quoted constant in place of a parameter would be read in another way."""
 
     def use(self, number: int) -> SqlType:
         """Note that the parameter is used. Returns its type so far."""

@@ -2,15 +2,15 @@
 
 Many clients write the values into the text. Django, for example, sends a new text for each user:
 
-    SELECT name FROM users WHERE id = 7 AND kind = 'x' LIMIT 1
-    SELECT name FROM users WHERE id = 8 AND kind = 'y' LIMIT 1
+    SELECT name FROM users WHERE id = 7 AND kind = 'x' AND seen < '2026-01-01'::date LIMIT 1
+    SELECT name FROM users WHERE id = 8 AND kind = 'x' AND seen < '2026-01-02'::date LIMIT 1
 
 From the second such text on, both become one general statement with parameters, which is parsed and planned only once:
 
-    SELECT name FROM users WHERE id = $1 AND kind = $2 LIMIT 1        with (8, 'y')
+    SELECT name FROM users WHERE id = $1 AND kind = 'x' AND seen < $2::date LIMIT 1        with (8, '2026-01-02')
 
-Only literals that are compared, inserted or assigned become parameters. All others, such as the 1 of LIMIT or of ORDER
-BY, can affect the plan or the types of the result.
+A literal becomes a parameter once two texts have differed in it. Until then the plan can use its value, for example to
+choose a partial index. Literals that are more than a value always stay, such as the 1 of LIMIT or of ORDER BY.
 
 To recognize a similar text, this module does not parse it. A regular expression splits it at the literals, and what is
 left between them, the *shape*, is looked up.
@@ -19,13 +19,17 @@ left between them, the *shape*, is looked up.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
+from itertools import accumulate
+from operator import ne
 from typing import Final, NamedTuple, TypeVar
 
 from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
+from mynode.sql.syntax.parser import parse
+from mynode.sql.syntax.replaceable import replaceable_literals
 from mynode.sql.syntax.tokens import BYTES, DECIMAL, INTEGER, PARAMETER, STRING, tokenize
 
 T = TypeVar("T")
@@ -33,27 +37,20 @@ T = TypeVar("T")
 MAX_CHARS: Final = 20_000
 """Longer texts are not worth the search."""
 _MAX_PARAMETERS: Final = 200
-_UNCLEAR: Final = re.compile(r"--|/\*|\\|\$(?!\d)|\0")
-"""Comments, escapes and dollar quotes: with them, a quote does not always begin or end a string."""
+_UNCLEAR: Final = re.compile(r"""--|/\*|\$(?!\d)|['"]""")
+"""Between the pieces: comments and dollar quotes, in which a quote does not begin a string, and unpaired quotes."""
 _LAST_COMMENT: Final = re.compile(r"/\*[^*\0]*+(?<!/)\*/[\s;]*+")
 """Tracing libraries end each statement with a different comment. It does not belong to the shape."""
 _PIECE: Final = re.compile(
-    r"""(["'0-9](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|(?<=[0-9])(?<![\w.$].)[0-9]{0,8}+(?![\w.])))"""
+    r"""(["'0-9-](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|"""
+    r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9])[0-9]{0,30}+(?:\.[0-9]{1,30}+)?+(?![\w.])))"""
 )
-"""A quoted name, a string, or an integer that fits INTEGER. With a set of first characters, `re` searches faster."""
+"""A quoted name, a string, or a number. With a set of first characters, `re` searches faster."""
+_ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
 _LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
 _FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
-_STRING, _INTEGER = "\0'", "\0" + "0"
-_COMPARISONS: Final = frozenset(
-    [
-        ast.BinaryOperator.EQUAL,
-        ast.BinaryOperator.NOT_EQUAL,
-        ast.BinaryOperator.LESS,
-        ast.BinaryOperator.LESS_OR_EQUAL,
-        ast.BinaryOperator.GREATER,
-        ast.BinaryOperator.GREATER_OR_EQUAL,
-    ]
-)
+_STRING, _INTEGER, _BIGINT, _NUMERIC = "\0'", "\0i", "\0b", "\0n"
+_TYPES: Final = {_INTEGER: "integer", _BIGINT: "bigint", _NUMERIC: "numeric"}
 
 
 class Shape(NamedTuple):
@@ -61,7 +58,7 @@ class Shape(NamedTuple):
 
     Attributes:
         key: the same for all texts that differ only in the values of their literals.
-        pieces: the text. Every second piece, from the second one on, is a literal or a quoted name.
+        pieces: an equivalent text. Every second piece, from the second one on, is a literal or a quoted name.
     """
 
     key: str
@@ -72,13 +69,11 @@ class General(NamedTuple):
     """The general statement for a text, and the values that replace the text's literals.
 
     Attributes:
-        shape: the key of the text's shape.
         first: the number of its first new parameter. Earlier parameters are the client's own.
         types: the declared types of the new parameters; None for strings, whose type depends on the context.
     """
 
     text: str
-    shape: str
     first: int
     values: tuple[int | str, ...]
     types: tuple[str | None, ...]
@@ -91,16 +86,22 @@ class General(NamedTuple):
 
 
 class Opening(NamedTuple):
-    """Which pieces of a shape become parameters, the number of the first one, and their types (see `General`).
+    """Which pieces of a shape become parameters.
 
     Attributes:
-        text: that of the general statement, if no literal stays in it. Then it is the same for all texts of the shape.
+        first: the number of the first parameter.
+        fixed: the pieces that could become parameters, but were the same in all texts so far, by their ordinals.
+        nested: the ordinals of the literals that are only a part of a value, such as the arguments of functions.
+        ordinals, types: those of the parameters; see `General`.
+        text: that of the general statement, if it is the same for all texts that have the `fixed` pieces.
     """
 
-    ordinals: tuple[int, ...]
     first: int
-    types: tuple[str | None, ...]
-    text: str | None
+    fixed: Mapping[int, str]
+    nested: frozenset[int]
+    ordinals: tuple[int, ...] = ()
+    types: tuple[str | None, ...] = ()
+    text: str | None = None
 
 
 @lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
@@ -109,20 +110,46 @@ def shape_of(text: str) -> Shape | None:
     if len(text) > MAX_CHARS:
         return None
     may_be_unclear = "--" in text or "/*" in text or "\\" in text or "$" in text or "\0" in text  # much faster
-    if may_be_unclear and (unclear := _UNCLEAR.search(text)) is not None:
-        if _LAST_COMMENT.fullmatch(text, unclear.start()) is None:
-            return None
-        text = text[: unclear.start()]
-    pieces = _PIECE.split(text)
-    if len(pieces) == 1:
+    pieces = _clear_pieces(text) if may_be_unclear else _PIECE.split(text)
+    if len(pieces) <= 1:
         return None
-    for number in range(1, len(pieces), 2):
-        prefix = pieces[number - 1][-1:]
-        if pieces[number][0] == "'" and (prefix.isidentifier() or prefix == "&"):  # X'00' is not a plain string.
-            pieces[number - 1 : number + 1] = pieces[number - 1][:-1], prefix + pieces[number]
     marked = pieces.copy()
-    marked[1::2] = [_STRING if piece[0] == "'" else _INTEGER if piece[0].isdigit() else piece for piece in pieces[1::2]]
+    for number in range(1, len(pieces), 2):
+        piece = pieces[number]
+        if piece[0] == "'":
+            marked[number] = piece if _is_prefix(pieces[number - 1][-1:]) else _STRING
+        elif piece[0] != '"':
+            marked[number] = _INTEGER if len(piece) < 10 and "." not in piece else _mark_of_number(piece)
     return Shape("".join(marked), pieces)
+
+
+def _is_prefix(character: str) -> bool:
+    """Whether a string after this character may not be a plain one, like X'00'."""
+    return character.isidentifier() or character == "&"
+
+
+def _clear_pieces(text: str) -> list[str]:
+    """The pieces without a last comment, and with `'a\\b'` for `E'a\\\\b'`; none if anything else is unclear."""
+    if (start := text.rfind("/*")) >= 0 and _LAST_COMMENT.fullmatch(text, start):
+        text = text[:start]
+    pieces = _PIECE.split(text)
+    if "\0" in text or _UNCLEAR.search(" ".join(pieces[::2])):
+        return []
+    for number in range(1, len(pieces), 2) if "\\" in text else ():
+        before, piece = pieces[number - 1 : number + 1]
+        if number > 1 and before.isspace():  # It may continue a string with escapes.
+            return []
+        if piece[0] == "'" and _ESCAPES_FOLLOW.search(before[-2:]):
+            if "\\" in piece.replace("\\\\", "") or not before[:-1].strip() or _is_prefix(before[-2]):
+                return []
+            pieces[number - 1 : number + 1] = before[:-1], piece.replace("\\\\", "\\")
+    return pieces
+
+
+def _mark_of_number(piece: str) -> str:
+    if "." in piece or not -(2**63) <= int(piece) < 2**63:
+        return _NUMERIC
+    return _INTEGER if -(2**31) <= int(piece) < 2**31 else _BIGINT
 
 
 def without_literals(text: str) -> str:
@@ -153,28 +180,48 @@ def without_literals(text: str) -> str:
     return "".join(pieces).strip().rstrip(";")
 
 
-def opening_of(shape: Shape, tree: ast.Statement) -> Opening | None:
-    """Find the literals that can become parameters, in the tree of one text of this shape. None if there are none."""
+def opening_of(shape: Shape) -> Opening | None:
+    """Find the literals that could become parameters, in a valid text. None if there are none."""
+    pieces = shape.pieces
+    tree = parse("".join(pieces))
     if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete):
         return None
-    nodes = list(walk(tree))
-    positions = {
-        value.position
-        for node in nodes
-        for value in _values(node)
-        if isinstance(value, ast.IntegerLiteral | ast.StringLiteral)
+    whole, nested = replaceable_literals(tree)
+    starts = list(accumulate(map(len, pieces), initial=1))
+    fixed = {
+        ordinal: pieces[ordinal]
+        for ordinal in range(1, len(pieces), 2)
+        if (starts[ordinal] in whole or starts[ordinal] in nested)
+        and not (pieces[ordinal][0] == '"' or _is_prefix(pieces[ordinal - 1][-1:]))
     }
-    ordinals, position = [], 1
-    for ordinal, piece in enumerate(shape.pieces):
-        if ordinal % 2 and position in positions and (piece[0] == "'" or piece[0].isdigit()):
-            ordinals.append(ordinal)
-        position += len(piece)
-    if not 0 < len(ordinals) <= _MAX_PARAMETERS:
+    first = 1 + max((node.number for node in walk(tree) if isinstance(node, ast.Parameter)), default=0)
+    return Opening(first, fixed, frozenset(each for each in fixed if starts[each] in nested)) if fixed else None
+
+
+def widened(opening: Opening, shape: Shape) -> Opening | None:
+    """The opening with further parameters for the literals in which this text differs. None if they are too many."""
+    fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if piece == shape.pieces[ordinal]}
+    if len(fixed) == len(opening.fixed):
+        return opening
+    ordinals = sorted([*opening.ordinals, *opening.fixed.keys() - fixed.keys()])
+    return _opened(opening._replace(fixed=fixed), ordinals, shape) if len(ordinals) <= _MAX_PARAMETERS else None
+
+
+def narrowed(opening: Opening, shape: Shape) -> Opening | None:
+    """What to try if the general statement has no plan: leave the nested literals alone."""
+    if opening.nested.isdisjoint(opening.ordinals):
         return None
-    first = 1 + max((node.number for node in nodes if isinstance(node, ast.Parameter)), default=0)
-    types = tuple([None if shape.pieces[ordinal][0] == "'" else "integer" for ordinal in ordinals])
-    has_all = shape.key.count("\0") == len(ordinals)
-    return Opening(tuple(ordinals), first, types, _with_parameters(shape, ordinals, first) if has_all else None)
+    fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if ordinal not in opening.nested}
+    ordinals = [ordinal for ordinal in opening.ordinals if ordinal not in opening.nested]
+    return _opened(Opening(opening.first, fixed, frozenset()), ordinals, shape)
+
+
+def _opened(opening: Opening, ordinals: Sequence[int], shape: Shape) -> Opening:
+    literals = map(shape.pieces.__getitem__, ordinals)
+    types = tuple([None if piece[0] == "'" else _TYPES[_mark_of_number(piece)] for piece in literals])
+    has_all = shape.key.count("\0") == len(ordinals) + len(opening.fixed)
+    text = _with_parameters(shape, ordinals, opening.first) if has_all else None
+    return opening._replace(ordinals=tuple(ordinals), types=types, text=text)
 
 
 def _with_parameters(shape: Shape, ordinals: Sequence[int], first: int) -> str:
@@ -184,25 +231,13 @@ def _with_parameters(shape: Shape, ordinals: Sequence[int], first: int) -> str:
     return "".join(pieces)
 
 
-def _values(node: object) -> Iterator[object]:
-    """The operands of a comparison, and the values that a statement writes."""
-    match node:
-        case ast.Binary(operator, left, right) if operator in _COMPARISONS:
-            yield from (left, right)
-        case ast.Between(low=low, high=high):
-            yield from (low, high)
-        case ast.InList(items=items):
-            yield from items
-        case ast.Assignment(value=value):
-            yield value
-        case ast.Insert(source=ast.Values(rows=rows)):
-            for row in rows:
-                yield from row
-
-
-def general_of(shape: Shape, opening: Opening) -> General:
-    """The general statement for a text of this shape."""
-    ordinals, first, types, text = opening
-    literals = map(shape.pieces.__getitem__, ordinals)
-    values = [piece[1:-1].replace("''", "'") if piece[0] == "'" else int(piece) for piece in literals]
-    return General(text or _with_parameters(shape, ordinals, first), shape.key, first, tuple(values), types)
+def general_of(shape: Shape, opening: Opening) -> General | None:
+    """The general statement for a text of this shape; None if it has no parameters, or must be `widened` first."""
+    (first, fixed, _, ordinals, types, text), piece_at = opening, shape.pieces.__getitem__
+    if not ordinals or (fixed and any(map(ne, map(piece_at, fixed), fixed.values()))):
+        return None
+    values = [
+        piece[1:-1].replace("''", "'") if type_ is None else piece if type_ == "numeric" else int(piece)
+        for piece, type_ in zip(map(piece_at, ordinals), types, strict=True)
+    ]
+    return General(text or _with_parameters(shape, ordinals, first), first, tuple(values), types)

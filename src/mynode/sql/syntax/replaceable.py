@@ -1,0 +1,72 @@
+"""Finds the literals of a statement that are only values, so that a parameter in their place would mean the same."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.ast.walking import walk
+
+_COMPARISONS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
+_LITERALS: Final = (ast.IntegerLiteral, ast.DecimalLiteral, ast.StringLiteral)
+
+
+def replaceable_literals(tree: ast.Statement) -> tuple[set[int], set[int]]:
+    """The positions of the literals that are compared or written as they are, and of those inside larger values.
+
+    An expression of GROUP BY, ORDER BY or DISTINCT ON is looked up in the select list, which works only while their
+    literals are equal. So if it has a literal, those of the select lists and of HAVING stay, too.
+    """
+    nodes = list(walk(tree))
+    selects = [node for node in nodes if isinstance(node, ast.Select)]
+    orders = [node.order_by for node in nodes if isinstance(node, ast.Query | ast.FunctionCall)]
+    keys = list(walk((*orders, *[(each.group_by, each.distinct_on) for each in selects])))
+    staying = set().union(*_positions(keys))
+    if staying:
+        staying.update(*_positions(list(walk(tuple([(each.items, each.having) for each in selects])))))
+    whole, nested = _positions(nodes)
+    return whole - staying, nested - staying
+
+
+def _positions(nodes: list[object]) -> tuple[set[int], set[int]]:
+    whole = (_without_cast(value) for node in nodes for value in _whole_values(node))
+    nested = (_without_cast(value) for node in nodes for value in _nested_values(node))
+    return _of_literals(whole), _of_literals(nested)
+
+
+def _of_literals(values: Iterable[object]) -> set[int]:
+    return {value.position for value in values if isinstance(value, _LITERALS)}
+
+
+def _without_cast(value: object) -> object:
+    """If the type comes first, as in `DATE '2026-01-01'`, the syntax allows no parameter."""
+    return value.operand if isinstance(value, ast.Cast) and value.operand.position < value.type.position else value
+
+
+def _whole_values(node: object) -> Iterable[object]:
+    match node:
+        case ast.Binary(operator, ast.RowValue(left), ast.RowValue(right)) if operator.value in _COMPARISONS:
+            return *left, *right
+        case ast.Binary(operator, left, right) if operator.value in _COMPARISONS:
+            return left, right
+        case ast.Between(low=low, high=high):
+            return low, high
+        case ast.InList(items=items):
+            return items
+        case ast.Assignment(value=value):
+            return (value,)
+        case ast.Insert(source=ast.Values(rows=rows)):
+            return [value for row in rows for value in row]
+    return ()
+
+
+def _nested_values(node: object) -> Iterable[object]:
+    match node:
+        case ast.Binary(operator, left, right) if operator.value not in _COMPARISONS:
+            return left, right
+        case ast.FunctionCall(arguments=values) | ast.ArrayValue(elements=values):
+            return values
+        case ast.Like(pattern=value) | ast.ArrayComparison(array=value) | ast.CaseBranch(result=value):
+            return (value,)
+    return ()
