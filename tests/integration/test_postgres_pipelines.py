@@ -448,3 +448,60 @@ async def test_a_committed_write_is_not_reported_as_failed(client: Client) -> No
 async def test_rows_without_columns_are_described(client: Client) -> None:
     await client.send(query("BEGIN READ ONLY DEFERRABLE; SELECT FROM generate_series(1, 1)"))
     assert await client.replies() == ["BEGIN", "T", "", "SELECT 1", "ZT"]
+
+
+def inserts(sql: str, values, **how) -> bytes:
+    return parse(sql) + b"".join(execute(str(value), **how) for value in values)
+
+
+@pytest.fixture
+def requests_sent(monkeypatch) -> list[str]:
+    """The texts that sessions are asked to run."""
+    texts, start = [], PostgresSession.start
+    monkeypatch.setattr(
+        PostgresSession,
+        "start",
+        lambda self, sql, *values, **how: texts.append(sql) or start(self, sql, *values, **how),
+    )
+    return texts
+
+
+@pytest.mark.parametrize("how", [{}, {"describes": True, "max_rows": 1}], ids=["libpq", "JDBC"])
+async def test_a_batch_of_inserts_is_one_request(client: Client, requests_sent, how) -> None:
+    sql = "INSERT INTO t VALUES ($1)"
+    found = await client.ask(inserts(sql, range(50), **how) + run("SELECT sum(a) FROM t"))
+    assert found == [*"n" * bool(how), "INSERT 0 1"] * 50 + ["1225", "SELECT 1", "ZI"]
+    assert requests_sent == ["BEGIN", sql, "SELECT sum(a) FROM t", "COMMIT"]
+    counted = await client.ask(run(f"SELECT calls || ' ' || rows FROM pg_stat_statements WHERE query = '{sql}'"))
+    assert counted[0] == "50 50"
+
+
+@pytest.mark.parametrize(("wrong", "sqlstate"), [(3, "23505"), ("x", "22P02"), (2**31, "22003")])
+@pytest.mark.parametrize("place", [4, AHEAD_AT_MOST + 4])
+async def test_a_wrong_row_of_a_batch_fails_in_its_place(client: Client, wrong, sqlstate, place) -> None:
+    found = await client.ask(inserts("INSERT INTO t VALUES ($1)", [*range(place), wrong, -1, -2]))
+    assert found == ["INSERT 0 1"] * place + [sqlstate, "ZI"]
+    assert await client.ask(run("SELECT count(*) FROM t")) == ["0", "SELECT 1", "ZI"]
+
+
+async def test_inserts_that_depend_on_each_other_run_one_by_one(client: Client) -> None:
+    await client.ask(run("CREATE TABLE tree (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES tree)"))
+    sql = "INSERT INTO tree VALUES ($1, nullif($1::INTEGER - 1, 0))"
+    assert await client.ask(inserts(sql, (1, 3, 2))) == ["INSERT 0 1", "23503", "ZI"]
+    assert await client.ask(inserts(sql, (1, 2, 3))) == ["INSERT 0 1"] * 3 + ["ZI"]
+    assert await client.ask(inserts("INSERT INTO t VALUES ($1), (-$1::INTEGER)", (1, 2))) == ["INSERT 0 2"] * 2 + ["ZI"]
+
+
+async def test_the_updates_of_a_batch_lock_in_their_order(client: Client, sessions: SessionPort) -> None:
+    await client.ask(run("INSERT INTO t VALUES (1), (2), (3)"))
+    async with connected(sessions) as other:
+        await other.ask(run("BEGIN", "SELECT FROM t WHERE a = 3 FOR UPDATE"))
+        await client.send(inserts("UPDATE t SET a = a WHERE a = $1", (3, 2, 1), max_rows=1) + SYNC)
+        await wait_all_tasks_blocked()
+        assert await other.ask(run("SELECT FROM t FOR UPDATE NOWAIT", "COMMIT")) == [
+            *[""] * 3,
+            "SELECT 3",
+            "COMMIT",
+            "ZI",
+        ]
+        assert await client.replies() == ["UPDATE 1"] * 3 + ["ZI"]

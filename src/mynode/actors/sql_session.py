@@ -128,6 +128,8 @@ class _Statement:
             self._interruption.stop_waiting = None
             steps.close()
             opened.end(trio.current_time(), self._final)
+            if request.is_bulk and self._final is not None and self._final.completion is not None:
+                opened.session.count_calls(self._final.completion.runs - 1)
 
     async def _gets_first_turn(self) -> bool:
         with self._until_interrupted() as scope:

@@ -77,7 +77,7 @@ _COUNTED_BYTES: Final = 128 * KIB
 _REMEMBERED_CHARS: Final = 256
 _CURSOR: Final = Statement("SELECT 1")
 """Stands for the query of an SQL cursor, which is already open."""
-_OF_UNNAMED_PORTAL: Final = (Execute("", 0), Describe(True, ""))
+_OF_UNNAMED_PORTAL: Final = (Execute("", 0), Execute("", 1), Describe(True, ""))
 _TRACE_PARENT: Final = re.compile(r"traceparent='[-0-9a-f]{55}'")
 
 
@@ -451,10 +451,16 @@ class PostgresConnection:
             self._runner.tell_columns(columns, portal.formats)
 
     async def _execute(self, portal: Portal, max_rows: int) -> None:
+        if max_rows and portal.statement.is_only_write:  # JDBC's batches ask for one row.
+            max_rows = 0
         if max_rows == 0 and self._runner.run_ahead(portal):
             return
         await self._runner.settle()
         sql, is_last = portal.statement.sql, self._exchange.sync_follows()
+        if max_rows == 0 and not is_last and portal.statement.can_run_ahead and not self._session.is_in_transaction:
+            await self._session.enter(sql, is_last=False)
+            if self._runner.run_ahead(portal):
+                return
         no_rows = replies.NO_ROWS if portal.tells_columns else b""
         if not sql.strip():
             self._exchange.replies += no_rows + replies.EMPTY_QUERY

@@ -14,6 +14,10 @@ that belong between their results. `settle` puts everything together:
     client sends        Bind A, Execute A, Bind B, Execute B, Sync
     session gets        A, B
     client receives     bound │ result A │ bound │ result B │ ready
+
+The batches of drivers repeat one INSERT. The session gets these as one request, and inserts their rows at once. If it
+cannot, or a row is wrong, they run one by one. Other writes always do, because one request would lock its rows in the
+order of their keys, and applications avoid deadlocks by an order of their own.
 """
 
 from __future__ import annotations
@@ -23,7 +27,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache, partial
-from typing import Final
+from itertools import groupby
+from typing import Final, TypeAlias
 
 from msgspec import Struct, field
 
@@ -56,9 +61,11 @@ from mynode.sql.syntax.keywords import always_quoted
 from mynode.values.sizes import has_long_value
 from mynode.values.types import type_from_text
 
-AHEAD_AT_MOST: Final = SESSION_INBOX
-"""With more, the session would refuse statements."""
+AHEAD_AT_MOST: Final = 256
+_INSERTED: Final = Completion("INSERT 0 1", 1)
+_INSERTED_REPLY: Final = replies.command_complete(_INSERTED.tag)
 _ALL_SENT = Completion("SELECT 0", 0)
+_Ahead: TypeAlias = "list[tuple[Portal, bytearray]]"
 
 
 class Portal(Struct):
@@ -103,7 +110,7 @@ class Portals:
     def __init__(self, exchange: Exchange, session: PostgresSession) -> None:
         self._exchange = exchange
         self._session = session
-        self._ahead: list[tuple[Portal, bytearray]] = []
+        self._ahead: _Ahead = []
 
     def may_go_on(self, portal: Portal | None) -> bool:
         """Whether `portal`, the one bound last, can be described or run before `settle`."""
@@ -111,7 +118,7 @@ class Portals:
         return not ahead or (len(ahead) < AHEAD_AT_MOST and ahead[-1][0] is not portal)
 
     def run_ahead(self, portal: Portal) -> bool:
-        """Start the statement without waiting for its result. Returns False if it must run in the usual way.
+        """Leave the statement for `settle`, and go on. Returns False if it must run in the usual way.
 
         Only statements in a transaction run ahead, and only those that do not change how later requests are read.
         """
@@ -122,13 +129,12 @@ class Portals:
             or not portal.statement.can_run_ahead
         ):
             return False
-        self._start(portal)
         self._ahead.append((portal, self._exchange.replies))
         self._exchange.replies = bytearray()
         return True
 
     async def settle(self) -> None:
-        """Wait for the results of all statements that run ahead, and queue them in order with the other messages.
+        """Run the statements that `run_ahead` has left, and queue their results in order with the other messages.
 
         Raises the error of the first statement that fails. The messages after it are dropped.
         """
@@ -136,10 +142,39 @@ class Portals:
             return
         ahead, self._ahead = self._ahead, []
         last, self._exchange.replies = self._exchange.replies, bytearray()
-        for portal, before in ahead:
-            self._exchange.replies += before
-            await self.finish(portal, is_simple=False)
+        single: _Ahead = []
+        for bulk, (*alike,) in groupby(ahead, _bulk_of):
+            if bulk is not None and len(alike) > 1:
+                await self._run_each(single)
+                single = alike[await self._insert_in_bulk(alike) :]
+            else:
+                single += alike
+        await self._run_each(single)
         self._exchange.replies += last
+
+    async def _run_each(self, ahead: _Ahead) -> None:
+        for first in range(0, len(ahead), SESSION_INBOX):  # The session would refuse more.
+            for portal, _ in (started := ahead[first : first + SESSION_INBOX]):
+                self._start(portal)
+            for portal, before in started:
+                self._exchange.replies += before
+                await self.finish(portal, is_simple=False)
+
+    async def _insert_in_bulk(self, ahead: _Ahead) -> int:
+        """Run the first statement, and as many of the others as the session can. Returns how many have run."""
+        (first, before), *others = ahead
+        self._start(first, more=tuple([portal.parameters for portal, _ in others]))
+        self._exchange.replies += before
+        await self._receive(first, 0, is_simple=False)
+        runs = 1 if first.completion is None else first.completion.runs
+        if runs > 1:
+            first.completion = _INSERTED
+        self._complete(first, 0, 0)
+        sent = self._exchange.replies
+        for portal, before in others[: runs - 1]:
+            sent += before + replies.NO_ROWS + _INSERTED_REPLY if portal.tells_columns else before + _INSERTED_REPLY
+            portal.completion, portal.tells_columns, portal.parameters = _INSERTED, False, ()
+        return runs
 
     def tell_columns(self, columns: Sequence[ColumnInfo], formats: Sequence[int]) -> Sequence[Encode]:
         """Describe the columns of a result to the client, or report that it has none. Returns their encoders."""
@@ -177,12 +212,14 @@ class Portals:
         """Send the result of a statement that has been started."""
         self._complete(portal, await self._receive(portal, max_rows, is_simple=is_simple), max_rows)
 
-    def _start(self, portal: Portal, request: PortalRequest | None = None) -> None:
+    def _start(self, portal: Portal, request: PortalRequest | None = None, more: tuple[Row, ...] = ()) -> None:
         statement = portal.statement
         known = () if portal.tells_columns else statement.known_columns
         self._session.start(
             statement.sql,
             portal.parameters,
+            more=more,
+            is_bulk=bool(more),
             portal=request,
             types=statement.parameter_types,
             known_columns=known,
@@ -286,6 +323,12 @@ class Portals:
         portal.statement.known_columns = columns
         if columns or not is_simple:
             portal.encoders = self.tell_columns(columns, portal.formats)
+
+
+def _bulk_of(ahead: tuple[Portal, bytearray]) -> object:
+    """The same for portals that may run as one request; None if this one may not."""
+    statement = ahead[0].statement
+    return (statement.sql, statement.declared, statement.description) if statement.may_insert_in_bulk else None
 
 
 def is_suspended(completion: Completion, sent: int, max_rows: int) -> bool:

@@ -490,5 +490,7 @@ _PARSERS: Final[Mapping[int, Callable[[_Fields], Request]]] = {
     ord("p"): lambda fields: Password(fields.rest()),
     ord("X"): lambda _: Terminate(),
 }
-_USUAL: Final = {(data[0], data[1:]): _parse(data[0], data[1:]) for data in (b"S", b"DP\0", b"E" + bytes(5))}
+_USUAL: Final = {
+    (data[0], data[1:]): _parse(data[0], data[1:]) for data in (b"S", b"DP\0", b"E" + bytes(5), b"E\0\0\0\0\1")
+}
 """The requests that come with most statements: `Sync`, and `Describe` and `Execute` of the unnamed portal."""

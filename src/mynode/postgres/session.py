@@ -203,6 +203,7 @@ class PostgresSession:
         known_columns: tuple[ColumnInfo, ...] = (),
         at_start: bool = False,
         takes_records: bool = False,
+        is_bulk: bool = False,
     ) -> None:
         """Send a statement to the session.
 
@@ -228,6 +229,7 @@ class PostgresSession:
             known_columns=known_columns,
             at_start=at_start,
             takes_records=takes_records,
+            is_bulk=is_bulk,
         )
         self.connection.submit([request])
 

@@ -25,9 +25,12 @@ DECODERS_KEPT: Final = 128
 """A statement with more parameters does not remember how to read them."""
 _IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
 FORGETS: Final = re.compile(r"\s*+(?:deallocate|discard)\b", re.IGNORECASE)
-_RUN_AHEAD: Final = frozenset(("SELECT", "INSERT", "UPDATE", "DELETE", "VALUES", "WITH"))
+_WRITES: Final = frozenset(("INSERT", "UPDATE", "DELETE"))
+_RUN_AHEAD: Final = _WRITES | {"SELECT", "VALUES", "WITH"}
+_RETURNING: Final = re.compile("returning", re.IGNORECASE)
 _SETS: Final = re.compile("set_config", re.IGNORECASE)
 """A query can call this function, for example to set the time zone in which later parameters are read."""
+_NEVER_IN_BULK: Final = re.compile(r"\b(?:returning|conflict|select)\b", re.IGNORECASE)
 
 
 def is_copy(sql: str) -> bool:
@@ -76,6 +79,16 @@ class Statement:
     def can_run_ahead(self) -> bool:
         """Whether the statement has no effect on how later requests are read."""
         return first_word(self.sql) in _RUN_AHEAD and _SETS.search(self.sql) is None
+
+    @cached_property
+    def is_only_write(self) -> bool:
+        """Whether it changes rows and returns none, so that a limit for the rows means nothing."""
+        return first_word(self.sql) in _WRITES and _RETURNING.search(self.sql) is None
+
+    @cached_property
+    def may_insert_in_bulk(self) -> bool:
+        """Whether it is worth asking the session to run the statement for many portals at once."""
+        return first_word(self.sql) == "INSERT" and _NEVER_IN_BULK.search(self.sql) is None
 
     @property
     def kept_bytes(self) -> int:

@@ -64,6 +64,8 @@ class StatementRequest(Frozen):
         known_columns: the columns that the client remembers from an earlier description; see `check_columns`.
         at_start: whether this SET comes from the client's start-up. RESET then returns to its value.
         takes_records: whether the rows of a reply may be `StoredRows`. This is never sent over the network.
+        is_bulk: whether `more` stands for statements of their own. They run only if their rows can be inserted at once,
+            one for each. This is never sent over the network.
     """
 
     session_id: SessionId
@@ -83,6 +85,7 @@ class StatementRequest(Frozen):
     known_columns: tuple[ColumnInfo, ...] = ()
     at_start: bool = False
     takes_records: bool = False
+    is_bulk: bool = False
 
 
 def short_id(session: SessionId) -> str:

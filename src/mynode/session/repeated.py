@@ -35,7 +35,7 @@ LONGEST: Final = timedelta(seconds=1)
 def repeated(
     first: Execution,
     every: Sequence[Row],
-    begin: Callable[[Row], Execution],
+    begin: Callable[[Row], Execution] | None,
     begin_all: Callable[[Sequence[Row]], Execution | None],
     transaction: Transaction,
     clock: Callable[[], datetime],
@@ -45,7 +45,7 @@ def repeated(
     Args:
         first: the run for the first row of parameters.
         every: all rows of parameters.
-        begin: begins a run for one of the other rows.
+        begin: begins a run for one of the other rows; None if they must not run one by one.
         begin_all: begins one execution for several rows, with the same result; None if the statement has none.
         transaction: the transaction in which all of them run.
         clock: the wall clock.
@@ -64,6 +64,8 @@ def repeated(
         done += len(portion)
     if done:
         return Completion(f"INSERT 0 {done}", done, runs=done)
+    if begin is None:
+        return (yield from first)
     rows: list[Row] = []
     completion = _run(first, rows)
     size = estimated_bytes(rows)

@@ -460,7 +460,7 @@ class Runner:
                 return prepared.run_for_all(rows, prepared_for, self._context(transaction, (), now))
 
             every = (request.parameters, *request.more)
-            run = repeated(run, every, begin, begin_all, transaction, self.now)
+            run = repeated(run, every, None if request.is_bulk else begin, begin_all, transaction, self.now)
         return run, prepared, context
 
     # --- the final reply ---------------------------------------------------------------------------------------------

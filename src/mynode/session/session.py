@@ -175,6 +175,10 @@ class Session:
         backend.is_running, backend.took_s, backend.progress = False, seconds, None
         statistics.add(counts or statistics.counts_of(backend.sql), seconds, rows, sqlstate)
 
+    def count_calls(self, further: int) -> None:
+        """The statement that has ended stood for so many others."""
+        self._registry.statistics.counts_of(self.data.backend.sql).calls += further
+
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
         """The last statement, with parameters instead of literals, and its plan if it can still be planned."""
         text, data = self._registry.statistics.counts_of(self.data.backend.sql).text, self.data
