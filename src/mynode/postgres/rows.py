@@ -6,11 +6,12 @@ each byte (Latin-1), because numbers, dates and ASCII texts need no conversion t
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
-from datetime import date
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from itertools import repeat
-from operator import add, countOf
+from operator import add, attrgetter, countOf
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
@@ -21,6 +22,7 @@ from mynode.base.process.imports import LateModule
 from mynode.postgres.formats import Encode, Padded, text_of
 from mynode.relation.records import StoredRows
 from mynode.session.api import Row
+from mynode.values.time_zones import is_in_utc
 
 if TYPE_CHECKING:
     from mynode.postgres import stored_rows as stored_rows
@@ -45,7 +47,9 @@ class _Lengths(dict[int, str]):
 
 
 _length: Final = _Lengths().__getitem__
-_PLAIN: Final = frozenset((int, str, Decimal, date, UUID))
+_PLAIN: Final = frozenset((int, str, bool, Decimal, date, datetime, UUID))
+_ZEROS_OF_FRACTION: Final = re.compile(r'0++(?=Z?")(?<=\.\d{6})')
+_zone_of: Final = attrgetter("tzinfo")
 
 
 def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
@@ -121,5 +125,18 @@ def _plain(encode: Encode, values: Sequence[Any]) -> Sequence[str] | None:
         return json.encode(values)[1:-1].decode().split(",")
     if kind in (date, UUID):
         return json.encode(values)[2:-2].decode().split('","')
+    if kind is datetime:
+        return _timestamps(values)
+    if kind is bool:
+        return list(map("ft".__getitem__, values))
     texts = list(map(str, values))
     return None if "E" in "".join(texts) else texts  # SQL writes no exponents.
+
+
+def _timestamps(values: Sequence[datetime]) -> list[str] | None:
+    """None if they must be converted to another time zone."""
+    zones = set(map(_zone_of, values))
+    if zones != {None} and (zones != {UTC} or not is_in_utc()):
+        return None
+    text = _ZEROS_OF_FRACTION.sub("", json.encode(values).decode())
+    return text[2:-2].replace("T", " ").replace("Z", "+00").split('","')

@@ -1,10 +1,14 @@
 from __future__ import annotations
 
-from datetime import date, datetime
+from contextvars import copy_context
+from datetime import UTC, date, datetime
 from decimal import Decimal
+
+import pytest
 
 from mynode.postgres.formats import text_of
 from mynode.postgres.rows import data_rows
+from mynode.values.time_zones import use_session_zone, zone_named
 
 
 def test_a_row_has_a_length_for_each_value() -> None:
@@ -17,6 +21,7 @@ def test_many_rows_are_encoded_like_single_ones() -> None:
         [1, None],
         [None],
         [1, True, 1.5],
+        [True, False, None],
         ["", "x" * 2_000],
         ["a", "é€", None],
         [Decimal("1.50"), Decimal("NaN")],
@@ -28,3 +33,17 @@ def test_many_rows_are_encoded_like_single_ones() -> None:
     rows = [tuple(column[number % len(column)] for column in (*columns, [b"\xff\0"])) for number in range(12)]
     encoders = [*[text_of] * len(columns), bytes]
     assert data_rows(encoders, rows) == b"".join(data_rows(encoders, [row]) for row in rows)
+
+
+@pytest.mark.parametrize("zone", ["UTC", "Asia/Kolkata"])
+@pytest.mark.parametrize("of_values", [None, UTC])
+def test_many_timestamps_are_encoded_like_single_ones(zone, of_values) -> None:
+    rows = [
+        (datetime(year, 10, 10, 10, 0, second, fraction, of_values),)
+        for year in (10, 2000)
+        for second in (0, 10, 59)
+        for fraction in (0, 1, 10, 100_000, 100_001, 120_000)
+    ]
+    context = copy_context()
+    context.run(use_session_zone, zone_named(zone))
+    assert context.run(data_rows, [text_of], rows) == b"".join(context.run(data_rows, [text_of], [row]) for row in rows)
