@@ -298,17 +298,18 @@ class Transaction:
 
 
 def runs_of(items: Iterator[Item], size: int, longest: int) -> Iterator[Run]:
-    """The items in runs, as `Transaction.scan_runs` returns them."""
+    """The items in runs of at least `size`. Each later one is a third as long as all before it."""
     keys: list[bytes] = []
     values: list[bytes] = []
-    size_bytes = 0
+    size_bytes = count = 0
     for key, value in items:
         keys.append(key)
         values.append(value)
         size_bytes += len(value)
         if len(keys) == size or size_bytes > MAX_PART_BYTES:
             yield keys, values
-            keys, values, size_bytes, size = [], [], 0, min(size * 2, longest)
+            count += len(keys)
+            keys, values, size_bytes, size = [], [], 0, min(max(size, count // 3), longest)
     yield keys, values
 
 

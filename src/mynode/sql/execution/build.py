@@ -162,12 +162,13 @@ class Builder:
             return self._routed(node)
         if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
             return self._row_by_row(node)
+        if isinstance(node, plan.Select | plan.Update | plan.Delete):
+            self._read_whole.update(map(id, scans_read_whole(node.input)))
         match node:
             case plan.Select():
                 at_once = self._at_once(node.input)
                 if at_once is not None:
                     return select_at_once(at_once, long_ordinals(node.input.columns))
-                self._read_whole.update(map(id, scans_read_whole(node.input)))
                 return select(self.query(node.input), long_ordinals(node.input.columns))
             case plan.Insert():
                 return self._insert(node)
@@ -541,7 +542,8 @@ class Builder:
             rows = rows.without_values()
         # A range with an open end can begin with the deleted rows of a queue, which only small batches skip.
         is_closed = isinstance(access := node.access, plan.KeyRange) and bool(access.low and access.high)
-        give = _given(node, in_full_batches=is_closed and id(node) in self._read_whole)
+        looks_up = path is not None and not (path.is_primary or node.bare)
+        give = _given(node, in_full_batches=(is_closed or looks_up) and id(node) in self._read_whole)
         if path is None:
             table = scan(rows, None, whole((rows.low, rows.high)), give)
             return table if node.search is None else inverted.searched(rows, node.search, table, give)

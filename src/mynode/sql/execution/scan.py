@@ -21,6 +21,8 @@ Keys: TypeAlias = Callable[[ExecutionContext], Sequence[Row]]
 
 _FIRST_STEP: Final = 16
 """The size of the first batch. Each later batch doubles in size, so that a LIMIT reads few unused rows."""
+_FIRST_LOOKUPS: Final = 7
+"""Likewise for the rows of an index. Their batches grow more slowly, because each row costs as much as a batch."""
 
 
 class Given(Frozen):
@@ -75,7 +77,8 @@ def _between(
             all_keys=give.with_key,
         )
     else:
-        found = runs_of(path.rows(transaction, low, high, reverse=give.reverse), _FIRST_STEP, ROWS_PER_BATCH)
+        first = ROWS_PER_BATCH if give.in_full_batches else _FIRST_LOOKUPS
+        found = runs_of(path.rows(transaction, low, high, reverse=give.reverse), first, ROWS_PER_BATCH)
         runs = ((keys, give.decoder.decode(records)) for keys, records in found)
     arrange = rows.arrange
     for keys, values in runs:
