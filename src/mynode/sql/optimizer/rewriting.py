@@ -39,6 +39,8 @@ def rewrite_plan(node: plan.Plan, rule: Rule) -> plan.Plan:
 def change_top(node: plan.Plan, change: Rule) -> plan.Plan:
     """Apply the change to the top query node of the plan, and of each query that runs for a changed row."""
     match node:
+        case plan.Select():  # first, because this runs for each rule
+            return _change_data_plan(node, change)
         case plan.Explain():
             return replace(node, plan=_change_plan(node.plan, change))
         case (
@@ -70,8 +72,9 @@ def _change_plan(node: plan.DataPlan | plan.SchemaPlan, change: Rule) -> plan.Da
 
 
 def _change_data_plan(node: plan.Select | plan.ChangePlan, change: Rule) -> plan.Select | plan.ChangePlan:
-    changed = replace(node, input=change(node.input))
-    if not isinstance(changed, plan.Select) and changed.returning is not None:
+    top = change(node.input)
+    changed = node if top is node.input else replace(node, input=top)
+    if not isinstance(changed, plan.Select) and changed.returning is not None and changed.returning.values.query:
         per_row = _change_per_row(changed.returning.values, change)
         changed = replace(changed, returning=replace(changed.returning, values=per_row))
     if isinstance(changed, plan.Insert) and changed.on_conflict is not None and changed.on_conflict.update is not None:
@@ -92,8 +95,11 @@ def rewrite_query(node: plan.QueryNode, rule: Rule) -> plan.QueryNode:
     """The query with the rule applied to every node, from the bottom up."""
     changed: dict[int, plan.QueryNode] = {}
     for old in reversed(list(nodes(node))):  # without recursion: a chain of joins can be hundreds deep
-        changed[id(old)] = rule(change_inputs(old, lambda below: changed[id(below)]))
-    return changed[id(node)]
+        pause_if_due()
+        new = rule(change_inputs(old, lambda below: changed.get(id(below), below)) if changed else old)
+        if new is not old:
+            changed[id(old)] = new
+    return changed.get(id(node), node)
 
 
 def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:

@@ -22,15 +22,15 @@ from mynode.sql.plan.expressions import (
 def inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
     """The nodes directly below, including the sub-query of an `Apply`."""
     match node:
-        case plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.Scan():
+        case plan.Project() | plan.Filter() | plan.Sort() | plan.Limit() | plan.Aggregation():  # the most frequent
+            return (node.input,)
+        case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows():
             return ()
         case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion():
             return node.left, node.right
         case plan.Apply():
             return node.input, node.subquery
-        case plan.Filter() | plan.Project() | plan.Sort() | plan.Limit() | plan.TiedLimit() | plan.Aggregation():
-            return (node.input,)
-        case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.Barrier() | plan.FirstOfEach():
+        case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.Barrier() | plan.FirstOfEach() | plan.TiedLimit():
             return (node.input,)
     assert_never(node)
 
