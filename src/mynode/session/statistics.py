@@ -24,16 +24,16 @@ STATEMENTS_KEPT: Final = 5_000
 _MOST_DETOURS: Final = 256
 _SOON_CALLS: Final = 32
 _WORD_CHARS: Final = 20
-_KINDS: Final = frozenset(KINDS)
 _SAVEPOINT: Final = re.compile(r'((?:RELEASE |ROLLBACK TO )?SAVEPOINT) (?:"\w+"|\w+);?', re.IGNORECASE)
 
 
 @dataclass(slots=True, eq=False)
 class StatementCounts:
-    """The runs of similar statements. `word` is their first one, in lower case."""
+    """The runs of similar statements. `word` is their first one in lower case, `kind` a key of `Measures.statements`."""
 
     text: str
     word: str
+    kind: str
     calls: int = 0
     errors: int = 0
     rows: int = 0
@@ -73,7 +73,8 @@ class Statistics:
             found = self._known.get(key := _key_of(sql))
             if found is None:
                 text = key if _SAVEPOINT.fullmatch(sql) else without_literals(sql)
-                found = self._known.get(text) or StatementCounts(text, text.partition(" ")[0][:_WORD_CHARS].lower())
+                word = text.partition(" ")[0][:_WORD_CHARS].lower()
+                found = self._known.get(text) or StatementCounts(text, word, word if word in KINDS else "other")
                 for name in {key, text}:
                     self._known.put(name, len(name), found)
         return found
@@ -90,11 +91,10 @@ class Statistics:
         counts.total_s += seconds
         if not counts.least_s <= seconds <= counts.most_s:
             counts.least_s, counts.most_s = min(counts.least_s, seconds), max(counts.most_s, seconds)
-        kind = counts.word if counts.word in _KINDS else "other"
-        self._measures.statements[kind].add(seconds)
+        self._measures.statements[counts.kind].add(seconds)
         if sqlstate is not None:
             counts.errors += 1
-            self._measures.errors[kind, sqlstate] += 1
+            self._measures.errors[counts.kind, sqlstate] += 1
 
     def all(self) -> list[StatementCounts]:
         """The counts of all statements."""
