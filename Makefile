@@ -1,6 +1,7 @@
 # MyNode's commands. Each sets up what it needs in .venv first; `make` alone lists them.
 
 BIN := .venv/bin
+MYPY := $(BIN)/mypy
 # Each worker begins with a stretch of neighbouring tests, so one of them runs the clusters, one after another.
 PARALLEL := --maxprocesses 8 --dist worksteal
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
@@ -38,7 +39,7 @@ test: .venv/.dev ## Run lint, types and all tests
 lint: .venv/.dev ## Check style, types and layers
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
-	$(BIN)/mypy
+	$(MYPY)
 	$(BIN)/lint-imports
 
 unit: .venv/.dev ## Run all tests, with a worker for each processor and one for the clusters, which mostly wait
@@ -103,14 +104,18 @@ distclean: clean ## Remove the virtual environments too
 	rm -rf .venv .venv-applications .venv-clients .venv-floors
 
 # The stamps say what is installed, so that a second start installs nothing: .runtime what a node needs, .dev what the
-# tests need on top of it.
-.venv/.runtime: pyproject.toml constraints.txt tools/venv
+# tests need on top of it. The pip that comes with Python 3.11 would take twice as long.
+.venv/.pip: constraints.txt tools/venv
 	@tools/venv
+	@$(PIP_INSTALL) --upgrade pip
+	@touch $@
+
+.venv/.runtime: pyproject.toml .venv/.pip
 	@echo "installing MyNode into .venv (once)"
 	@$(PIP_INSTALL) --editable .
 	@touch $@
 
-.venv/.dev: .venv/.runtime
-	@echo "installing what the tests need into .venv (once)"
-	@$(PIP_INSTALL) --editable '.[dev]'
-	@touch $@
+.venv/.dev: pyproject.toml .venv/.pip
+	@echo "installing MyNode and what the tests need into .venv (once)"
+	@$(PIP_INSTALL) --no-compile --editable '.[dev]'
+	@touch .venv/.runtime $@

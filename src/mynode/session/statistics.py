@@ -29,7 +29,7 @@ _SAVEPOINT: Final = re.compile(r'((?:RELEASE |ROLLBACK TO )?SAVEPOINT) (?:"\w+"|
 
 @dataclass(slots=True, eq=False)
 class StatementCounts:
-    """The runs of similar statements. `word` is their first one in lower case, `kind` a key of `Measures.statements`."""
+    """The runs of similar statements. `word` is their first, in lower case; `kind` is one of `KINDS`, or "other"."""
 
     text: str
     word: str

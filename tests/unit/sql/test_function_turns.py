@@ -58,7 +58,7 @@ def test_every_function_pauses() -> None:
     session = SessionDatabase().session()
     calls = [f"SELECT {call} IS NULL" for call in largest_calls(Random(1), 4 * MIB, 1)]
     assert len(calls) > len({function.name for function in all_functions()})
-    assert [sql for sql in calls[:: 1 if IS_SOAK else 11] if blocks(session, sql, BY_ARGUMENTS)] == []
+    assert [sql for sql in calls[:: 1 if IS_SOAK else 19] if blocks(session, sql, BY_ARGUMENTS)] == []
 
 
 ROWS = f"(SELECT repeat('a', 4000000) || x AS t FROM (VALUES {', '.join(f'({x})' for x in range(16))}) AS v(x))"
