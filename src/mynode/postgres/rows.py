@@ -6,7 +6,6 @@ each byte (Latin-1), because numbers, dates and ASCII texts need no conversion t
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Sequence
 from datetime import UTC, date, datetime
 from decimal import Decimal
@@ -48,7 +47,6 @@ class _Lengths(dict[int, str]):
 
 _length: Final = _Lengths().__getitem__
 _PLAIN: Final = frozenset((int, str, bool, Decimal, date, datetime, UUID))
-_ZEROS_OF_FRACTION: Final = re.compile(r'0++(?=Z?")(?<=\.\d{6})')
 _zone_of: Final = attrgetter("tzinfo")
 
 
@@ -138,5 +136,6 @@ def _timestamps(values: Sequence[datetime]) -> list[str] | None:
     zones = set(map(_zone_of, values))
     if zones != {None} and (zones != {UTC} or not is_in_utc()):
         return None
-    text = _ZEROS_OF_FRACTION.sub("", json.encode(values).decode())
-    return text[2:-2].replace("T", " ").replace("Z", "+00").split('","')
+    texts = json.encode(values)[2:-2].decode().replace("T", " ").replace("Z", "").split('","')
+    offset = "+00" if UTC in zones else ""
+    return [(text.rstrip("0") if "." in text else text) + offset for text in texts]
