@@ -36,10 +36,8 @@ def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
     """The most general statement of a text, and its values."""
     shape = shape_of(text)
     opening = shape and wide_opening(shape)
-    if not shape or not opening:
-        return None
-    found = general_of(shape, opening)
-    return found.text, found.values
+    found = opening and general_of(shape, opening)
+    return found and (found.text, found.values)
 
 
 @pytest.mark.parametrize(
@@ -194,8 +192,21 @@ def test_literals_still_find_a_partial_index(database: SqlDatabase, monkeypatch:
     database.execute("UPDATE job SET tries = 5 WHERE id = 2")  # A statement that cannot use it shares its plan.
 
 
-def test_a_last_comment_is_not_a_part_of_the_shape() -> None:
-    plain = shape_of("SELECT a FROM t WHERE b = 'x' ")
-    assert shape_of("SELECT a FROM t WHERE b = 'x' /*traceparent='00-1'*/;") == plain
-    for text in ("SELECT 1 /* a */ + 2", "SELECT 1 /* a /*/", "SELECT 1, 'a /* ' */", "SELECT 1 /* a */ */"):
+@pytest.mark.parametrize("text", ["/*traceparent='{}'*/ {}", "-- it's {}\n/**/{}", "{1} /*traceparent='{0}'*/;"])
+@pytest.mark.parametrize("statement", ["SELECT name FROM t WHERE id = $1", "SELECT name FROM t WHERE id = $1 + 0"])
+def test_texts_with_other_comments_around_them_share_a_plan(database, monkeypatch, text, statement) -> None:
+    assert [database.rows(text.format(number, statement), (2,)) for number in (1, 2)] == [[("b",)]] * 2
+    monkeypatch.delattr(engine, "_parse")
+    monkeypatch.delattr(engine, "_plan")
+    assert database.rows(text.format(3, statement), (3,)) == [("c",)]
+
+
+def test_other_comments_leave_a_text_without_a_shape() -> None:
+    for text in (
+        "SELECT 1 /* a */ + 2",
+        "SELECT 1 /* a /*/",
+        "SELECT 1, 'a /* ' */",
+        "SELECT 1 /* a */ */",
+        "/* /* */ */ SELECT 1",
+    ):
         assert shape_of(text) is None

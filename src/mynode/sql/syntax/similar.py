@@ -40,7 +40,8 @@ _MAX_PARAMETERS: Final = 200
 _UNCLEAR: Final = re.compile(r"""--|/\*|\$(?!\d)|['"]""")
 """Between the pieces: comments and dollar quotes, in which a quote does not begin a string, and unpaired quotes."""
 _LAST_COMMENT: Final = re.compile(r"/\*[^*\0]*+(?<!/)\*/[\s;]*+")
-"""Tracing libraries end each statement with a different comment. It does not belong to the shape."""
+_FIRST_COMMENTS: Final = re.compile(r"(?:\s*+(?:/\*[^*\0]*+(?<!/)\*/|--[^\n\r\0]*+\n))++")
+"""Tracing libraries begin or end each statement with a different comment. It does not belong to the shape."""
 _PIECE: Final = re.compile(
     r"""(["'0-9-](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|"""
     r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9])[0-9]{0,30}+(?:\.[0-9]{1,30}+)?+(?![\w.])))"""
@@ -59,10 +60,12 @@ class Shape(NamedTuple):
     Attributes:
         key: the same for all texts that differ only in the values of their literals.
         pieces: an equivalent text. Every second piece, from the second one on, is a literal or a quoted name.
+        had_comments: whether the text had comments around it.
     """
 
     key: str
     pieces: list[str]
+    had_comments: bool
 
 
 class General(NamedTuple):
@@ -106,12 +109,13 @@ class Opening(NamedTuple):
 
 @lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
 def shape_of(text: str) -> Shape | None:
-    """Split a text at its literals; None if it has none, or if that would take a parser."""
+    """Split a text at its literals; None if it has neither these nor comments, or if that would take a parser."""
     if len(text) > MAX_CHARS:
         return None
     may_be_unclear = "--" in text or "/*" in text or "\\" in text or "$" in text or "\0" in text  # much faster
-    pieces = _clear_pieces(text) if may_be_unclear else _PIECE.split(text)
-    if len(pieces) <= 1:
+    bare = _without_outer_comments(text) if may_be_unclear else text
+    pieces, had_comments = _clear_pieces(bare) if may_be_unclear else _PIECE.split(text), len(bare) < len(text)
+    if not pieces or (len(pieces) == 1 and not had_comments):
         return None
     marked = pieces.copy()
     for number in range(1, len(pieces), 2):
@@ -120,7 +124,7 @@ def shape_of(text: str) -> Shape | None:
             marked[number] = piece if _is_prefix(pieces[number - 1][-1:]) else _STRING
         elif piece[0] != '"':
             marked[number] = _INTEGER if len(piece) < 10 and "." not in piece else _mark_of_number(piece)
-    return Shape("".join(marked), pieces)
+    return Shape("".join(marked), pieces, had_comments)
 
 
 def _is_prefix(character: str) -> bool:
@@ -128,10 +132,15 @@ def _is_prefix(character: str) -> bool:
     return character.isidentifier() or character == "&"
 
 
+def _without_outer_comments(text: str) -> str:
+    if (first := _FIRST_COMMENTS.match(text)) is not None:
+        text = text[first.end() :]
+    start = text.rfind("/*")
+    return text[:start] if start >= 0 and _LAST_COMMENT.fullmatch(text, start) else text
+
+
 def _clear_pieces(text: str) -> list[str]:
-    """The pieces without a last comment, and with `'a\\b'` for `E'a\\\\b'`; none if anything else is unclear."""
-    if (start := text.rfind("/*")) >= 0 and _LAST_COMMENT.fullmatch(text, start):
-        text = text[:start]
+    """The pieces, with `'a\\b'` for `E'a\\\\b'`; none if anything else is unclear."""
     pieces = _PIECE.split(text)
     if "\0" in text or _UNCLEAR.search(" ".join(pieces[::2])):
         return []
@@ -181,7 +190,7 @@ def without_literals(text: str) -> str:
 
 
 def opening_of(shape: Shape) -> Opening | None:
-    """Find the literals that could become parameters, in a valid text. None if there are none."""
+    """Find the literals that could become parameters, in a valid text. None for other kinds of statements."""
     pieces = shape.pieces
     tree = parse("".join(pieces))
     if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete):
@@ -195,7 +204,7 @@ def opening_of(shape: Shape) -> Opening | None:
         and not (pieces[ordinal][0] == '"' or _is_prefix(pieces[ordinal - 1][-1:]))
     }
     first = 1 + max((node.number for node in walk(tree) if isinstance(node, ast.Parameter)), default=0)
-    return Opening(first, fixed, frozenset(each for each in fixed if starts[each] in nested)) if fixed else None
+    return Opening(first, fixed, frozenset(each for each in fixed if starts[each] in nested))
 
 
 def widened(opening: Opening, shape: Shape) -> Opening | None:
@@ -232,9 +241,9 @@ def _with_parameters(shape: Shape, ordinals: Sequence[int], first: int) -> str:
 
 
 def general_of(shape: Shape, opening: Opening) -> General | None:
-    """The general statement for a text of this shape; None if it has no parameters, or must be `widened` first."""
+    """The general statement for a text of this shape; None if that is the text itself, or `widened` must come first."""
     (first, fixed, _, ordinals, types, text), piece_at = opening, shape.pieces.__getitem__
-    if not ordinals or (fixed and any(map(ne, map(piece_at, fixed), fixed.values()))):
+    if not (ordinals or shape.had_comments) or (fixed and any(map(ne, map(piece_at, fixed), fixed.values()))):
         return None
     values = [
         piece[1:-1].replace("''", "'") if type_ is None else piece if type_ == "numeric" else int(piece)
