@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
 from mynode.base.pausing import without_pause
+from mynode.base.sql_errors import SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
@@ -152,6 +153,8 @@ class Shortcut:
             block.note_run(prepared)
         if transaction.record_reads:
             transaction.rely_on(plan.records)
+        if prepared.uses_routines:
+            context.attempt = "write" if may_write else "query"
         run = prepared.run_again(context)
         rows: list[Row] = []
         rows_bytes = 0
@@ -163,6 +166,10 @@ class Shortcut:
             is_unfit = may_write and (writes.size_bytes > most_bytes or (not block and changes_catalog(transaction)))
             if not (is_unfit or stop.value.notices):
                 return WriteResult(stop.value, prepared.columns, rows)
+        except SqlError as error:
+            if not prepared.uses_routines:
+                raise
+            raise NeedsSessionError("the error may come with notices and a context") from error
         run.close()
         raise NeedsSessionError("the statement returns or writes too much")
 
@@ -198,8 +205,6 @@ class Shortcut:
         ):
             raise NeedsSessionError("the statement is neither a plain query nor a change of rows")
         prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
-        if prepared.uses_routines:
-            raise NeedsSessionError("the statement runs functions or triggers")
         check_columns(request.known_columns or prepared.columns, prepared.columns)
         if len(self._plans) >= _PLANS_KEPT and request.sql not in self._plans:
             del self._plans[next(iter(self._plans))]

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from datetime import datetime
 from random import Random
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -16,7 +16,7 @@ from mynode.base.disk.temporary import BlockFile
 from mynode.base.errors import InvariantViolation, QueryMemoryError
 from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, MAX_QUERY_BYTES, MIB, ROWS_PER_BATCH
-from mynode.base.pausing import empty, pause_if_due
+from mynode.base.pausing import TooLongError, empty, pause_if_due
 from mynode.base.sql_errors import FeatureNotSupportedError, StatementTooComplexError
 from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
@@ -159,6 +159,7 @@ class ExecutionContext(Struct):
         deferral: the deferred constraints of a transaction that continues after the statement.
         load_catalog: returns the catalog as a transaction sees it.
         routines: the state of the functions and triggers that the statement runs, if it has any.
+        attempt: given if the statement may yet start again in its session; see `must_stay_undoable`.
     """
 
     transaction: Transaction
@@ -180,6 +181,12 @@ class ExecutionContext(Struct):
     deferral: Deferral | None = None
     load_catalog: Callable[[Transaction], Catalog] | None = None
     routines: Running | None = None
+    attempt: Literal["query", "write"] | None = None
+
+    def must_stay_undoable(self) -> None:
+        """End an `attempt` before it does more than to read, or as a write to change rows. Raises `TooLongError`."""
+        if self.attempt is not None:
+            raise TooLongError("the statement needs its session")
 
     def catalog(self) -> Catalog:
         """The catalog as the transaction sees it. All of it enters the read set."""

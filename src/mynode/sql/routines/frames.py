@@ -260,15 +260,19 @@ class Frame:
         postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
         try:
             parsed = sql.parsed
+            is_data = isinstance(parsed.ast, ast.DataStatement)
+            if not is_data:
+                self.context.must_stay_undoable()
             if parsed.control is not None:
                 self._simple.clear()
                 return Result(*settings.run_control(parsed.control, self.context, _command(sql)))
-            is_data = isinstance(parsed.ast, ast.DataStatement)
             if not is_data:
                 settings.prepare_for(parsed, self.context)
             prepared, column_types = self.plan(sql, types, tables)
             prepared.needs.check(self.context.unrecorded_catalog())
             self._check_may_run(sql, prepared)
+            if self.context.attempt == "query" and not prepared.is_read_only:
+                self.context.must_stay_undoable()
             memory = Memory(self.activation.memory.held_bytes)
             context = replace(self.context, parameters=values, memory=memory, outer={}, kept={}, held=[], measures={})
             execution, rows = prepared.run(context), list[Row]()

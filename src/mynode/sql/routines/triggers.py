@@ -171,6 +171,7 @@ class Firing:
             if not each.applies(old, new, context):
                 continue
             if deferral is not None and deferral.is_deferred(each.trigger):
+                context.must_stay_undoable()
                 context.memory.keep(rows)
                 deferral.postpone((each.trigger, partial(each.fire, self._event, old, new, changed)))
             else:

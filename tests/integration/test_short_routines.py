@@ -1,0 +1,98 @@
+"""Statements with functions and triggers run in batches too, and clients cannot tell. In virtual time."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from mynode.session.session import Session
+from mynode.sql.syntax.tokens import split_statements
+from tests.support.crowd import crowd_on, watch_shortcut
+from tests.support.examples import IS_SOAK
+
+short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+
+SCRIPTS = Path(__file__).parents[1] / "scripts" / "sql"
+MORE_SCRIPTS = ["functions", "functions_in_indexes", "own_aggregates", "operators_and_casts", "row_types"]
+UPDATE = "UPDATE t SET n = n + 1 WHERE id = ? RETURNING n"
+
+
+async def with_trigger(crowd, body, kind="TRIGGER g BEFORE UPDATE ON t", options=""):
+    await crowd.run(crowd.inserts(0, 1, 2))
+    await crowd.other.execute("CREATE TABLE log (id INTEGER, n BIGINT)")
+    await crowd.other.execute(f"CREATE FUNCTION f() RETURNS trigger {options} LANGUAGE plpgsql AS $${body}$$")
+    await crowd.other.execute(f"CREATE {kind} FOR EACH ROW EXECUTE FUNCTION f()")
+    await crowd.both("SELECT 1")
+
+
+async def test_writes_with_triggers_share_an_entry(short, autojump_clock) -> None:
+    async with crowd_on(3) as crowd:
+        body = (
+            "BEGIN new.n = new.n + (SELECT count(*) FROM log); INSERT INTO log VALUES (new.id, new.n); RETURN new; END"
+        )
+        await with_trigger(crowd, body)
+        crowd.connection.submit([crowd.request(key, UPDATE, key) for key in range(3)])
+        replies = await crowd.replies(3)
+        assert len({reply.version for reply in replies}) == 1
+        assert [reply.rows[0] for reply in replies] == [(1,), (2,), (3,)]
+        assert short.count(UPDATE) == 3
+        assert await crowd.other.execute("SELECT * FROM log ORDER BY id") == [(0, 1), (1, 2), (2, 3)]
+
+
+async def test_a_trigger_that_fails_leaves_nothing_in_its_batch(autojump_clock) -> None:
+    async with crowd_on(1) as crowd:
+        await with_trigger(crowd, "BEGIN INSERT INTO log VALUES (new.id); new.n = 1 / (new.id - 1); RETURN new; END")
+        assert await crowd.run([crowd.request(key, UPDATE, key) for key in range(3)]) == [[(-1,)], "22012", [(1,)]]
+        assert await crowd.other.execute("SELECT id FROM log ORDER BY id") == [(0,), (2,)]
+
+
+@pytest.mark.parametrize("in_transaction", [False, True])
+@pytest.mark.parametrize(
+    ("then", "kind", "options"),
+    [
+        ("RAISE NOTICE 'x'", "TRIGGER g AFTER UPDATE ON t", ""),
+        ("PERFORM set_config('a.b', 'c', true)", "TRIGGER g AFTER UPDATE ON t", ""),
+        ("CREATE TABLE made ()", "TRIGGER g AFTER UPDATE ON t", ""),
+        ("BEGIN PERFORM 1 / (new.n - 1); EXCEPTION WHEN OTHERS THEN END", "TRIGGER g AFTER UPDATE ON t", ""),
+        ("NULL", "TRIGGER g AFTER UPDATE ON t", "SECURITY DEFINER"),
+        ("RAISE NOTICE 'x'", "CONSTRAINT TRIGGER g AFTER UPDATE ON t INITIALLY DEFERRED", ""),
+    ],
+)
+async def test_a_trigger_that_needs_its_session_fires_once(short, autojump_clock, then, kind, options, in_transaction):
+    async with crowd_on(1) as crowd:
+        await with_trigger(crowd, f"BEGIN INSERT INTO log VALUES (new.id); {then}; RETURN new; END", kind, options)
+        update = "UPDATE t SET n = n + 1 WHERE id = 0 RETURNING n"
+        assert [(1,)] in await crowd.script(0, f"BEGIN; {update}; COMMIT" if in_transaction else update)
+        assert update not in short
+        assert await crowd.other.execute("SELECT id FROM log") == [(0,)]
+
+
+async def test_a_query_sees_the_newest_body_of_its_function(short, autojump_clock) -> None:
+    async with crowd_on(3) as crowd:
+        for number in (1, 2):
+            body = f"SELECT count(*) + {number} FROM t"
+            await crowd.other.execute(f"CREATE OR REPLACE FUNCTION f() RETURNS BIGINT STABLE LANGUAGE sql AS '{body}'")
+            assert await crowd.both("SELECT f()") == [[(number,)]] * 2
+        assert short.count("SELECT f()") == 4
+
+
+@pytest.mark.parametrize("name", ["triggers", *MORE_SCRIPTS * IS_SOAK])
+async def test_the_golden_scripts_answer_as_they_do_alone(short, name, monkeypatch, autojump_clock) -> None:
+    blocks = (SCRIPTS / f"{name}.txt").read_text().split("\n\n")
+    statements = [sql for block in blocks if block[0] != "#" for sql in split_statements(block.partition("\n----")[0])]
+
+    async def answers():
+        found = []
+        async with crowd_on(1) as crowd:
+            await crowd.script(0, "DROP TABLE t; DROP SEQUENCE s")
+            for sql in statements:
+                crowd.connection.submit([crowd.request(0, sql.strip())])
+                while not found or not found[-1][-1] or found[-1][0] is not sql:
+                    found += [(sql, list(each.rows), each.completion or each.error) for each in await crowd.replies(1)]
+        return found
+
+    in_batches = await answers()
+    assert short
+    monkeypatch.setattr(Session, "if_short", lambda *_: None)
+    assert in_batches == await answers()
