@@ -45,9 +45,9 @@ def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
     [
         (
             """SELECT "a1", 'x', 1.5 FROM "t" WHERE id = 7 AND name = 'it''s' LIMIT 1""",
-            ("""SELECT "a1", 'x', 1.5 FROM "t" WHERE id = $1 AND name = $2 LIMIT 1""", (7, "it's")),
+            ("""SELECT "a1", $1, $2 FROM "t" WHERE id = $3 AND name = $4 LIMIT 1""", ("x", "1.5", 7, "it's")),
         ),
-        ("SELECT 1 FROM t WHERE a = $2 AND b IN (3, $1)", ("SELECT 1 FROM t WHERE a = $2 AND b IN ($3, $1)", (3,))),
+        ("SELECT a FROM t WHERE a = $2 AND b IN (3, $1)", ("SELECT a FROM t WHERE a = $2 AND b IN ($3, $1)", (3,))),
         ("INSERT INTO t VALUES (1, 'a'), (2, 'b')", ("INSERT INTO t VALUES ($1, $2), ($3, $4)", (1, "a", 2, "b"))),
         (
             "UPDATE t SET a = a + -1, b = 2.50, c = c -3 WHERE c < 12345678901",
@@ -102,6 +102,8 @@ def test_a_third_text_is_neither_parsed_nor_planned(database: SqlDatabase, monke
         "SELECT count(*) FROM t WHERE upper(name) <> upper('x{}')",
         "SELECT count(*) FROM t WHERE id > -{0} AND id < {0}.5 + 3 AND id <> 1234567890{0}",
         "SELECT count(*) FROM t WHERE name NOT LIKE '{}$%' /* a */",
+        "SELECT count(*) FROM t JOIN (VALUES (1, 'x{0}', 1e-0{0})) AS v (id, s, f) USING (id)",
+        "SELECT count(*) > 0 FROM (SELECT {0}, 'x{0}' FROM t, t AS u OFFSET {0}) AS v",
         "SELECT count(*) FROM t WHERE id <> ALL (ARRAY[1{0}, 2{0}])",
     ],
 )

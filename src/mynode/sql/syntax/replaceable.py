@@ -13,7 +13,7 @@ _LITERALS: Final = (ast.IntegerLiteral, ast.DecimalLiteral, ast.StringLiteral)
 
 
 def replaceable_literals(tree: ast.Statement) -> tuple[set[int], set[int]]:
-    """The positions of the literals that are compared or written as they are, and of those inside larger values.
+    """The positions of the literals that are compared or written as they are, and of the other ones.
 
     An expression of GROUP BY, ORDER BY or DISTINCT ON is looked up in the select list, which works only while their
     literals are equal. So if it has a literal, those of the select lists and of HAVING stay, too.
@@ -26,7 +26,7 @@ def replaceable_literals(tree: ast.Statement) -> tuple[set[int], set[int]]:
     if staying:
         staying.update(*_positions(list(walk(tuple([(each.items, each.having) for each in selects])))))
     whole, nested = _positions(nodes)
-    return whole - staying, nested - staying
+    return whole - staying, nested - whole - staying
 
 
 def _positions(nodes: list[object]) -> tuple[set[int], set[int]]:
@@ -69,4 +69,10 @@ def _nested_values(node: object) -> Iterable[object]:
             return values
         case ast.Like(pattern=value) | ast.ArrayComparison(array=value) | ast.CaseBranch(result=value):
             return (value,)
+        case ast.SelectExpression(expression=value):
+            return (value,)
+        case ast.Values(rows=rows):
+            return [value for row in rows for value in row]
+        case ast.Query(offset=offset):
+            return (offset,)
     return ()

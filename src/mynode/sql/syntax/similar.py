@@ -36,7 +36,7 @@ T = TypeVar("T")
 
 MAX_CHARS: Final = 20_000
 """Longer texts are not worth the search."""
-_MAX_PARAMETERS: Final = 200
+_MAX_PARAMETERS: Final = 1_000
 _UNCLEAR: Final = re.compile(r"""--|/\*|\$(?!\d)|['"]""")
 """Between the pieces: comments and dollar quotes, in which a quote does not begin a string, and unpaired quotes."""
 _LAST_COMMENT: Final = re.compile(r"/\*[^*\0]*+(?<!/)\*/[\s;]*+")
@@ -44,7 +44,8 @@ _FIRST_COMMENTS: Final = re.compile(r"(?:\s*+(?:/\*[^*\0]*+(?<!/)\*/|--[^\n\r\0]
 """Tracing libraries begin or end each statement with a different comment. It does not belong to the shape."""
 _PIECE: Final = re.compile(
     r"""(["'0-9-](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|"""
-    r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9])[0-9]{0,30}+(?:\.[0-9]{1,30}+)?+(?![\w.])))"""
+    r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9])"""
+    r"""[0-9]{0,30}+(?:\.[0-9]{1,30}+)?+(?:e[-+][0-9]{1,3}+)?+(?![\w.])))"""
 )
 """A quoted name, a string, or a number. With a set of first characters, `re` searches faster."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
@@ -94,7 +95,7 @@ class Opening(NamedTuple):
     Attributes:
         first: the number of the first parameter.
         fixed: the pieces that could become parameters, but were the same in all texts so far, by their ordinals.
-        nested: the ordinals of the literals that are only a part of a value, such as the arguments of functions.
+        nested: the ordinals of the literals that are not just compared or written, such as the arguments of functions.
         ordinals, types: those of the parameters; see `General`.
         text: that of the general statement, if it is the same for all texts that have the `fixed` pieces.
     """
@@ -123,7 +124,7 @@ def shape_of(text: str) -> Shape | None:
         if piece[0] == "'":
             marked[number] = piece if _is_prefix(pieces[number - 1][-1:]) else _STRING
         elif piece[0] != '"':
-            marked[number] = _INTEGER if len(piece) < 10 and "." not in piece else _mark_of_number(piece)
+            marked[number] = _INTEGER if len(piece) < 10 and piece.isdecimal() else _mark_of_number(piece)
     return Shape("".join(marked), pieces, had_comments)
 
 
@@ -156,7 +157,7 @@ def _clear_pieces(text: str) -> list[str]:
 
 
 def _mark_of_number(piece: str) -> str:
-    if "." in piece or not -(2**63) <= int(piece) < 2**63:
+    if "." in piece or "e" in piece or not -(2**63) <= int(piece) < 2**63:
         return _NUMERIC
     return _INTEGER if -(2**31) <= int(piece) < 2**31 else _BIGINT
 
