@@ -233,7 +233,7 @@ async def test_what_frameworks_send_around_their_queries_is_short(short: list[st
 
 
 def test_only_repeated_failures_keep_a_statement_out_of_batchs() -> None:
-    counts = StatementCounts(COUNT, "select", calls=1_000, detours=0)
+    counts = StatementCounts(COUNT, "select", "select", calls=1_000, detours=0)
     for _ in range(16):  # as if a new plan had failed a whole batch
         counts.has_failed()
     assert not counts.detours

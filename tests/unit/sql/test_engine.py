@@ -138,10 +138,11 @@ def test_a_transaction_sees_the_tables_it_made_and_nobody_else_does(database: Sq
 def test_caches_are_bounded() -> None:
     database = SqlDatabase()
     database.engine = SqlEngine(plan_cache_entries=2)
-    kept = database.engine.parse("SELECT 0")
+    dropped, kept = database.engine.parse("SELECT false"), database.engine.parse("SELECT true")
     for number in range(10):
-        assert database.rows(f"SELECT {number}") == [(number,)]
-        assert database.engine.parse("SELECT 0") is (kept if number < 10 else None)
+        assert database.rows(f"SELECT {number} AS c{number}") == [(number,)]
+        assert database.engine.parse("SELECT true") is kept
+    assert database.engine.parse("SELECT false") is not dropped
 
 
 # --- read sets --------------------------------------------------------------------------------------------------------

@@ -40,12 +40,12 @@ _MAX_PARAMETERS: Final = 1_000
 _UNCLEAR: Final = re.compile(r"""--|/\*|\$(?!\d)|['"]""")
 """Between the pieces: comments and dollar quotes, in which a quote does not begin a string, and unpaired quotes."""
 _LAST_COMMENT: Final = re.compile(r"/\*[^*\0]*+(?<!/)\*/[\s;]*+")
-_FIRST_COMMENTS: Final = re.compile(r"(?:\s*+(?:/\*[^*\0]*+(?<!/)\*/|--[^\n\r\0]*+\n))++")
+_FIRST_COMMENTS: Final = re.compile(r"(?:\s*+(?:/\*[^*\0]*+(?<!/)\*/|--[^\n\r\0]*+\n))+")
 """Tracing libraries begin or end each statement with a different comment. It does not belong to the shape."""
 _PIECE: Final = re.compile(
     r"""(["'0-9-](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|"""
     r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9])"""
-    r"""[0-9]{0,30}+(?:\.[0-9]{1,30}+)?+(?:e[-+][0-9]{1,3}+)?+(?![\w.])))"""
+    r"""[0-9]{0,30}+(?:\.[0-9]{1,30}+)?(?:e[-+][0-9]{1,3}+)?(?![\w.])))"""
 )
 """A quoted name, a string, or a number. With a set of first characters, `re` searches faster."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
