@@ -23,6 +23,8 @@ _FIRST_STEP: Final = 16
 """The size of the first batch. Each later batch doubles in size, so that a LIMIT reads few unused rows."""
 _FIRST_LOOKUPS: Final = 7
 """Likewise for the rows of an index. Their batches grow more slowly, because each row costs as much as a batch."""
+_MANY_LOOKUPS: Final = 48
+"""If the plan reads all rows. A cursor or SELECT INTO can still stop early."""
 
 
 class Given(Frozen):
@@ -77,7 +79,7 @@ def _between(
             all_keys=give.with_key,
         )
     else:
-        first = ROWS_PER_BATCH if give.in_full_batches else _FIRST_LOOKUPS
+        first = _MANY_LOOKUPS if give.in_full_batches else _FIRST_LOOKUPS
         found = runs_of(path.rows(transaction, low, high, reverse=give.reverse), first, ROWS_PER_BATCH)
         runs = ((keys, give.decoder.decode(records)) for keys, records in found)
     arrange = rows.arrange
