@@ -21,7 +21,7 @@ from mynode.base.process.imports import LateModule
 from mynode.postgres.formats import Encode, Padded, text_of
 from mynode.relation.records import StoredRows
 from mynode.session.api import Row
-from mynode.values.time_zones import is_in_utc
+from mynode.values.time_zones import session_zone
 
 if TYPE_CHECKING:
     from mynode.postgres import stored_rows as stored_rows
@@ -134,7 +134,7 @@ def _plain(encode: Encode, values: Sequence[Any]) -> Sequence[str] | None:
 def _timestamps(values: Sequence[datetime]) -> list[str] | None:
     """None if they must be converted to another time zone."""
     zones = set(map(_zone_of, values))
-    if zones != {None} and (zones != {UTC} or not is_in_utc()):
+    if zones != {None} and (zones != {UTC} or session_zone() is not UTC):
         return None
     texts = json.encode(values)[2:-2].decode().replace("T", " ").replace("Z", "").split('","')
     offset = "+00" if UTC in zones else ""

@@ -108,11 +108,6 @@ def use_session_zone(zone: tzinfo) -> None:
         _SESSION_ZONE.set(zone)
 
 
-def is_in_utc() -> bool:
-    """Whether the session's time zone is UTC."""
-    return _SESSION_ZONE.get() is UTC
-
-
 def to_local(moment: datetime, zone: tzinfo | None = None) -> datetime:
     """What clocks in this zone show at a moment. The default is the session's zone. Raises `DatetimeOverflowError`."""
     zone = _SESSION_ZONE.get() if zone is None else zone
