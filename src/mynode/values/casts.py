@@ -367,7 +367,8 @@ def find_cast(source: SqlType, target: SqlType, level: CastLevel) -> Cast | None
         cast = _of_ranges(source, target)
     if cast is None and (is_late_type(source) or is_late_type(target)):
         cast = _of_late_type(source, target)
-    if cast is None and (Category.ENUM in (source.category, target.category) or has_rows(source) or has_rows(target)):
+    is_enum = Category.ENUM in ((source.element or source).category, (target.element or target).category)
+    if cast is None and (is_enum or has_rows(source) or has_rows(target)):
         cast = _of_enum(source, target)
     return cast if cast is not None and cast.level <= level else None
 
