@@ -130,22 +130,15 @@ def encode_numeric(value: Decimal) -> bytes:
     if not value.is_finite():
         sign = _NAN if value.is_nan() else _NEGATIVE_INFINITY if value < 0 else _INFINITY
         return _NUMERIC_HEAD.pack(0, 0, sign, 0)
-    is_negative, _, exponent = value.as_tuple()
-    scale = max(0, -int(exponent))
-    whole, _, fraction = f"{value.copy_abs():f}".partition(".")
-    whole = whole.lstrip("0")
-    whole = whole.zfill(-(-len(whole) // _BASE_DIGITS) * _BASE_DIGITS)
-    fraction = fraction.ljust(-(-len(fraction) // _BASE_DIGITS) * _BASE_DIGITS, "0")
-    text = whole + fraction
-    digits = [int(text[at : at + _BASE_DIGITS]) for at in range(0, len(text), _BASE_DIGITS)]
-    weight = len(whole) // _BASE_DIGITS - 1
-    first = next((at for at, digit in enumerate(digits) if digit), len(digits))
-    digits = digits[first:]
-    while digits and not digits[-1]:
-        digits.pop()
-    weight = weight - first if digits else 0
-    head = _NUMERIC_HEAD.pack(len(digits), weight, _NEGATIVE if is_negative and digits else 0, scale)
-    return head + b"".join(digit.to_bytes(2, "big") for digit in digits)
+    whole, _, fraction = f"{value:f}".partition(".")
+    text = (whole + fraction + "0" * (-len(fraction) % _BASE_DIGITS)).lstrip("-0")
+    if not text:
+        return _NUMERIC_HEAD.pack(0, 0, 0, len(fraction))
+    text = "0" * (-len(text) % _BASE_DIGITS) + text
+    weight = (len(text) - len(fraction)) // _BASE_DIGITS - 1
+    digits = [int(text[at : at + _BASE_DIGITS]).to_bytes(2) for at in range(0, len(text.rstrip("0")), _BASE_DIGITS)]
+    sign = _NEGATIVE if whole[0] == "-" else 0
+    return _NUMERIC_HEAD.pack(len(digits), weight, sign, len(fraction)) + b"".join(digits)
 
 
 def decode_numeric(data: bytes) -> Decimal:
