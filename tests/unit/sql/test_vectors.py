@@ -72,6 +72,14 @@ QUERIES = (
     "SELECT id FROM t a WHERE NOT EXISTS (SELECT FROM t b WHERE a.last = b.last + 300)",
     "SELECT t.id, q.* FROM t JOIN (SELECT free, day FROM t ORDER BY s LIMIT 9) q ON q.free = t.free",
     "SELECT sum(CASE WHEN id < 0 THEN (SELECT id FROM t) ELSE k END) FROM t JOIN t u USING (id, k)",
+    "SELECT id, price > (SELECT avg(price / 7) FROM t), (SELECT avg(-free / 7) FROM t) <= free FROM t WHERE id <> 0",
+    "SELECT price = 0.700000000000000000000, price >= -0.630000000000000000001, price < 1e-30 FROM t WHERE id <> 0",
+    "SELECT id FROM t WHERE EXISTS (SELECT FROM t WHERE k > 99) OR k = (SELECT k FROM t)",
+    "SELECT id FROM t WHERE k + 0 > 99 AND k = (SELECT k FROM t)",
+    "SELECT a, sum(b) FROM (SELECT k, price, s FROM t UNION ALL SELECT last, odd, flag FROM t"
+    " UNION ALL SELECT NULL, 1.5, '') u (a, b, c) GROUP BY a",
+    "SELECT flag FROM t UNION SELECT s FROM t",
+    "SELECT k, rank() OVER (ORDER BY price) FROM t",
 )
 LOOKUPS = (
     "SELECT a.id, b.s FROM t a JOIN t b ON b.id = a.k AND b.price < a.price WHERE a.s = md5('4')",
@@ -150,6 +158,19 @@ def test_a_scan_can_replace_lookups(loaded, monkeypatch, sql):
         monkeypatch.setattr("mynode.sql.execution.vectors.joins._LOOKUP_US", lookup_us)
         with vectors_everywhere():
             assert Counter(answer(twin(loaded), sql)) == expected
+
+
+def test_lookups_that_find_many_rows_become_a_scan(decodings, monkeypatch):
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE few AS SELECT generate_series(0, 1) AS k")
+    database.execute("CREATE TABLE many (k INT, n INT, PRIMARY KEY (k, n))")
+    database.execute("INSERT INTO many SELECT n % 5, n FROM generate_series(1, 1000) n")
+    database.execute("ANALYZE")
+    sql = "SELECT count(n) FROM few JOIN many USING (k)"
+    assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
+    assert database.rows(sql) == [(400,)]
+    assert sum(decodings) == 2 + 1000
 
 
 @pytest.fixture

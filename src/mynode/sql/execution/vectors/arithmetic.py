@@ -10,7 +10,9 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable
 from dataclasses import replace
+from decimal import Decimal
 from functools import partial
+from math import floor
 from typing import Any, Final, TypeAlias
 
 import numpy as np
@@ -22,6 +24,8 @@ from mynode.sql.execution.vectors.columns import (
     Array,
     Kind,
     Numbers,
+    Objects,
+    Vector,
     either,
     kind_of,
     may_be_infinite,
@@ -29,11 +33,12 @@ from mynode.sql.execution.vectors.columns import (
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.values.casts import MOST
+from mynode.values.numeric import EXACT
 
 Kernel: TypeAlias = Callable[..., Numbers | None]
 _Operator: TypeAlias = Callable[[Any, Any], Any]
 
-_COMPARISONS: Final[dict[str, _Operator]] = {
+COMPARISONS: Final[dict[str, _Operator]] = {
     "=": operator.eq,
     "<>": operator.ne,
     "<": operator.lt,
@@ -55,8 +60,8 @@ def kernel_of(function: Function) -> Kernel | None:
         return _within(function, _CASTS.get((kinds[0], result)))
     if not function.is_operator or kinds != [kinds[0]] * 2:
         return None
-    if name in _COMPARISONS:
-        return partial(_compared, _COMPARISONS[name])
+    if name in COMPARISONS:
+        return partial(_compared, COMPARISONS[name])
     if result is not kinds[0]:
         return None
     if result is Kind.FLOAT:
@@ -99,6 +104,23 @@ def _compared(compare: _Operator, left: Numbers, right: Numbers) -> Numbers | No
         return None
     first, second = (each.data.item() if len(each) == 1 else each.data for each in pair)  # No array gets wider.
     return Numbers(Kind.BOOLEAN, np.atleast_1d(compare(first, second)), _nulls(left, right), 1)
+
+
+def shortened(vector: Vector, other: Vector) -> Vector:
+    """An operand that compares with `other` as `vector` does. One long NUMERIC, such as an average, gets fewer digits.
+
+    Beside values with two decimals, 1.335 stands for 1.33333333333333333333, at whose scale they would overflow.
+    """
+    is_single = len(vector.values if isinstance(vector, Objects) else vector) == 1
+    if not (is_single and isinstance(other, Numbers) and len(other) > 1):
+        return vector
+    (value,) = vector.take(slice(1)).to_list()
+    if not isinstance(value, Decimal) or not value.is_finite() or value.adjusted() + other.scale + 2 > MOST_DIGITS:
+        return vector
+    exact = value.scaleb(other.scale, EXACT)
+    below, is_between = floor(exact), exact != floor(exact)
+    digits = 10 * below + 5 if is_between else below
+    return Numbers.of(Kind.NUMERIC, np.array([digits]), scale=other.scale + is_between)
 
 
 def _scales(combine: _Operator, left: Numbers, right: Numbers) -> Array | None:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence, Set
+from dataclasses import replace
+from functools import cache
 from itertools import repeat
 from typing import Any, Final, Protocol
 
@@ -19,11 +21,12 @@ from mynode.sql.execution.joins import lookup_joined
 from mynode.sql.execution.scan import Limits
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
 from mynode.sql.execution.vectors.choice import has_vector_form, lookup_of
-from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, Objects, Vectors, portions, vector_of
+from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, Objects, Vectors, portions, repeated, vector_of
 from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
 from mynode.sql.execution.vectors.scan import ColumnScan
+from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.plan.expressions import (
     AggregateCall,
     ColumnValue,
@@ -142,6 +145,11 @@ class _Builder:
                 return lambda context: join.run(_later(left, context), right(context), context)
             case plan.LookupJoin():
                 return self._lookup_join(node, wanted)
+            case plan.SetOperation():
+                sides = [self._renamed(side, node.columns, wanted) for side in (node.left, node.right)]
+                return lambda context: (batch for side in sides for batch in side(context))
+            case plan.Apply():
+                return self._with_result(node, wanted)
         unreachable("the node has a vector form")
 
     def _scan(self, node: plan.Scan, wanted: Set[PlanColumn], *, by_path: bool = True) -> ColumnScan:
@@ -156,6 +164,25 @@ class _Builder:
         def run(context: ExecutionContext) -> Iterator[Batch]:
             for batch in source(context):
                 yield Batch(len(batch), {id_: value(batch, context) for id_, value in values.items()})
+
+        return run
+
+    def _renamed(self, node: plan.QueryNode, columns: Sequence[PlanColumn], wanted: Set[PlanColumn]) -> Vectors:
+        own = {new.id: old for new, old in zip(columns, node.columns, strict=True) if new in wanted}
+        source = self._input(node, set(own.values()))
+        return lambda context: (
+            Batch(len(batch), {id_: batch[old.id] for id_, old in own.items()}) for batch in source(context)
+        )
+
+    def _with_result(self, node: plan.Apply, wanted: Set[PlanColumn]) -> Vectors:
+        """A sub-query whose result is the same for all rows. As for rows, it runs when the first of them arrives."""
+        source = self._input(node.input, wanted)
+        once = self._rows.query(replace(node, input=plan.ValueRows(((),), ())))
+
+        def run(context: ExecutionContext) -> Iterator[Batch]:
+            result = cache(lambda: Objects.of([value for rows in once(context) for (value,) in rows]))
+            for batch in source(context):
+                yield batch.beside({node.column.id: repeated(result(), len(batch))}, _ids(wanted))
 
         return run
 
@@ -200,7 +227,8 @@ class _Builder:
             return _from_rows(rows(context), result, wanted)
 
         scan = self._scan(lookup.scan, needed, by_path=False)
-        return scanned_or_looked_up(self._input(node.left, set(columns)), join, scan, lookup.scan.table_rows, look_up)
+        left = self._input(node.left, set(columns))
+        return scanned_or_looked_up(left, join, scan, lookup.scan.table_rows, estimated_rows(lookup.scan), look_up)
 
 
 def _call(call: AggregateCall, result: PlanColumn) -> Call:

@@ -1,8 +1,9 @@
 """Chooses the parts of a plan that run on vectors. Statements on small tables pay almost nothing for this.
 
-A part begins at a filter, join or aggregation, and reaches down as far as `has_vector_form`. It is chosen if
+A part reaches down as far as `has_vector_form`. It is chosen if
 
-- it scans more than `LARGE_ROWS` rows of a table, which for a range of keys is checked in each execution,
+- it reads more than `LARGE_ROWS` rows of a table, which for a range of keys is checked in each execution,
+- it filters, joins or groups them, or needs only a third of their columns: turning vectors into rows takes time,
 - all its rows will be read, because a batch is much more than a LIMIT may need,
 - it does not depend on an outer row, and calls nothing whose order of calls could matter.
 """
@@ -10,6 +11,7 @@ A part begins at a filter, join or aggregation, and reaches down as far as `has_
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -28,9 +30,10 @@ LARGE_ROWS = plan.UNKNOWN_ROWS
 """A scan of more rows than this is worth numpy's memory and its time to begin. Tests lower it."""
 _ESTIMATE_ERROR: Final = 10
 """A range that is estimated to be this much too small is not worth checking in each execution."""
-_MOST_NODES: Final = 200
-"""Larger plans stay with the operators for rows, which need less of Python's stack."""
+_DEEPEST: Final = 100
+"""Deeper plans stay with the operators for rows, which need less of Python's stack."""
 
+_WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply)
 _EXACT_SUMS: Final = (*INTEGERS, NUMERIC)
 _ORDERLESS: Final = frozenset(("count", "min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
 _AGGREGATES: Final = frozenset(
@@ -43,16 +46,15 @@ _AGGREGATES: Final = frozenset(
 
 def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[plan.Scan]]]:
     """The top node of each part that may run on vectors, with its scans of large tables."""
-    everything = list(nodes(top))
-    if len(everything) > _MOST_NODES or not any(map(_is_large, everything)):
+    if not any(map(_large_scan, nodes(top))) or _is_too_deep(top):
         return
     waiting = [(top, True)]
     while waiting:
         node, is_read_whole = waiting.pop()
         if is_read_whole or isinstance(node, plan.Aggregation):
             part = list(_part(node))
-            scans = [each for each in part if isinstance(each, plan.Scan) and _is_large(each)]
-            has_work = any(not isinstance(each, plan.Scan | plan.Project | plan.Barrier) for each in part)
+            scans = [scan for each in part if (scan := _large_scan(each)) is not None]
+            has_work = not all(isinstance(each, _WITHOUT_WORK) for each in part) or all(map(_uses_few_columns, scans))
             if scans and has_work and not outer_columns(node) and not is_volatile_plan(node):
                 yield node, scans
                 waiting += [(below, True) for each in part for below in _inputs(each) if not has_vector_form(below)]
@@ -60,10 +62,29 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[pla
         waiting += zip(inputs(node), are_read_whole(node, is_read_whole), strict=False)
 
 
-def _is_large(node: plan.QueryNode) -> bool:
-    if not isinstance(node, plan.Scan) or node.table_rows <= LARGE_ROWS or not has_vector_form(node):
+def _uses_few_columns(scan: plan.Scan) -> bool:
+    return 3 * len(scan.unused) >= 2 * len(scan.table_columns)
+
+
+def _is_too_deep(top: plan.QueryNode) -> bool:
+    level = [top]
+    for _ in range(_DEEPEST):
+        level = [below for each in level for below in inputs(each)]
+    return bool(level)
+
+
+def _large_scan(node: plan.QueryNode) -> plan.Scan | None:
+    """The scan of many rows that the node is, or that could replace its look-ups."""
+    if isinstance(node, plan.LookupJoin) and (lookup := lookup_of(node)) is not None:
+        is_large = lookup.scan.table_rows > LARGE_ROWS and (node.rows or 0) > LARGE_ROWS
+        return replace(lookup.scan, path=None, access=plan.FullScan()) if is_large else None
+    return node if isinstance(node, plan.Scan) and _is_large(node) else None
+
+
+def _is_large(scan: plan.Scan) -> bool:
+    if scan.table_rows <= LARGE_ROWS or not has_vector_form(scan):
         return False
-    return isinstance(node.access, plan.FullScan) or estimated_rows(node) * _ESTIMATE_ERROR > LARGE_ROWS
+    return isinstance(scan.access, plan.FullScan) or estimated_rows(scan) * _ESTIMATE_ERROR > LARGE_ROWS
 
 
 def if_large(ranges: Sequence[Limits], by_vectors: Callable[[], Batches], by_rows: Batches) -> Batches:
@@ -109,7 +130,7 @@ def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
 
 
 def _inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
-    return (node.left,) if isinstance(node, plan.LookupJoin) else inputs(node)
+    return inputs(node)[:1] if isinstance(node, plan.LookupJoin | plan.Apply) else inputs(node)
 
 
 def has_vector_form(node: plan.QueryNode) -> bool:
@@ -129,6 +150,10 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return node.kind is not plan.JoinKind.FULL and bool(node.keys)
         case plan.LookupJoin():
             return lookup_of(node) is not None
+        case plan.SetOperation():
+            return node.operator is plan.SetOperator.UNION
+        case plan.Apply():
+            return not isinstance(node.question, plan.AnyMatch) and not outer_columns(node.subquery)
         case plan.Aggregation():
             is_simple = all(call.aggregate in _AGGREGATES and not call.order for call in node.aggregates)
             return is_simple and not node.more_keys and _has_one_distinct(node.aggregates)

@@ -27,7 +27,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors.arithmetic import Kernel, kernel_of
+from mynode.sql.execution.vectors.arithmetic import COMPARISONS, Kernel, kernel_of, shortened
 from mynode.sql.execution.vectors.columns import (
     Batch,
     Kind,
@@ -194,7 +194,10 @@ def _call(call: Call, kernel: Kernel) -> Evaluate:
 
     def run(batch: Batch, context: ExecutionContext) -> Vector:
         pause_if_due()
-        numbers = [as_numbers(operand(batch, context), kind) for operand, kind in zip(operands, kinds, strict=True)]
+        vectors = [operand(batch, context) for operand in operands]
+        if kinds[0] is Kind.NUMERIC and call.function.name in COMPARISONS:
+            vectors = [shortened(*vectors), shortened(*reversed(vectors))]
+        numbers = list(map(as_numbers, vectors, kinds))
         found = None if None in numbers else kernel(*numbers)
         return by_python(batch, context) if found is None else found
 

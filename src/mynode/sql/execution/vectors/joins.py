@@ -33,9 +33,10 @@ _FIRST_KEY: Final = -2
 """The values of the keys are columns with the ids -2, -3 and so on."""
 
 _LOOKUP_US: Final = 30.0
+_FOUND_ROW_US: Final = 4.0
 _KEPT_ROW_US: Final = 0.01
 _DECODED_ROW_US: Final = 0.8
-"""The approximate cost of looking up the partners of a row, and of scanning a row with and without the cache."""
+"""The approximate cost of a look-up, of each row that it finds, and of scanning a row with and without the cache."""
 
 
 class Side(Frozen):
@@ -227,6 +228,7 @@ def scanned_or_looked_up(
     join: HashJoin,
     right: ColumnScan,
     table_rows: float,
+    found_rows: float,
     look_up: Callable[[Batch, ExecutionContext], Iterator[Batch]],
 ) -> Vectors:
     """A join that the plan does by looking up the partners of each row. One scan of their table can cost much less.
@@ -235,12 +237,15 @@ def scanned_or_looked_up(
     takes. So the time is at most twice that of the better choice, whatever follows.
 
     A transaction that records its searches always looks up, because a scan would conflict with any write to the table.
+
+    Args:
+        found_rows: about how many rows a look-up finds.
     """
     wasted_us = 0.0
 
     def is_worth_a_scan(rows: int, context: ExecutionContext) -> bool:
         nonlocal wasted_us
-        saved_us = rows * _LOOKUP_US - table_rows * _KEPT_ROW_US
+        saved_us = rows * (_LOOKUP_US + found_rows * _FOUND_ROW_US) - table_rows * _KEPT_ROW_US
         if saved_us <= 0 or context.transaction.for_search().record_reads:
             return False
         wasted_us += saved_us
