@@ -58,6 +58,15 @@ def test_too_many_tokens_are_refused(monkeypatch):
         ("boolean", ["1"], True),
         ("int DEFAULT 7", ["DEFAULT"], True),
         ("uuid", ["NULL"], True),
+        ("mood[]", ["'{sad}'"], True),
+        ("pair", ["'(abc)'", "'(abcd)'"], True),
+        ("interval day to minute", ["'5'"], True),
+        ("boolean CHECK (v IS NULL)", ["now()"], True),
+        ("uuid CHECK (v IS NULL)", ["gen_random_uuid()"], True),
+        ("date", ["CURRENT_TIMESTAMP"], True),
+        ("date", ["now()", "NULL"], False),
+        ("date", ["now()::date"], False),
+        ("int", ["1 + 1"], False),
         ("int DEFAULT 7", ["DEFAULT", "NULL"], False),
         ("int", ["1", "'2'"], False),
         ("int", [*["1"] * 110, "1 + 1"], False),
@@ -68,6 +77,7 @@ def test_rows_of_constants_insert_what_any_values_would(type_, constants, is_rea
     def inserted():
         database = SqlDatabase()
         database.execute("CREATE TYPE mood AS ENUM ('sad')")
+        database.execute("CREATE TYPE pair AS (a VARCHAR(3))")
         database.execute(f"CREATE TABLE t (id INT PRIMARY KEY, v {type_})")
         try:
             return database.rows(sql)
@@ -76,8 +86,25 @@ def test_rows_of_constants_insert_what_any_values_would(type_, constants, is_rea
 
     rows = ",\n".join(f"({number} , {constants[number % len(constants)]})" for number in range(120))
     sql = f"INSERT INTO t VALUES {rows} ON CONFLICT DO NOTHING RETURNING id, v::text"
+    monkeypatch.setattr(dml, "SHORT_STATEMENT_CHARS", len(sql))
     expected = inserted()
-    monkeypatch.setattr(dml, "LONG_BYTES", 100)
-    monkeypatch.setattr(tokens, "_WINDOW", 100)
+    monkeypatch.setattr(dml, "SHORT_STATEMENT_CHARS", 100)
     assert isinstance(parse(sql).source, ast.ConstantRows) is is_read_twice
     assert inserted() == expected
+
+
+def test_rows_of_constants_can_fill_parts_of_columns(monkeypatch):
+    monkeypatch.setattr(tokens, "_WINDOW", 100)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (a INT[])")
+    sql = f"INSERT INTO t (a[1]) VALUES {', '.join(f'({number})' for number in range(1000))} RETURNING a[1]"
+    assert database.rows(sql) == [(number,) for number in range(1000)]
+
+
+def test_rows_of_the_same_shape_keep_their_own_values():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id SERIAL, a TEXT, b INT)")
+    forms = ("1.0 * $1", "1.00 * $1", "CASE WHEN random() < 2 THEN $1 END", "NULL")
+    rows = ", ".join(f"(({forms[n % 4]})::numeric, {n} + $1)" for n in range(40))
+    found = database.rows(f"INSERT INTO t (a, b) VALUES {rows} RETURNING *", (7,))
+    assert found == [(n + 1, ("7.0", "7.00", "7", None)[n % 4], n + 7) for n in range(40)]

@@ -13,6 +13,7 @@ from dataclasses import replace
 from functools import partial
 
 from mynode.base.frozen import Frozen
+from mynode.base.limits import LONG_BYTES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     DuplicateColumnError,
@@ -32,7 +33,7 @@ from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import assignment_mismatch, coerce
 from mynode.sql.binding.domains import with_attribute_rules
 from mynode.sql.binding.late import policies, routines, writable_views
-from mynode.sql.binding.names import TableNames, find_column
+from mynode.sql.binding.names import TableNames, current_catalog, find_column
 from mynode.sql.binding.open_types import column_values
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -47,8 +48,9 @@ from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
 from mynode.sql.planning.targets import Target
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_each_value
 from mynode.values.casts import CastLevel
-from mynode.values.types import OID, TEXT
+from mynode.values.types import INTERVAL, OID, TEXT
 
 
 class _ChangedRows(Frozen):
@@ -171,6 +173,8 @@ class ChangePlanner:
         source = statement.source
         if isinstance(source, ast.DefaultValues):
             return plan.ValueRows((tuple(default_of(column, self._ids) for column in table.columns),), columns)
+        if isinstance(source, ast.ConstantRows) and not _stay_in_text(source, statement, table):
+            return self._inserted_rows(table, columns, replace(statement, source=parse_each_value(source)))
         if statement.paths:
             return self._rows_in_parts(table, columns, statement)
         targets = _target_columns(table, statement.columns)
@@ -538,6 +542,13 @@ def _always(column: Column) -> str:
     if column.generated is not None:
         return f'Column "{column.name}" is a generated column.'
     return f'Column "{column.name}" is an identity column defined as GENERATED ALWAYS.'
+
+
+def _stay_in_text(rows: ast.ConstantRows, statement: ast.Insert, table: Table) -> bool:
+    """Whether casts of the constants mean what the constants do. For example, an interval can have a unit for `'5'`."""
+    has_units = any(column.type.base is INTERVAL and column.type.modifiers for column in table.columns)
+    may_have_own_casts = len(rows.text) <= LONG_BYTES and current_catalog().of_kind("cast")
+    return not (statement.paths or has_units or may_have_own_casts)
 
 
 def _as_select(values: ast.Values) -> ast.Query | None:

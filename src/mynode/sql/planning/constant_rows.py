@@ -12,6 +12,7 @@ from mynode.relation.schema import Column
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import coerce
+from mynode.sql.binding.domains import with_attribute_rules
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.series import returning
@@ -37,6 +38,9 @@ def constant_rows(
     function = returning("values", (), named, lambda: map(itemgetter(0), read(rows)) if len(named) == 1 else read(rows))
     values: list[Expression | None] = []
     for kind, column, target in zip(rows.columns, columns, targets, strict=False):
+        if isinstance(kind, ast.FunctionCall):
+            values.append(binder.bind(kind))
+            continue
         if isinstance(kind, ast.Default) or column.type is not TEXT:
             values.append(None if isinstance(kind, ast.Default) else ColumnValue(column))
             continue
@@ -45,5 +49,5 @@ def constant_rows(
         if isinstance(kind, ast.Cast):
             type_ = binder.bind(replace(kind, operand=ast.NullLiteral(rows.position))).type
         value = coerce(ColumnValue(column), type_, CastLevel.EXPLICIT, parameters, rows.position)
-        values.append(value or unreachable("a text can be cast to every type"))
+        values.append(with_attribute_rules(value or unreachable("a text can be cast to every type")))
     return plan.FunctionRows((function,), ((),), columns), values

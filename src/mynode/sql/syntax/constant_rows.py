@@ -1,11 +1,12 @@
 """The rows of a long `INSERT … VALUES`, if they have only constants. Dumps and drivers write such statements.
 
-A syntax tree and a plan take about 400 bytes for each value, so a statement of 64 MiB would need gigabytes. Instead,
-the parser only checks these rows, with one pattern for a whole row. They are read again while they are inserted.
+A syntax tree and a plan take about 400 bytes for each value, and several times as long as inserting it. Instead, the
+parser only checks these rows, with one pattern for a whole row. They are read again while they are inserted.
 
     (1, 'a', '2030-01-31'::date), (2, NULL, '2030-02-01'::date), …       an integer, a string, a cast of a string
 
-All values of a column must be of one kind, or NULL. Any other VALUES is parsed as usual.
+All values of a column must be of one kind, or NULL; or all must be the same one of `_COMPUTED`. Any other VALUES is
+parsed as usual.
 """
 
 from __future__ import annotations
@@ -22,16 +23,21 @@ from mynode.values.numeric import parse_numeric
 from mynode.values.types import Row, Value
 
 _SPACE: Final = r"[ \t\n\r]*+"
+_COMPUTED: Final = ("default", "now()", "current_timestamp", "gen_random_uuid()")
+_WORDS: Final = "|".join(map(re.escape, ("null", "true", "false", *_COMPUTED)))
+_WITHOUT_VALUE: Final = "nNdDcCgG"
+"""The first letters of NULL and of `_COMPUTED`."""
 _CONSTANT: Final = (
     r"'(?:[^']++|''|(?!))*+'|[eE]'(?:[^'\\]++|\\(?s:.)|''|(?!))*+'"
-    r"|-?[0-9]{1,100}+(?:\.[0-9]{1,100}+)?(?:[eE][+-]?[0-9]{1,3}+)?|(?ai:null|true|false|default)"
+    r"|-?[0-9]{1,100}+(?:\.[0-9]{1,100}+)?(?:[eE][+-]?[0-9]{1,3}+)?"
+    f"|(?ai:{_WORDS})"
 )
 _CAST: Final = r"(?:::[A-Za-z_][A-Za-z0-9_.]{0,127}+(?:\[\])?)?"
 _VALUE: Final = rf"{_SPACE}({_CONSTANT})({_CAST}){_SPACE}"
 _ANY_VALUE: Final = re.compile(f"[(,]{_VALUE}")
 _BETWEEN: Final = re.compile(f"{_SPACE},{_SPACE}")
 _BIGINT_DIGITS: Final = 18
-_SAMPLES: Final = {**dict.fromkeys("'eE", "''"), **dict.fromkeys("tTfF", "true"), **dict.fromkeys("dD", "default")}
+_SAMPLES: Final = {**dict.fromkeys("'eE", "''"), **dict.fromkeys("tTfF", "true")}
 _FEWEST_ROWS: Final = 100
 """Fewer rows are parsed as usual, which takes little memory and gives errors a position."""
 
@@ -60,29 +66,30 @@ def survey(text: str, start: int) -> tuple[list[str], int] | None:
     for found in _matches(text, start, count) if 0 < count <= MAX_COLUMNS else ():
         parts, rows, end = found.groups(), rows + 1, found.end()
         for seen, constant, cast in zip(kinds, parts[::2], parts[1::2], strict=True):
-            if (first := constant[0]) in "nN":
-                seen.add(("''", cast) if cast else ("null", ""))
+            if (first := constant[0]) in _WITHOUT_VALUE:
+                word = constant.lower()
+                seen.add(("''" if cast and word == "null" else word, cast))
             else:
                 is_integer = len(constant) <= _BIGINT_DIGITS and constant.lstrip("-").isdigit()
                 seen.add((_SAMPLES.get(first) or ("0" if is_integer else "0.0"), cast))
-    samples = list(map(_sample, kinds))
-    return (samples, end) if rows >= _FEWEST_ROWS and all(samples) else None
+    samples = list(map(_sample, kinds)) if rows >= _FEWEST_ROWS else []
+    return (samples, end) if samples and all(samples) else None
 
 
 def _sample(kinds: set[tuple[str, str]]) -> str:
     """Empty if no one kind fits all values."""
-    if len(kinds) > 1 and ("default", "") not in kinds:
+    if len(kinds) > 1 and not any(constant in _COMPUTED for constant, _ in kinds):
         kinds = kinds - {("null", ""), *([("0", "")] if ("0.0", "") in kinds else [])}
     (constant, cast), *others = kinds
     return "" if others or (cast and constant != "''") else constant + cast
 
 
 def read(rows: ast.ConstantRows) -> Iterator[Row]:
-    """The values. Those of casts are the strings; DEFAULT is NULL. Raises an `SqlError` for a wrong escape."""
+    """The values. Those of casts are the strings; computed ones are NULL. Raises an `SqlError` for a wrong escape."""
     readers = [_READERS.get(type(column), _string) for column in rows.columns]
     for found in _matches(rows.text, rows.start, len(readers)):
         pairs = zip(readers, found.groups()[::2], strict=True)
-        yield tuple([None if constant[0] in "nNdD" else reader(constant) for reader, constant in pairs])
+        yield tuple([None if constant[0] in _WITHOUT_VALUE else reader(constant) for reader, constant in pairs])
 
 
 def _string(constant: str) -> str:

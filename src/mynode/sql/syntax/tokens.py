@@ -160,7 +160,7 @@ _WINDOW: Final = 128 * 1024
 def tokenize(text: str, start: int = 0) -> Iterator[Token]:
     """The tokens of `text` without whitespace and comments. The last one is END.
 
-    `start` is the offset of the first token, in a text longer than `LONG_BYTES`.
+    `start` is the offset of the first token.
 
     This is a generator: it raises an error only when all tokens before it have been taken.
 
@@ -171,7 +171,7 @@ def tokenize(text: str, start: int = 0) -> Iterator[Token]:
     position = start + 1
     blanked = _blank_block_comments(text)
     seen = _for_lexer(blanked) if len(text) <= _WINDOW else blanked
-    for kind, part in _LEXER.get_tokens(seen) if len(text) <= _WINDOW else _in_windows(blanked, start):
+    for kind, part in _LEXER.get_tokens(seen[start:]) if len(text) <= _WINDOW else _in_windows(blanked, start):
         pause_if_due()
         written = part if seen is blanked else blanked[position - 1 : position - 1 + len(part)]
         if kind is _WORD_KIND:

@@ -19,7 +19,7 @@ from mynode.base.sql_errors import (
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
-from mynode.sql.syntax.parser.queries import parse_query
+from mynode.sql.syntax.parser.queries import parse_insert_values, parse_query
 from mynode.sql.syntax.parser.refused import (
     AboutExtensions,
     AboutMaterialized,
@@ -100,6 +100,13 @@ def parse_stored_query(text: str) -> ast.Query:
     query = parse_query(cursor)
     cursor.expect(END)
     return query
+
+
+def parse_each_value(rows: ast.ConstantRows) -> ast.Values | ast.Query:
+    """The syntax tree that these rows would have if they were few."""
+    cursor = Cursor(rows.text, parse_query, parse_expression)
+    cursor.skip_to(rows.position - 1)
+    return parse_insert_values(cursor)
 
 
 def first_words(text: str) -> str:

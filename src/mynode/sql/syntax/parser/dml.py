@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mynode.base.limits import LONG_BYTES, MAX_NESTING
+from mynode.base.limits import MAX_NESTING, SHORT_STATEMENT_CHARS
 from mynode.base.sql_errors import SqlError, SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.arrays import parse_subscripts
@@ -56,7 +56,8 @@ def _parse_insert_source(cursor: Cursor) -> ast.Values | ast.ConstantRows | ast.
         return ast.DefaultValues(position)
     if cursor.symbol != "VALUES":
         return parse_query(cursor)
-    return (_parse_constant_rows(cursor) if len(cursor.text) > LONG_BYTES else None) or parse_insert_values(cursor)
+    rows = _parse_constant_rows(cursor) if len(cursor.text) > SHORT_STATEMENT_CHARS else None
+    return rows or parse_insert_values(cursor)
 
 
 def _parse_constant_rows(cursor: Cursor) -> ast.ConstantRows | None:
