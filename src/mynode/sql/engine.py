@@ -78,14 +78,15 @@ from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
 from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
 from mynode.sql.execution.prepared import called_with, declared_types, discreetly
-from mynode.sql.execution.variants import by_values
+from mynode.sql.execution.variants import by_answers, by_values
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
+from mynode.sql.optimizer.null_parameters import null_tests, with_answers
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
 from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.optimizer.usable_paths import depends_on_literals
-from mynode.sql.plan.expressions import PlanColumn
-from mynode.sql.plan.knowledge import Knowledge, ValueTest
+from mynode.sql.plan.expressions import Expression, PlanColumn
+from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.result import ColumnInfo, Completion, Notice
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
@@ -103,6 +104,7 @@ _PreparedKey: TypeAlias = tuple[
     str, SessionContext, DatabaseId, CatalogVersion, ValueTypes, tuple[str | None, ...], object
 ]
 """Like `_PlannedKey`, plus the Python types of the parameter values."""
+_Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 
 _READ_ONLY: Final = (
     ast.Query,
@@ -508,9 +510,11 @@ def _plan(
         )
         builder = new_builder()
         execute = builder.statement(node)
-        if knowledge.asked:
-            variant = partial(_variant, bound, knowledge, without_rule, new_builder, tables)
-            execute = by_values(execute, tuple(knowledge.asked), variant)
+        variant = partial(_variant, without_rule, new_builder, tables)
+        execute = _by_shares(execute, bound, knowledge, variant)
+        if parameters.count and "null" in parsed.text.lower() and (tests := null_tests(bound)):
+            knowledge.is_used = True  # by the variants
+            execute = by_answers(execute, tests, partial(_answered, bound, knowledge, variant))
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
         if catalog.holds_queries:
@@ -566,19 +570,30 @@ def _plan(
     )
 
 
+def _by_shares(general: Execute, bound: plan.Plan, knowledge: Knowledge, variant: _Variant) -> Execute:
+    """With variants for the shares of rows that the parameters keep, if the optimizer has asked for them."""
+    if not knowledge.asked:
+        return general
+    return by_values(general, tuple(knowledge.asked), lambda shares: variant(bound, knowledge.assuming(shares)))
+
+
+def _answered(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, answers: Mapping[Expression, bool]) -> Execute:
+    bound, knowledge = with_answers(bound, answers), knowledge.assuming({})
+    return _by_shares(variant(bound, knowledge), bound, knowledge, variant)
+
+
 def _variant(
-    bound: plan.Plan,
-    knowledge: Knowledge,
     without_rule: Rule | None,
     new_builder: Callable[[], Builder],
     tables: TableNames,
-    shares: Mapping[ValueTest, float],
+    bound: plan.Plan,
+    knowledge: Knowledge,
 ) -> Execute:
-    """The statement, optimized for parameter values that keep these shares of the rows."""
+    """The statement, optimized once more while it runs."""
     use_types(tables.catalog)
     token = CALLED.set([])
     try:
-        return new_builder().statement(_optimized(bound, tables, knowledge.assuming(shares), without_rule))
+        return new_builder().statement(_optimized(bound, tables, knowledge, without_rule))
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     finally:

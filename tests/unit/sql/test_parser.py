@@ -213,7 +213,7 @@ def test_a_parameter_list_of_one_style() -> None:
 
 
 def test_an_insert_of_many_rows() -> None:
-    statement = parse("INSERT INTO t VALUES " + ", ".join(f"({number}, 'x')" for number in range(10_000)))
+    statement = parse("INSERT INTO t VALUES " + ", ".join(f"({number}, ?)" for number in range(10_000)))
     assert isinstance(statement, ast.Insert)
     assert isinstance(statement.source, ast.Values)
     assert len(statement.source.rows) == 10_000

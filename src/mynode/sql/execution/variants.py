@@ -21,7 +21,9 @@ from mynode.base.limits import PLAN_VARIANTS
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.knowledge import ValueTest
+from mynode.values.types import Row
 
 _STEP: Final = 4
 _LEAST_SHARE: Final = _STEP**-12
@@ -55,5 +57,24 @@ def by_values(
             return general(context)
         levels = tuple([round(log(max(share, _LEAST_SHARE), _STEP)) for share in shares])
         return (variants.get(levels) or variant_for(levels))(context)
+
+    return run
+
+
+def by_answers(
+    general: Execute, tests: Sequence[Expression], planned_for: Callable[[Mapping[Expression, bool]], Execute]
+) -> Execute:
+    """Runs the variant for the answers to tests of parameters. Unlike a share, an answer must be exact."""
+    compute = Compiler().values(tests)
+    variants: dict[Row, Execute] = {}
+
+    def run(context: ExecutionContext) -> Execution:
+        try:
+            answers = compute(context)
+        except SqlError:
+            return general(context)
+        if answers not in variants and len(variants) < PLAN_VARIANTS:
+            variants[answers] = planned_for(dict(zip(tests, map(bool, answers), strict=True)))
+        return variants.get(answers, general)(context)
 
     return run

@@ -13,6 +13,8 @@ _MIRRORED: Final = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 """Operators that mean the same with swapped operands: `5 < a` is `a > 5`."""
 EQUALITIES: Final = ("=", "IN")
 IS_NULL: Final = "IS NULL"
+IS_NOT_NULL: Final = "IS NOT NULL"
+"""Only `loose_bounds` uses this operator, with no value."""
 
 
 class Comparison(Frozen):

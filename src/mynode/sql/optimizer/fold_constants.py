@@ -4,6 +4,7 @@
     WHERE a = 1 AND true      becomes  WHERE a = 1
     WHERE a = 1 OR 1 = 1      becomes  no condition
     WHERE a = 1 AND 1 = 2     becomes  a plan without rows, which reads nothing
+    WHERE v::text = 'x'       becomes  WHERE v = 'x'    for a VARCHAR, so that its index can be used
 
 Two kinds of constant expression stay as they are:
 
@@ -13,15 +14,18 @@ Two kinds of constant expression stay as they are:
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.optimizer.rewriting import change_expressions
-from mynode.sql.plan.expressions import And, Call, Constant, Expression, Not, Or, rewrite
-from mynode.values.types import BOOLEAN
+from mynode.sql.plan.expressions import And, Call, ColumnValue, Constant, Expression, IsNull, Not, Or, rewrite
+from mynode.values.types import BOOLEAN, TEXT, VARCHAR
 
+_TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
 _LONGEST: Final = 100
 """The longest computed value that a plan may hold, in characters or bytes."""
 
@@ -40,8 +44,12 @@ def folded(expression: Expression) -> Expression:
 
 def _fold(expression: Expression) -> Expression | None:
     match expression:
+        case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and function.name == _TO_TEXT:
+            return ColumnValue(replace(column, type=TEXT)) if function.routine is None else None
         case Call():
             return _folded_call(expression)
+        case IsNull(Constant(value=value)):
+            return Constant(value is None, BOOLEAN)
         case Not(Constant(value=value)):
             return Constant(None if value is None else not value, BOOLEAN)
         case And(operands) | Or(operands):

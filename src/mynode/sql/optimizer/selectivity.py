@@ -31,7 +31,6 @@ from mynode.sql.plan.expressions import (
     Constant,
     Expression,
     InList,
-    IsNull,
     IsTruth,
     Not,
     Or,
@@ -186,8 +185,6 @@ def _evaluated(condition: Expression, value: Constant) -> Expression:
         match part:
             case ColumnValue():
                 return value
-            case IsNull(Constant(operand)):
-                result = operand is None
             case IsTruth(Constant(operand), truth):
                 result = operand is truth
             case InList(Constant(operand) as constant, items) if all(isinstance(item, Constant) for item in items):

@@ -19,6 +19,7 @@ from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.or_to_in import with_in_lists
+from mynode.sql.optimizer.prefix_ranges import as_like
 from mynode.sql.optimizer.rewriting import rewrite_plan
 from mynode.sql.plan.expressions import (
     ColumnValue,
@@ -104,6 +105,8 @@ def depends_on_literals(node: plan.Plan) -> bool:
     """
     compared: set[PlanColumn] = set()
     in_indexes: set[PlanColumn] = set()
+    matched: set[Expression] = set()
+    keys: set[Expression] = set()
 
     def note(query: plan.QueryNode) -> plan.QueryNode:
         used = expressions(query)
@@ -111,12 +114,15 @@ def depends_on_literals(node: plan.Plan) -> bool:
             used = chain(used, query.settled)
             for path in query.computed:
                 in_indexes.update(*(columns_in(part) for part in (*path.keys, *path.conditions) if _has_literal(part)))
-        for part in used:
-            compared.update(*(columns_in(conjunct) for conjunct in conjuncts(part) if _has_parameter(conjunct)))
+                keys.update(() if path.is_inverted else path.keys)
+        for conjunct in filter(_has_parameter, chain.from_iterable(map(conjuncts, used))):
+            compared.update(columns_in(conjunct))
+            if (like := as_like(conjunct)) is not None:
+                matched.add(like.arguments[0])
         return query
 
     rewrite_plan(node, note)
-    return not compared.isdisjoint(in_indexes)
+    return bool(compared & in_indexes or matched & keys)
 
 
 def _has_literal(expression: Expression) -> bool:

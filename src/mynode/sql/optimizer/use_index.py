@@ -14,6 +14,7 @@ An access path is the primary key or an index. With the path (a, b), conditions 
     a IS NULL                           the point (NULL)
     a = 1 AND b > 5                     the range from (1, 5), exclusive, to the end of (1)
     (a, b) > (1, 5), written as an OR   the ranges from (1, 5) to the end of (1), and after (1)
+    a LIKE 'x%'                         the range from ('x') to ('y'), exclusive; see `loose_bounds`
     b = 2                               nothing: rows with the same b are spread over the whole path
 
 If several paths fit, the rule takes the cheapest (see `costs`). Without statistics, it takes the one with the fewest
@@ -34,9 +35,10 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.relation.paths import AccessPath, access_paths
 from mynode.sql import plan
-from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NULL, Comparison, comparisons
+from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
+from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.plan.expressions import (
     And,
@@ -131,7 +133,8 @@ def compared_columns(condition: Expression) -> set[PlanColumn]:
 
 
 def _uses(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[Use]:
-    conditions = list(comparisons(parts))
+    implied = list(loose_bounds(scan, usable.keys, parts))
+    conditions = [*comparisons(parts), *implied]
     ranges, in_ranges = _ranges(usable.keys, parts, conditions)
     path_of_ranges, longer = usable.path, with_primary_key(scan, usable)
     if longer is not None:
@@ -146,8 +149,9 @@ def _uses(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> I
         accesses.append((usable.path, *_points_of_or(usable.keys, parts)))
     if usable.is_partial:
         accesses.append((usable.path, plan.FullScan(), []))
-    for path, access, settled in accesses:
+    for path, access, used in accesses:
         if access is not None:
+            settled = [part for part in used if all(part is not each.source for each in implied)] if implied else used
             yield Use(replace(scan, path=path, access=access, settled=(*usable.settled, *settled)), usable.is_partial)
 
 
@@ -199,7 +203,7 @@ def _range(
     if len(prefix) == len(keys):
         return None, []
     low, high = (_first(conditions, keys[len(prefix)], operators) for operators in ((">", ">="), ("<", "<=")))
-    if low is None and high is None:
+    if low is None and high is None and _first(conditions, keys[len(prefix)], (IS_NOT_NULL,)) is None:
         return None, []
     used = [test.source for test in (*prefix, low, high) if test is not None]
     return plan.KeyRange(tuple(test.values[0] for test in prefix), _bound(low), _bound(high)), used

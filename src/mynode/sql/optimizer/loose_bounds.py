@@ -1,0 +1,80 @@
+"""Comparisons that follow from conditions of other forms, so that `use_index` can serve these. The conditions stay.
+
+| condition | implies |
+|---|---|
+| `name LIKE 'ab%'` | a range; see `prefix_ranges` |
+| `at > now()`, where `at` is a TIMESTAMP or a DATE and so is cast for each row | `at >= earliest_local(now())` |
+| `done`, `NOT done`, `done IS TRUE` | `done = true` or `done = false` |
+| `error IS NOT NULL`, if statistics show that it seldom holds | the range of all values |
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import UTC, date, datetime, timedelta
+from functools import cache
+from typing import Final
+
+from mynode.base.sql_errors import SqlError
+from mynode.sql import plan
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Function
+from mynode.sql.optimizer.comparisons import IS_NOT_NULL, Comparison, comparison
+from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.prefix_ranges import NARROW, prefix_range
+from mynode.sql.optimizer.selectivity import known
+from mynode.sql.plan.expressions import Call, Constant, Expression, IsNull, IsTruth, Not
+from mynode.values.infinite_times import Infinite, infinite_timestamp
+from mynode.values.time_zones import offset_at
+from mynode.values.types import BOOLEAN, DATE, TIMESTAMP, TIMESTAMPTZ, SqlType
+
+_WIDENED: Final = ((DATE, TIMESTAMP), (DATE, TIMESTAMPTZ), (TIMESTAMP, TIMESTAMPTZ))
+_NEARBY: Final = tuple(timedelta(days) for days in range(-2, 3))
+
+
+def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Expression]) -> Iterator[Comparison]:
+    """The comparisons of these keys that follow from the conditions."""
+    for part in parts:
+        match part:
+            case Call():
+                yield from prefix_range(scan, keys, part)
+                yield from _of_time(keys, part)
+            case Not(IsNull(operand)) if operand in keys:
+                if (column := known(operand, (scan,))) and 1 - column.statistics.values.null_share < NARROW:
+                    yield Comparison(operand, IS_NOT_NULL, (), part)
+            case IsTruth(operand, truth) if operand in keys:
+                yield Comparison(operand, "=", (Constant(truth, BOOLEAN),), part)
+            case Not(operand) | operand if operand in keys:
+                yield Comparison(operand, "=", (Constant(operand is part, BOOLEAN),), part)
+
+
+def _of_time(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
+    match comparison(condition):
+        case Comparison(Call(cast, (key,)), operator, values) if key in keys and cast.routine is None:
+            if (key.type, cast.result) in _WIDENED and cast.name == f"{CAST_SYMBOL}{cast.result}":
+                for sign, own, opposite in ((-1, ">=", "<"), (1, "<=", ">")):
+                    if operator[0] != opposite:
+                        bound = folded(Call(_bound(key.type, cast.result, sign), values))
+                        yield Comparison(key, own, (bound,), condition)
+
+
+@cache
+def _bound(narrow: SqlType, wide: SqlType, sign: int) -> Function:
+    """No value of the narrow type beyond the result is cast to the argument, or to its other side."""
+
+    def bound(time: datetime) -> date:
+        local = _local(time, sign) if wide is TIMESTAMPTZ else time
+        return local.date() if narrow is DATE else local
+
+    return Function("earliest_local" if sign < 0 else "latest_local", (wide,), narrow, bound)
+
+
+def _local(moment: datetime, sign: int) -> datetime:
+    """The local time by the least or the greatest offset nearby. Where clocks change, the cast can take either."""
+    if isinstance(moment, Infinite):
+        return infinite_timestamp(moment.sign, aware=False)
+    try:
+        offsets = [offset_at(moment + shift) for shift in _NEARBY]
+        return moment.astimezone(UTC).replace(tzinfo=None) + (min if sign < 0 else max)(offsets)
+    except (OverflowError, SqlError):  # at either end of the calendar
+        return infinite_timestamp(sign, aware=False)

@@ -1,0 +1,76 @@
+"""Finds the range of texts that can match a LIKE, for `loose_bounds`.
+
+    name LIKE 'ab_d%'    implies    name >= 'ab' AND name < 'ac'
+
+A pattern in a parameter may have no prefix. So it gets a range only in the variants of the plan for which statistics
+show a narrow one (`execution.variants`).
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from mynode.base.limits import MAX_KEY_BYTES
+from mynode.sql import plan
+from mynode.sql.functions.function import Function
+from mynode.sql.optimizer.comparisons import Comparison
+from mynode.sql.optimizer.estimate import has_statistics
+from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.selectivity import known
+from mynode.sql.plan.expressions import Call, Constant, Expression, is_steady
+from mynode.values.types import TEXT
+
+NARROW: Final = 0.05
+"""A range with a greater share of the rows is not worth a variant of the plan."""
+_LONGEST_PREFIX: Final = 100
+_LAST: Final = chr(sys.maxunicode)
+_OPERATORS: Final = (">=", "<")
+
+
+def _prefix(pattern: str, escape: str) -> str:
+    found, characters = "", iter(pattern[:_LONGEST_PREFIX])
+    for character in characters:
+        if character in "%_" and character != escape:
+            break
+        found += next(characters, "") if character == escape else character
+    return found
+
+
+def _after_prefix(pattern: str, escape: str) -> str:
+    """A text after all those with the prefix that an index can have."""
+    prefix = _prefix(pattern, escape).rstrip(_LAST)
+    if not prefix:
+        return _LAST * (MAX_KEY_BYTES // len(_LAST.encode()) + 1)
+    return prefix[:-1] + ("\ue000" if prefix[-1] == "\ud7ff" else chr(ord(prefix[-1]) + 1))  # past the surrogates
+
+
+_BOUNDS: Final = (
+    Function("like_prefix", (TEXT, TEXT), TEXT, _prefix),
+    Function("after_like_prefix", (TEXT, TEXT), TEXT, _after_prefix),
+)
+
+
+def as_like(condition: Expression) -> Call | None:
+    """The condition, if it is a LIKE on plain texts whose pattern is the same for all rows."""
+    match condition:
+        case Call(Function(name="like", routine=None), (operand, *pattern)) if operand.type is TEXT:
+            return condition if all(map(is_steady, pattern)) else None
+    return None
+
+
+def prefix_range(scan: plan.Scan, keys: Sequence[Expression], condition: Expression) -> Iterator[Comparison]:
+    """Both ends of the range, if the condition is a LIKE on one of these keys."""
+    if (like := as_like(condition)) is not None and (operand := like.arguments[0]) in keys:
+        bounds = [folded(Call(function, like.arguments[1:])) for function in _BOUNDS]
+        if _is_narrow(scan, operand, bounds):
+            for operator, bound in zip(_OPERATORS, bounds, strict=True):
+                yield Comparison(operand, operator, (bound,), condition)
+
+
+def _is_narrow(scan: plan.Scan, operand: Expression, bounds: Sequence[Expression]) -> bool:
+    if isinstance(bounds[0], Constant):
+        return bool(bounds[0].value)
+    column = known(operand, (scan,)) if has_statistics(scan) else None
+    return column is not None and column.share(_OPERATORS, bounds) < NARROW

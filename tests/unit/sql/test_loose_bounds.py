@@ -1,0 +1,108 @@
+"""Indexes serve conditions that only imply a range, and the answers stay the same."""
+
+from contextvars import copy_context
+from itertools import product
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from mynode.values.time_zones import use_session_zone
+from tests.support.sql_database import SqlDatabase
+
+CHARACTERS = "ab_%\\é\ud7ff\ue000\U0010ffff"
+TEXTS = ["".join(each) for length in range(4) for each in product(CHARACTERS, repeat=length)]
+PATTERNS = [text + "%" for text in TEXTS if len(text) < 3 and not text.endswith("\\")] + ["ab", "a_b", "", None]
+
+
+@pytest.fixture(scope="module")
+def database():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (plain TEXT, up VARCHAR(9), down TEXT)")
+    for text in (None, *TEXTS):
+        database.execute("INSERT INTO t VALUES ($1::text, $1::text, $1::text)", (text,))
+    for sql in ("CREATE INDEX ON t (up)", "CREATE INDEX ON t (down DESC)", "ANALYZE t"):
+        database.execute(sql)
+    return database
+
+
+@pytest.mark.parametrize("column", ["up::text", "down"])
+def test_the_rows_are_those_of_a_scan(database, column):
+    query = "SELECT plain FROM t WHERE {} LIKE $1 ORDER BY 1".format
+    for pattern in PATTERNS:
+        assert database.rows(query(column), (pattern,)) == database.rows(query("plain"), (pattern,)), pattern
+
+
+@pytest.mark.parametrize(
+    ("condition", "has_range"),
+    [
+        ("up::text LIKE 'ab%'", True),
+        ("down LIKE '!%a%' ESCAPE '!'", True),
+        ("up LIKE '%ab'", False),
+        ("up ILIKE 'ab%'", False),
+        ("up NOT LIKE 'ab%'", False),
+    ],
+)
+def test_only_a_prefix_gives_a_range(database, condition, has_range):
+    assert ("Index Cond" in str(database.rows(f"EXPLAIN SELECT * FROM t WHERE {condition}"))) is has_range
+
+
+@pytest.mark.parametrize(("pattern", "has_range"), [("ab%", True), ("%ab", False)])
+def test_a_parameter_decides_in_each_execution(database, pattern, has_range):
+    found = database.rows("EXPLAIN ANALYZE SELECT * FROM t WHERE up LIKE $1 LIMIT 1", (pattern,))
+    assert ("Index Cond" in str(found)) is has_range
+
+
+@pytest.mark.parametrize(
+    ("zone", "day"),
+    [
+        ("America/Havana", "2026-03-08"),
+        ("America/Havana", "2026-11-01"),
+        ("Pacific/Apia", "2011-12-30"),
+    ],
+)
+def test_times_of_another_type_find_the_rows_of_a_scan(zone, day):
+    def check():
+        use_session_zone(ZoneInfo(zone))
+        database = SqlDatabase()
+        database.execute(
+            f"CREATE TABLE u AS SELECT '{day}'::date + n * interval '45 min' at FROM generate_series(-9, 40) n"
+        )
+        database.execute("INSERT INTO u VALUES ('infinity'), ('-infinity'), (NULL)")
+        database.execute("CREATE TABLE t AS SELECT at, at::date AS day, at AS plain_at, at::date AS plain_day FROM u")
+        database.execute("CREATE INDEX ON t (at)")
+        database.execute("CREATE INDEX ON t (day DESC)")
+        values = "SELECT at AT TIME ZONE 'UTC' FROM u UNION ALL VALUES ('0001-01-02Z'::timestamptz), ('9999-12-30Z')"
+        for column, operator in product(("at", "day"), ("<", "=", ">=")):
+            query = f"SELECT (SELECT count(*) FROM t WHERE {{}} {operator} v) FROM ({values}) q (v)".format
+            assert "Index Cond" in str(database.rows(f"EXPLAIN {query(column)}"))
+            assert database.rows(query(column)) == database.rows(query(f"plain_{column}"))
+
+    copy_context().run(check)
+
+
+@pytest.fixture(scope="module")
+def jobs():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE job (id INT PRIMARY KEY, done BOOLEAN, error TEXT)")
+    database.execute("INSERT INTO job SELECT n, nullif(n, 3) > 2, (ARRAY['x'])[n] FROM generate_series(1, 50) n")
+    for sql in ("CREATE INDEX ON job (done)", "CREATE INDEX ON job (error)", "ANALYZE job"):
+        database.execute(sql)
+    return database
+
+
+@pytest.mark.parametrize(
+    ("condition", "count"), [("done", 47), ("NOT done", 2), ("done IS FALSE", 2), ("error IS NOT NULL", 1)]
+)
+def test_truths_and_rare_values_are_ranges(jobs, condition, count):
+    sql = f"SELECT count(*) FROM job WHERE {condition}"
+    assert jobs.rows(sql) == [(count,)]
+    assert "Index Cond" in str(jobs.rows(f"EXPLAIN {sql}"))
+
+
+@pytest.mark.parametrize("variants", [1, 16])
+def test_optional_conditions(jobs, monkeypatch, variants):
+    monkeypatch.setattr("mynode.sql.execution.variants.PLAN_VARIANTS", variants)
+    sql = f"SELECT count(*) + 0 * {variants} FROM job WHERE ($1::int IS NULL OR id = $1) AND (error = $2 OR $2 IS NULL)"
+    for parameters, count in (((7, None), 1), ((None, None), 50), ((7, "x"), 0), ((None, "x"), 1), ((99, None), 0)):
+        assert jobs.rows(sql, parameters) == [(count,)]
+    assert "job_pkey" in str(jobs.rows(f"EXPLAIN {sql}", (7, None)))
