@@ -14,7 +14,7 @@ from typing import Final
 
 from mynode.relation.paths import AccessPath
 from mynode.sql import plan
-from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, has_statistics
 from mynode.sql.optimizer.rewriting import change_top
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import Constant, Expression
@@ -43,8 +43,6 @@ are often far too great, and an index is the safer choice."""
 _MOST_ROWS: Final = 0.2
 """An index is not worth reading for this share of a table."""
 _SMALL_TABLE: Final = 1_000
-_PAGE_ROWS: Final = 100
-"""The guess for a LIMIT or OFFSET that is known only at run time."""
 
 
 def cost_of(node: plan.QueryNode) -> float:
@@ -103,8 +101,8 @@ def _cost_of_first_row(node: plan.QueryNode, total: float) -> float:
 
 def wanted_rows(*counts: Expression | None) -> float:
     """The sum of a LIMIT and its OFFSET."""
-    values = (count.value if isinstance(count, Constant) else _PAGE_ROWS for count in counts if count is not None)
-    return sum(max(0, value) if isinstance(value, int) else _PAGE_ROWS for value in values)
+    values = (count.value if isinstance(count, Constant) else PAGE_ROWS for count in counts if count is not None)
+    return sum(max(0, value) if isinstance(value, int) else PAGE_ROWS for value in values)
 
 
 def row_cost(path: AccessPath | None) -> float:

@@ -25,6 +25,8 @@ from mynode.sql.optimizer.implied_conditions import implied
 from mynode.sql.optimizer.selectivity import FILTERED, RANGE, KnownColumn, known, known_column, origin, passing_share
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn, columns_in, conjuncts
 
+PAGE_ROWS: Final = 100
+"""The guess for a LIMIT or OFFSET that is known only at run time."""
 _CATALOG_ROWS: Final = 1_000.0
 """The assumed number of rows in a system table."""
 _SAME_NAME: Final = 1.5
@@ -70,6 +72,8 @@ def estimated_rows(node: plan.QueryNode) -> float:
             return estimated_rows(node.input)
         case plan.Sort(first=(Constant(value=int() as most), None)) | plan.Limit(limit=Constant(value=int() as most)):
             return min(estimated_rows(node.input), max(most, 0))
+        case plan.Limit(limit=limit) if limit is not None and not isinstance(limit, Constant):
+            return min(estimated_rows(node.input), PAGE_ROWS)
         case plan.Sort() | plan.Limit() | plan.Windowed() | plan.Shared() | plan.Barrier():
             return estimated_rows(node.input)
         case plan.Distinct():

@@ -59,7 +59,7 @@ def push_down_filters(node: plan.QueryNode) -> plan.QueryNode:
 
 def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
     """The rows of the node that pass the conditions, which are tested as far down as possible."""
-    merges_equals = isinstance(node, plan.Distinct | plan.Aggregation | plan.Windowed)
+    merges_equals = isinstance(node, plan.Distinct | plan.Aggregation | plan.Windowed | plan.FirstOfEach)
     moving: list[Expression] = []
     staying: list[Expression] = []
     for part in conditions:
@@ -94,8 +94,8 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
             return _filtered_below(node, values, moving, staying)
         case plan.Aggregation() if node.keys and not node.more_keys:
             return _filtered_below(node, dict(zip(node.columns, node.keys, strict=False)), moving, staying)
-        case plan.Windowed():  # a condition on the partition keeps or rejects all its rows
-            partition = node.calls[0].window.partition
+        case plan.Windowed() | plan.FirstOfEach():  # a condition on the partition keeps or rejects all its rows
+            partition = node.calls[0].window.partition if isinstance(node, plan.Windowed) else node.keys
             same = {value.column: value for value in partition if isinstance(value, ColumnValue)}
             return _filtered_below(node, same, moving, staying)
     return _filter_above(node, conditions)
@@ -137,7 +137,7 @@ def _renamed(
 
 
 def _filtered_below(
-    node: plan.Project | plan.Aggregation | plan.Windowed,
+    node: plan.Project | plan.Aggregation | plan.Windowed | plan.FirstOfEach,
     values: Mapping[PlanColumn, Expression],
     moving: Sequence[Expression],
     staying: list[Expression],

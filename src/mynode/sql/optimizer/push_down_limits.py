@@ -12,16 +12,21 @@
 Two rows of `t` are enough for two rows of the left join, so they can look up their partners. With `LIMIT 2 OFFSET 1`
 the lower limit is 3. The rule applies to projections, sub-queries, the left side of a left join, both sides of a join
 without a condition, and the branches of UNION ALL. For `(... UNION ALL ...) ORDER BY a LIMIT 2`, each branch is sorted,
-too.
+too. So is `t` for `t LEFT JOIN u ... GROUP BY t.id ORDER BY t.a LIMIT 2`, and for such a DISTINCT.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
+from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, substitute
+from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, substitute
+from mynode.values.casts import MOST
 from mynode.values.types import BIGINT
 
 
@@ -33,19 +38,20 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Project() | plan.Apply():
             return replace(below, input=push_down_limits(replace(node, input=below.input)))
         case plan.Join() | plan.SetOperation() | plan.Sort():
-            rows = _first_rows(node.limit, node.offset)
-            return node if rows is None else replace(node, input=_with_limits(below, rows))
+            return replace(node, input=_with_limits(below, first_rows(node.limit, node.offset)))
     return node
 
 
-def _first_rows(limit: Expression, offset: Expression | None) -> Expression | None:
-    """The limit of an input: limit + offset. None if an offset is added and they are not both constants."""
-    if offset is None:
-        return limit
-    match limit, offset:
-        case Constant(value=int() as most), Constant(value=int() as skipped) if most >= 0 and skipped >= 0:
-            return Constant(most + skipped, BIGINT)
-    return None
+def _first_rows(limit: int | None, offset: int | None) -> int | None:
+    return None if limit is None else min(max(limit, 0) + max(offset or 0, 0), MOST[BIGINT])
+
+
+_FIRST_ROWS: Final = Function("first_rows", (BIGINT, BIGINT), BIGINT, _first_rows, strict=False)
+
+
+def first_rows(limit: Expression, offset: Expression | None) -> Expression:
+    """The limit of an input: limit + offset."""
+    return limit if offset is None else folded(Call(_FIRST_ROWS, (limit, offset)))
 
 
 def _with_limits(node: plan.Join | plan.SetOperation | plan.Sort, rows: Expression) -> plan.QueryNode:
@@ -59,7 +65,35 @@ def _with_limits(node: plan.Join | plan.SetOperation | plan.Sort, rows: Expressi
         case plan.Sort(input=plan.SetOperation(operator=plan.SetOperator.UNION) as union, first=None):
             left, right = (_limited(_sorted_like(node, union, side), rows) for side in (union.left, union.right))
             return replace(node, input=replace(union, left=left, right=right))
+        case plan.Sort(input=plan.Aggregation(input=plan.Join(), more_keys=()) as groups, first=None):
+            values = dict(zip(map(ColumnValue, groups.columns), groups.keys, strict=False))
+            return replace(node, input=replace(groups, input=_of_first_groups(groups.input, values, node, rows)))
+        case plan.Sort(input=plan.Distinct(input=plan.Project(input=plan.Join()) as chosen), first=None):
+            values = dict(zip(map(ColumnValue, chosen.columns), chosen.values, strict=True))
+            chosen = replace(chosen, input=_of_first_groups(chosen.input, values, node, rows))
+            return replace(node, input=plan.Distinct(chosen))
     return node
+
+
+def _of_first_groups(
+    node: plan.QueryNode, values: Mapping[ColumnValue, Expression], sort: plan.Sort, rows: Expression
+) -> plan.QueryNode:
+    """Limits the first table of left joins, if each of its rows has groups of its own, and it decides their order.
+
+    Args:
+        values: for each column by which the joined rows are grouped, its value.
+    """
+    if isinstance(node, plan.Join) and node.kind is plan.JoinKind.LEFT:
+        return replace(node, left=_of_first_groups(node.left, values, sort, rows))
+    scan = node.input if isinstance(node, plan.Filter) else node
+    if not isinstance(scan, plan.Scan) or scan.table.primary_key is None:
+        return node
+    columns = list(map(ColumnValue, scan.table_columns))
+    own: dict[Expression, Expression] = {column: value for column, value in values.items() if value in columns}
+    has_own_groups = all(columns[ordinal] in own.values() for ordinal in scan.table.primary_key.columns)
+    if not has_own_groups or any(key.value not in own for key in sort.keys):
+        return node
+    return _limited(plan.Sort(node, tuple(replace(key, value=own[key.value]) for key in sort.keys)), rows)
 
 
 def _sorted_like(sort: plan.Sort, union: plan.SetOperation, side: plan.QueryNode) -> plan.Sort:

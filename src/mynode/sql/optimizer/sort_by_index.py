@@ -14,6 +14,8 @@ Index entries with equal values are in the order of the primary key, so an index
 If the path by which the table is read has the wrong order, another path may have the right one. That pays if only the
 first rows are wanted, and the conditions let enough rows pass. With statistics, costs decide. Without them, the rule
 takes another path only if it does not read many more rows.
+
+For `ORDER BY a, b LIMIT 10`, an index on (a) still saves reading the rows after the tenth `a`.
 """
 
 from __future__ import annotations
@@ -21,21 +23,51 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import takewhile
+from typing import Final
 
 from mynode.relation.paths import AccessPath, primary_path
 from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
+from mynode.sql.optimizer.push_down_limits import first_rows
+from mynode.sql.optimizer.selectivity import known
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import Use, uses, without_index
-from mynode.sql.plan.expressions import Expression, conjuncts, is_nullable
+from mynode.sql.plan.expressions import Constant, Expression, conjuncts, is_nullable
 from mynode.values.compare import has_labels
+from mynode.values.types import BIGINT
+
+_FEW: Final = 0.02
 
 
 def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Sort):
         return node
+    ordered = _without_sort(node)
+    return _by_first_key(node) if ordered is node else ordered
+
+
+def _by_first_key(node: plan.Sort) -> plan.Sort:
+    """Sorts only the first rows in the order of the first key and their ties, if even its commonest value is rare."""
+    if node.first is None or len(node.keys) < 2 or not isinstance(node.input, plan.Scan | plan.Filter):
+        return node
+    scan = node.input.input if isinstance(node.input, plan.Filter) else node.input
+    if not isinstance(scan, plan.Scan) or finds_single_rows(scan) or not has_statistics(scan):
+        return node
+    if (column := known(node.keys[0].value, (scan,))) is None:
+        return node
+    rows, values = estimated_rows(node.input), column.statistics.values
+    ties = rows * max(column.statistics.average_share, values.null_share, *values.shares)
+    if (needed := wanted_rows(*node.first) + ties) > _FEW * rows:
+        return node
+    ordered = _without_sort(plan.Sort(node.input, node.keys[:1], (Constant(round(needed), BIGINT), None)))
+    if isinstance(ordered, plan.Sort):
+        return node
+    return replace(node, input=plan.TiedLimit(ordered, first_rows(*node.first), None, (node.keys[0].value,)))
+
+
+def _without_sort(node: plan.Sort) -> plan.QueryNode:
     if any(has_labels(key.value.type) for key in node.keys):
         return node
     below = node.input
