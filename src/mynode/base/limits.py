@@ -120,6 +120,9 @@ KEPT_CATALOGS: Final = 16
 PLAN_CACHE_ENTRIES: Final = 1_024
 PLAN_CACHE_CHARS: Final = 4 * MIB
 """How many syntax trees and plans a node caches, and the total length of the statements in each cache."""
+SIMILAR_CHARS: Final = 20_000
+SIMILAR_LITERALS: Final = 1_000
+"""Texts up to this length share a plan if they differ in at most so many literals."""
 PLAN_VARIANTS: Final = 32
 """How many plans one statement can have for rare and common values of its parameters."""
 KEPT_STATISTICS: Final = 256

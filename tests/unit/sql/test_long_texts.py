@@ -89,6 +89,7 @@ def test_rows_of_constants_insert_what_any_values_would(type_, constants, is_rea
     monkeypatch.setattr(dml, "SHORT_STATEMENT_CHARS", len(sql))
     expected = inserted()
     monkeypatch.setattr(dml, "SHORT_STATEMENT_CHARS", 100)
+    monkeypatch.setattr("mynode.sql.syntax.constant_rows.SIMILAR_CHARS", 100)
     assert isinstance(parse(sql).source, ast.ConstantRows) is is_read_twice
     assert inserted() == expected
 
@@ -97,8 +98,8 @@ def test_rows_of_constants_can_fill_parts_of_columns(monkeypatch):
     monkeypatch.setattr(tokens, "_WINDOW", 100)
     database = SqlDatabase()
     database.execute("CREATE TABLE t (a INT[])")
-    sql = f"INSERT INTO t (a[1]) VALUES {', '.join(f'({number})' for number in range(1000))} RETURNING a[1]"
-    assert database.rows(sql) == [(number,) for number in range(1000)]
+    sql = f"INSERT INTO t (a[1]) VALUES {', '.join(f'({number})' for number in range(1001))} RETURNING a[1]"
+    assert database.rows(sql) == [(number,) for number in range(1001)]
 
 
 def test_rows_of_the_same_shape_keep_their_own_values():

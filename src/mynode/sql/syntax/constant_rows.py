@@ -15,7 +15,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from mynode.base.limits import MAX_COLUMNS
+from mynode.base.limits import MAX_COLUMNS, SIMILAR_CHARS, SIMILAR_LITERALS
 from mynode.base.pausing import pause_if_due
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.escapes import unescape
@@ -72,7 +72,8 @@ def survey(text: str, start: int) -> tuple[list[str], int] | None:
             else:
                 is_integer = len(constant) <= _BIGINT_DIGITS and constant.lstrip("-").isdigit()
                 seen.add((_SAMPLES.get(first) or ("0" if is_integer else "0.0"), cast))
-    samples = list(map(_sample, kinds)) if rows >= _FEWEST_ROWS else []
+    may_share_plan = len(text) <= SIMILAR_CHARS and rows * count <= SIMILAR_LITERALS  # That is faster still.
+    samples = list(map(_sample, kinds)) if rows >= _FEWEST_ROWS and not may_share_plan else []
     return (samples, end) if samples and all(samples) else None
 
 

@@ -25,6 +25,7 @@ from itertools import accumulate
 from operator import ne
 from typing import Final, NamedTuple, TypeVar
 
+from mynode.base.limits import SIMILAR_CHARS, SIMILAR_LITERALS
 from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
@@ -34,9 +35,6 @@ from mynode.sql.syntax.tokens import BYTES, DECIMAL, INTEGER, PARAMETER, STRING,
 
 T = TypeVar("T")
 
-MAX_CHARS: Final = 20_000
-"""Longer texts are not worth the search."""
-_MAX_PARAMETERS: Final = 1_000
 _UNCLEAR: Final = re.compile(r"""--|/\*|\$(?!\d)|['"]""")
 """Between the pieces: comments and dollar quotes, in which a quote does not begin a string, and unpaired quotes."""
 _LAST_COMMENT: Final = re.compile(r"/\*[^*\0]*+(?<!/)\*/[\s;]*+")
@@ -111,7 +109,7 @@ class Opening(NamedTuple):
 @lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
 def shape_of(text: str) -> Shape | None:
     """Split a text at its literals; None if it has neither these nor comments, or if that would take a parser."""
-    if len(text) > MAX_CHARS:
+    if len(text) > SIMILAR_CHARS:
         return None
     may_be_unclear = "--" in text or "/*" in text or "\\" in text or "$" in text or "\0" in text  # much faster
     bare = _without_outer_comments(text) if may_be_unclear else text
@@ -168,7 +166,7 @@ def without_literals(text: str) -> str:
     A text that cannot be tokenized, or is very long, is cut to its first word.
     """
     try:
-        tokens = list(tokenize(text)) if len(text) <= MAX_CHARS else []
+        tokens = list(tokenize(text)) if len(text) <= SIMILAR_CHARS else []
     except SqlError:
         tokens = []
     if not tokens:
@@ -214,7 +212,7 @@ def widened(opening: Opening, shape: Shape) -> Opening | None:
     if len(fixed) == len(opening.fixed):
         return opening
     ordinals = sorted([*opening.ordinals, *opening.fixed.keys() - fixed.keys()])
-    return _opened(opening._replace(fixed=fixed), ordinals, shape) if len(ordinals) <= _MAX_PARAMETERS else None
+    return _opened(opening._replace(fixed=fixed), ordinals, shape) if len(ordinals) <= SIMILAR_LITERALS else None
 
 
 def narrowed(opening: Opening, shape: Shape) -> Opening | None:
