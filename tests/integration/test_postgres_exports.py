@@ -79,6 +79,8 @@ async def test_records_give_the_same_messages_as_rows(tmp_path: Path, monkeypatc
     written, columns = [], stored_rows._columns
     monkeypatch.setattr(stored_rows, "_columns", lambda *both: written.append(columns(*both)) or written[-1])
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", -1)
+    # A repeated text could end in a batch, which exports nothing. Whether it does depends on the machine's speed.
+    monkeypatch.setattr("mynode.session.session.Session.if_short", lambda *_: None)
     async with connected(tmp_path, lends=True, buffer_bytes=2**20) as (_, client):
         for sql in SET_UP:
             assert b"SERROR" not in await answer(client, query(sql))
