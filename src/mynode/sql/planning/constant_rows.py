@@ -12,7 +12,6 @@ from mynode.relation.schema import Column
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import coerce
-from mynode.sql.binding.domains import with_attribute_rules
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.series import returning
@@ -49,5 +48,5 @@ def constant_rows(
         if isinstance(kind, ast.Cast):
             type_ = binder.bind(replace(kind, operand=ast.NullLiteral(rows.position))).type
         value = coerce(ColumnValue(column), type_, CastLevel.EXPLICIT, parameters, rows.position)
-        values.append(with_attribute_rules(value or unreachable("a text can be cast to every type")))
+        values.append(value or unreachable("a text can be cast to every type"))
     return plan.FunctionRows((function,), ((),), columns), values
