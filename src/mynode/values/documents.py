@@ -24,6 +24,7 @@ from decimal import Decimal
 from functools import total_ordering
 from typing import Final
 
+from mynode.base.limits import PORTION
 from mynode.base.pausing import with_pauses
 from mynode.values.json_texts import canonical, check, fold, unquoted
 from mynode.values.numeric_keys import encode_numeric
@@ -83,7 +84,12 @@ class Jsonb(Json):
         return self.text.__sizeof__() + len(self._order)
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Jsonb) and (self.text == other.text or self.order == other.order)
+        if not isinstance(other, Jsonb):
+            return False
+        if self.text == other.text:
+            return True
+        is_short = len(self.text) + len(other.text) <= PORTION
+        return not (is_short and _without_zeros(self.text) != _without_zeros(other.text)) and self.order == other.order
 
     def __lt__(self, other: Jsonb) -> bool:
         return self.order < other.order
@@ -95,6 +101,11 @@ class Jsonb(Json):
     def parse(cls, text: str) -> Jsonb:
         """The value with this text. Raises the errors of `json_texts.canonical`."""
         return cls(canonical(text))
+
+
+def _without_zeros(text: str) -> bytes:
+    """The same for equal documents, which can differ only as 1 and 1.00 do."""
+    return text.encode().translate(None, b".0")
 
 
 def _string(token: str) -> bytes:

@@ -5,9 +5,9 @@ A document stays a text in memory and on disk. Functions cut it into the texts o
     members('{"a": [1, 2], "b": 3}')     ("a", "[1, 2]"), ("b", "3")
     elements('[1, 2]')                   "1", "2"
 
-So no tree of objects has to be built, counted and freed, and whatever is not needed is only skipped. The canonical form
-has no duplicate keys; shorter keys come first, and those of the same length in the order of their bytes. Numbers are
-written as NUMERIC values are.
+So no large tree of objects has to be built, counted and freed, and whatever is not needed is only skipped. The
+canonical form has no duplicate keys; shorter keys come first, and those of the same length in the order of their bytes.
+Numbers are written as NUMERIC values are. Where it can, `short_json` does the same work much faster.
 """
 
 from __future__ import annotations
@@ -15,8 +15,13 @@ from __future__ import annotations
 import json
 import re
 from array import array
-from collections.abc import Callable, Iterable, Iterator
-from typing import Final, TypeVar
+from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import suppress
+from itertools import repeat
+from json.encoder import encode_basestring
+from typing import Any, Final, TypeVar
+
+from msgspec import Raw
 
 from mynode.base.limits import MAX_JSON_DEPTH, PORTION
 from mynode.base.pausing import empty, pause_if_due, with_pauses
@@ -25,6 +30,7 @@ from mynode.base.sql_errors import (
     StatementTooComplexError,
     UntranslatableCharacterError,
 )
+from mynode.values import short_json
 from mynode.values.numeric import format_numeric, parse_numeric
 from mynode.values.portions import change, joined
 
@@ -47,6 +53,9 @@ _SPACES: Final = re.compile(_SPACE)
 _SURROGATES: Final = re.compile("([\ud800-\udbff]{2})|[\ud800-\udfff]")
 _PLAIN_NUMBER: Final = re.compile(r"(?!-0)-?[0-9]{1,400}(?:\.[0-9]{1,400})?")
 """Matches numbers that are already in NUMERIC's text form."""
+_LONG_NUMBER: Final = 100
+_TO_ORDER: Final = frozenset((list, dict, Raw))
+_FEW_KEYS: Final = 1_000
 
 
 # --- tokens ----------------------------------------------------------------------------------------------------------
@@ -121,8 +130,9 @@ def _end_of_string(text: str, start: int) -> int:
 
 def check(text: str) -> None:
     """Check that the text is valid JSON. Raises the errors of `tokens`."""
-    for _ in tokens(text):
-        pass
+    if not short_json.is_valid(text):
+        for _ in tokens(text):
+            pass
 
 
 def _invalid(detail: str) -> InvalidTextRepresentationError:
@@ -184,16 +194,14 @@ def fold(
 
 # --- strings and numbers ---------------------------------------------------------------------------------------------
 
-_encode: Final = json.JSONEncoder(ensure_ascii=False).encode
-
 
 def quoted(text: str) -> str:
     """The text as a JSON string."""
-    return f'"{change(text, _escaped, "")}"' if len(text) > PORTION else _encode(text)
+    return f'"{change(text, _escaped, "")}"' if len(text) > PORTION else encode_basestring(text)
 
 
 def _escaped(text: str) -> str:
-    return _encode(text)[1:-1]
+    return encode_basestring(text)[1:-1]
 
 
 def unquoted(string: str) -> str:
@@ -236,7 +244,26 @@ def canonical(text: str) -> str:
 
     Raises the errors of `tokens` and `unquoted`, `NumericOutOfRangeError`, and `ProgramLimitExceededError`.
     """
+    if (value := short_json.value_of(text)) is not None:
+        with suppress(RecursionError, _LongNumberError):
+            return short_json.text_of(_in_order([value])[0])
     return fold(text, _canonical_scalar, written_array, lambda found: written_object(map(_with_plain_key, found)))
+
+
+class _LongNumberError(Exception):
+    """A short document can have a long canonical form: `[1e100000, …]`."""
+
+
+def _in_order(value: Any) -> Any:
+    """A list, a dict or a `Raw` number from `short_json.value_of`, in canonical form."""
+    pause_if_due()
+    if type(value) is list:
+        return [_in_order(part) if type(part) in _TO_ORDER else part for part in value]
+    if type(value) is dict:
+        return {key: _in_order(part) if type(part := value[key]) in _TO_ORDER else part for key in _sorted(value)}
+    if len(number := _canonical_scalar(str(value, "ascii"))) > _LONG_NUMBER:
+        raise _LongNumberError
+    return Raw(number)
 
 
 def _with_plain_key(member: tuple[str, str]) -> tuple[str, str]:
@@ -251,8 +278,13 @@ def written_array(parts: Iterable[str]) -> str:
 def written_object(found: Iterable[tuple[str, str]]) -> str:
     """The object with these members in JSONB order. For duplicate keys, the last member wins."""
     last = dict(with_pauses(found))
-    keys = sorted(with_pauses(last), key=key_order) if len(last) > 1 else last
-    return f"{{{joined((f'{quoted(key)}: {last[key]}' for key in with_pauses(keys)), ', ')}}}"
+    return f"{{{joined((f'{quoted(key)}: {last[key]}' for key in with_pauses(_sorted(last))), ', ')}}}"
+
+
+def _sorted(keys: Collection[str]) -> list[str]:
+    if len(keys) <= _FEW_KEYS and all(map(str.isascii, keys)):
+        return sorted(sorted(keys), key=len)
+    return sorted(with_pauses(keys), key=key_order)
 
 
 def key_order(key: str) -> tuple[int, bytes]:
@@ -276,7 +308,7 @@ _KINDS: Final = {"{": "object", "[": "array", '"': "string", "t": "boolean", "f"
 
 def kind_of(text: str) -> str:
     """Whether a document is an object, an array, a string, a number, a boolean or null."""
-    return _KINDS.get(text[_after_spaces(text, 0)], "number")
+    return _KINDS.get(text[0]) or _KINDS.get(text[_after_spaces(text, 0)], "number")
 
 
 def members(text: str) -> Iterator[tuple[str, str]]:
@@ -288,8 +320,19 @@ def members(text: str) -> Iterator[tuple[str, str]]:
         yield unquoted(found[1]), text[found.end() : end]
 
 
+def by_key(text: str) -> dict[str, str]:
+    """The `members`. If a key occurs several times, the last one counts."""
+    found = short_json.members(text)
+    return dict(members(text)) if found is None else {key: str(value, "utf-8") for key, value in found.items()}
+
+
 def elements(text: str) -> Iterator[str]:
     """The texts of an array's elements. Nothing for other documents."""
+    found = short_json.elements(text)
+    return _each_element(text) if found is None else map(str, with_pauses(found), repeat("utf-8"))
+
+
+def _each_element(text: str) -> Iterator[str]:
     end = 0
     while found := _ELEMENT.match(text, end):
         pause_if_due()

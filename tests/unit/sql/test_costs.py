@@ -103,7 +103,7 @@ def test_a_large_document_is_split_only_once(database: SqlDatabase) -> None:
     values = "(d->'a'->0->>(id - 1))::int, jsonb_array_length(d #> '{a,0}'), d ?| '{a}'"
     with (
         patch.object(json_reading, "elements", wraps=json_texts.elements) as arrays,
-        patch.object(json_reading, "members", wraps=json_texts.members) as objects,
+        patch.object(json_reading, "by_key", wraps=json_texts.by_key) as objects,
     ):
         found = database.rows(f"SELECT {values} FROM t, (SELECT {document} AS d FROM t) AS x WHERE id <= 20")
     assert found == [(number, ROWS, True) for number in range(1, 21)]

@@ -27,10 +27,10 @@ from mynode.sql.functions.json_reading import INDEX, SCALARS, all_members, membe
 from mynode.values.arrays import Array, dimensions
 from mynode.values.documents import Json, Jsonb
 from mynode.values.json_texts import (
+    by_key,
     elements,
     fold,
     kind_of,
-    members,
     quoted,
     unquoted,
     written_array,
@@ -60,7 +60,7 @@ def _contains(outer: str, inner: str) -> bool:
         return _comparable(outer) == _comparable(inner)
     if inner[0] == "{":
         known = all_members(outer)
-        return all(key in known and _contains(known[key], value) for key, value in members(inner))
+        return all(key in known and _contains(known[key], value) for key, value in all_members(inner).items())
     parts = list(elements(outer))
     scalars = {_comparable(part) for part in parts if part[0] not in "[{"}
     for wanted in elements(inner):
@@ -99,7 +99,7 @@ def _has_keys(document: Jsonb, keys: Array, decide: Callable[[Iterator[bool]], b
 def _concatenated(left: Jsonb, right: Jsonb) -> Jsonb:
     """Two objects are merged. Everything else counts as an array, perhaps of one element."""
     if left.text[0] == right.text[0] == "{":
-        return Jsonb(written_object([*members(left.text), *members(right.text)]))
+        return Jsonb(written_object((by_key(left.text) | by_key(right.text)).items()))
     parts = (elements(side.text) if side.text[0] == "[" else (side.text,) for side in (left, right))
     return Jsonb(written_array(part for side in parts for part in side))
 
@@ -107,7 +107,9 @@ def _concatenated(left: Jsonb, right: Jsonb) -> Jsonb:
 def _without(document: Jsonb, *unwanted: str | None) -> Jsonb:
     """The object without these keys, or the array without these strings."""
     if document.text[0] == "{":
-        return Jsonb(written_object(member for member in members(document.text) if member[0] not in unwanted))
+        return Jsonb(
+            written_object(each for each in with_pauses(by_key(document.text).items()) if each[0] not in unwanted)
+        )
     if document.text[0] != "[":
         raise InvalidParameterValueError("cannot delete from scalar")
     strings = {quoted(text) for text in unwanted if text is not None}
@@ -205,7 +207,7 @@ class _Change(Frozen):
         return text
 
     def _in_object(self, text: str, level: int) -> str:
-        parts, key, is_last = dict(members(text)), self.path[level], level == len(self.path) - 1
+        parts, key, is_last = by_key(text), self.path[level], level == len(self.path) - 1
         if not is_last:
             if key in parts:
                 parts[key] = self.changed(parts[key], level + 1)

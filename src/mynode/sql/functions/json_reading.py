@@ -7,7 +7,7 @@ in one detail: for `->` with a number, a JSONB that is a single value counts as 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 from itertools import islice
 from typing import Any, Final
@@ -16,15 +16,16 @@ from mynode.base.limits import MIB, PORTION
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.series import returning
+from mynode.values import short_json
 from mynode.values.arrays import Array
 from mynode.values.documents import Json, Jsonb
-from mynode.values.json_texts import elements, kind_of, members, unquoted
+from mynode.values.json_texts import by_key, elements, kind_of, members, unquoted
 from mynode.values.types import INTEGER, JSON, JSONB, TEXT, TEXT_ARRAY, SqlType, Value
 
 SCALARS: Final = frozenset(("string", "number", "boolean", "null"))
 INDEX: Final = re.compile(r"\s*[+-]?[0-9]{1,10}")
 """An index in a path."""
-_SHORT_CHARS: Final = 256
+_SHORT_CHARS: Final = 4_096
 """Shorter documents are searched again for each look-up."""
 _KEPT_DOCUMENTS: Final = 8
 _KEPT_BYTES: Final = 64 * MIB
@@ -61,7 +62,7 @@ class _RecentParts:
         """A list of an array's elements, or a dict of an object's members."""
         parts = self.find(text)
         if parts is None:
-            parts = list(elements(text)) if kind_of(text) == "array" else dict(members(text))
+            parts = list(elements(text)) if kind_of(text) == "array" else by_key(text)
             strings = len(parts) * (2 if isinstance(parts, dict) else 1)
             entries = [(text, parts, 2 * text.__sizeof__() + strings * _STRING_BYTES), *self._entries][:_KEPT_DOCUMENTS]
             while len(entries) > 1 and sum([size for _, _, size in entries]) > _KEPT_BYTES:
@@ -80,16 +81,20 @@ def all_elements(text: str) -> Sequence[str]:
 
 def all_members(text: str) -> Mapping[str, str]:
     """The members of an object; none for other documents."""
-    return _recent.of(text) if len(text) >= _SHORT_CHARS and kind_of(text) == "object" else dict(members(text))
+    return _recent.of(text) if len(text) >= _SHORT_CHARS and kind_of(text) == "object" else by_key(text)
 
 
 def member(text: str, key: str) -> str | None:
     """The value of a key in an object. If the key occurs several times, the last one counts."""
+    if len(text) < _SHORT_CHARS and (found := short_json.members(text)) is not None:
+        return str(found[key], "utf-8") if key in found else None
     return all_members(text).get(key)
 
 
 def element(text: str, index: int) -> str | None:
     """The element with this index, from 0; negative ones count from the end."""
+    if len(text) < _SHORT_CHARS and (parts := short_json.elements(text)) is not None:
+        return str(parts[index], "utf-8") if -len(parts) <= index < len(parts) else None
     if 0 <= index < _NEAR_START and _recent.find(text) is None:
         first = list(islice(elements(text), index + 1))
         if sum(map(len, first)) < PORTION:  # Long elements are worth keeping.
@@ -189,7 +194,7 @@ def _refuse(name: str, document: Json) -> None:
 
 def _each(name: str, document: Json, *, texts: bool) -> Iterator[tuple[str, Value]]:
     _refuse(name, document)
-    for key, part in members(document.text):
+    for key, part in _members(document):
         yield key, as_text(part) if texts else type(document)(part)
 
 
@@ -201,7 +206,12 @@ def _elements(name: str, document: Json, *, texts: bool) -> Iterator[Value]:
 
 def _keys(name: str, document: Json) -> Iterator[str]:
     _refuse(name, document)
-    return (key for key, _ in members(document.text))
+    return (key for key, _ in _members(document))
+
+
+def _members(document: Json) -> Iterable[tuple[str, str]]:
+    is_short = isinstance(document, Jsonb) and len(document.text) <= PORTION
+    return by_key(document.text).items() if is_short else members(document.text)
 
 
 def _functions(type_: SqlType) -> Iterator[Function]:

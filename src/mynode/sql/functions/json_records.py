@@ -12,7 +12,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.json_reading import as_text
 from mynode.sql.functions.series import returning
 from mynode.values.documents import Json, Jsonb
-from mynode.values.json_texts import elements, kind_of, members
+from mynode.values.json_texts import by_key, elements, kind_of
 from mynode.values.records import Record
 from mynode.values.restrictions import restriction
 from mynode.values.text import parse_text
@@ -73,7 +73,7 @@ def _records(name: str, columns: _Columns, base: Record | None, document: Json |
     for part in elements(document.text) if is_set else (document.text,):
         if kind_of(part) != "object":
             raise InvalidParameterValueError(f"argument of {name} must be an array of objects")
-        found = dict(members(part))
+        found = by_key(part)
         values = (
             _value(found.get(column), type_) if base is None or column in found else base[ordinal]
             for ordinal, (column, type_) in enumerate(columns)

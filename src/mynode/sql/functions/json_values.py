@@ -18,7 +18,7 @@ from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueErr
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.values.arrays import Array, dimensions
 from mynode.values.documents import Json, Jsonb
-from mynode.values.json_texts import quoted
+from mynode.values.json_texts import canonical, quoted, written_array
 from mynode.values.portions import joined
 from mynode.values.records import Record
 from mynode.values.text import format_text
@@ -176,10 +176,15 @@ def _finish(texts: list[str] | None, make: _Make, around: tuple[str, str]) -> Js
     return None if texts is None else make(f"{around[0]}{joined(texts, ', ')}{around[1]}")
 
 
+def _finish_jsonb(texts: list[str] | None) -> Jsonb | None:
+    """The elements become canonical one by one, because short documents are much faster."""
+    return None if texts is None else Jsonb(written_array(map(canonical, texts)))
+
+
 def _aggregates() -> Iterator[Aggregate]:
     with_nulls = partial(Aggregate, nullable=True, keeps_values=True, takes_nulls=True)
     for prefix, type_, make in _BOTH:
-        in_brackets = partial(_finish, make=make, around=("[", "]"))
+        in_brackets = _finish_jsonb if type_ is JSONB else partial(_finish, make=make, around=("[", "]"))
         in_braces = partial(_finish, make=make, around=("{ ", " }"))
         yield with_nulls(f"{prefix}_agg", None, type_, None, _gather, in_brackets)
         yield with_nulls(f"{prefix}_object_agg", ANY, type_, None, _gather_pairs, in_braces, second=ANY)
