@@ -53,6 +53,9 @@ async def test_a_statement_that_fails_leaves_nothing_in_its_batch(short: list[st
         ("CREATE TEMPORARY TABLE t (id INTEGER)", COUNT),
         ("CREATE DATABASE d; SET database = d", COUNT),
         ("SET application_name = 'a'", "UPDATE t SET n = 1 RETURNING current_setting('application_name')"),
+        ("SET a.b = 'c'", "SELECT current_setting('a.b', true)"),
+        ("SET a.b = 'c'; RESET a.b", "SELECT current_setting('a.b', true)"),
+        ("SET a.b = 'c'; RESET a.b", "UPDATE t SET n = 1 RETURNING current_setting('a.b', true)"),
         ("SELECT nextval('s')", "SELECT currval('s')"),
         ("SELECT nextval('s')", "UPDATE t SET n = lastval() RETURNING n"),
     ],
@@ -242,3 +245,13 @@ def test_only_repeated_failures_keep_a_statement_out_of_batchs() -> None:
         counts.detours = 0
         counts.has_failed()
         assert counts.detours
+
+
+async def test_short_statements_read_settings(short: list[str], autojump_clock: MockClock) -> None:
+    async with crowd_on(3) as crowd:
+        insert, query = "INSERT INTO t VALUES (current_setting('a.b')::int)", "SELECT current_setting('a.b')"
+        await crowd.script(0, f"SET a.b = 1; {insert}")
+        assert [("2",)] in await crowd.script(0, f"BEGIN; SET LOCAL a.b = 2; {insert}; {query}; COMMIT")
+        assert await crowd.script(0, query) == [[("1",)]]
+        assert short.count(insert) == short.count(query) == 2
+        assert await crowd.other.execute("SELECT id FROM t ORDER BY id") == [(1,), (2,)]

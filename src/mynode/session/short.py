@@ -11,14 +11,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from random import Random
-from typing import TYPE_CHECKING, Final, NoReturn, cast
+from typing import TYPE_CHECKING, Final, NoReturn
 
 from msgspec.structs import replace
 
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
 from mynode.base.pausing import without_pause
-from mynode.base.sql_errors import SqlError
+from mynode.base.sql_errors import SqlError, UndefinedSettingError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
@@ -26,7 +26,6 @@ from mynode.session.api import Row, StatementRequest, check_columns
 from mynode.session.steps import WriteResult
 from mynode.sql.engine import PreparedStatement, SqlEngine
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import python_types
@@ -41,13 +40,29 @@ class NeedsSessionError(MyNodeError):
     """A statement can only run alone. Clients never see this error."""
 
 
-class _NoSettings:
+class SettingsToRead:
+    """The `SessionSettings` of a short statement, which can only read them.
+
+    Args:
+        is_copy: whether the data comes from `SessionData.of_context`, which lacks the names that have been reset.
+    """
+
+    __slots__ = ("_data", "_is_copy")
+
+    def __init__(self, data: SessionData, *, is_copy: bool) -> None:
+        self._data, self._is_copy = data, is_copy
+
+    def get(self, name: str) -> str:
+        """The value of a setting. Raises `UndefinedSettingError` or `NeedsSessionError`."""
+        try:
+            return self._data.get(name)
+        except UndefinedSettingError:
+            if self._is_copy:
+                raise NeedsSessionError("the session may know this setting") from None
+            raise
+
     def __getattr__(self, name: str) -> NoReturn:
-        raise NeedsSessionError("the statement uses the settings of its session")
-
-
-NO_SETTINGS: Final = cast("SessionSettings", _NoSettings())
-"""The settings of a statement that runs outside its session."""
+        raise NeedsSessionError("the statement uses its session")
 
 
 @dataclass(slots=True, eq=False)
@@ -120,7 +135,7 @@ class Shortcut:
         Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short. The caller undoes its writes.
         """
         context = ExecutionContext(
-            transaction, request.parameters, now, self._random, self._clock, numbers=numbers, settings=NO_SETTINGS
+            transaction, request.parameters, now, self._random, self._clock, numbers=numbers, settings=data.to_read
         )
         return data.variables().run(without_pause, self._run, data, request, context, may_write, is_generalized)
 
@@ -188,7 +203,7 @@ class Shortcut:
         """Run the INSERT that has just run again, for all these parameters of the same types. Raises as `run` does."""
         unowned, most_bytes = Numbers(self._engine.numbers), transaction.writes.size_bytes + SHORT_WRITES_BYTES
         context = ExecutionContext(
-            transaction, (), now, self._random, self._clock, numbers=unowned, settings=NO_SETTINGS
+            transaction, (), now, self._random, self._clock, numbers=unowned, settings=data.to_read
         )
         prepared = self._plans[request.sql].prepared
         try:

@@ -105,7 +105,8 @@ class TypedCalls:
             resolve_function, name, position=position, untyped_parameter=_has_untyped_parameter(arguments)
         )
         function, arguments = self._resolved(resolve, arguments)
-        if (function.volatile or (function.takes_context and not arguments)) and current_catalog().is_sandbox:
+        asks_session = function.takes_context and (not arguments or function.name == "current_setting")
+        if (function.volatile or asks_session) and current_catalog().is_sandbox:
             raise FeatureNotSupportedError(f"a function in an index cannot call {name}(), whose result can change")
         call = self.call_of(function, arguments, positions)
         return text_search.with_objects(call) if arguments and function.parameters[0] in SEARCH_NAMES else call

@@ -214,16 +214,8 @@ SYSTEM: Final = (
         for name in ("current_user", "current_role")
     ),
     Function("session_user", (), TEXT, lambda _: identity().user, takes_context=True),
-    Function("current_setting", (TEXT,), TEXT, _current_setting, takes_context=True, volatile=True),
-    Function(
-        "current_setting",
-        (TEXT, BOOLEAN),
-        TEXT,
-        _setting_if_known,
-        nullable=True,
-        takes_context=True,
-        volatile=True,
-    ),
+    Function("current_setting", (TEXT,), TEXT, _current_setting, takes_context=True),
+    Function("current_setting", (TEXT, BOOLEAN), TEXT, _setting_if_known, nullable=True, takes_context=True),
     Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, strict=False, takes_context=True, volatile=True),
     Function("pg_export_snapshot", (), TEXT, _export_snapshot, takes_context=True, volatile=True),
     Function("pg_reload_conf", (), BOOLEAN, _reload, takes_context=True, volatile=True),
