@@ -16,6 +16,7 @@ from mynode.relation import records
 from mynode.relation.records import ROW_CACHE
 from mynode.sql.execution import context
 from mynode.sql.functions import json_reading
+from mynode.sql.routines.invocation import Instance
 from mynode.values import json_texts
 from mynode.values.packing import unpack_stored
 from tests.support.sql_database import SqlDatabase
@@ -136,3 +137,24 @@ def test_values_cannot_grow_by_sharing_their_parts(database: SqlDatabase) -> Non
     ):
         with pytest.raises(ProgramLimitExceededError):
             database.rows(sql)
+
+
+@pytest.mark.parametrize(
+    ("body", "query", "calls"),
+    [
+        ("STABLE AS 'SELECT $1'", "count(*) FROM t WHERE v < f(5) OR v = f(v % 3)", 4),
+        ("AS 'SELECT $1 + 1'", "count(*) FROM t WHERE id = f(5)", 1),
+        ("STABLE AS 'SELECT $1'", "f(5) FROM t", ROWS),
+        ("STABLE AS 'SELECT noisy($1)'", "count(*) FROM t WHERE v = f(5)", 2 * ROWS),
+        ("AS 'SELECT $1 + (0 * random())::int'", "count(*) FROM t WHERE id = f(5)", ROWS),
+        ("AS 'SELECT (SELECT $1)'", "count(*) FROM t WHERE id = f(5)", ROWS),
+        ("AS 'SELECT CASE WHEN $1 > 0 THEN f($1 - 1) END'", "count(*) FROM t WHERE id = f(1)", 2 * ROWS),
+    ],
+)
+def test_how_often_a_function_runs(database: SqlDatabase, body: str, query: str, calls: int) -> None:
+    noisy = "BEGIN RAISE NOTICE ''x''; RETURN $1; END"
+    database.execute(f"CREATE FUNCTION noisy(int) RETURNS int STABLE LANGUAGE plpgsql AS '{noisy}'")
+    database.execute(f"CREATE FUNCTION f(int) RETURNS int LANGUAGE sql {body}")
+    with patch.object(Instance, "invoke", autospec=True, side_effect=Instance.invoke) as invoke:
+        database.rows(f"SELECT {query}")
+    assert invoke.call_count == calls

@@ -26,6 +26,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_COMPILED_CHARS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import StatementTooComplexError
+from mynode.sql.execution.recalled import Recalled, can_be_recalled
 from mynode.sql.execution.runtime import (
     LARGE,
     NO_BRANCH,
@@ -68,7 +69,7 @@ from mynode.sql.plan.expressions import (
     is_steady,
 )
 from mynode.values.compare import LongKey
-from mynode.values.types import BYTEA, TEXTS, WITH_NAN, Value
+from mynode.values.types import BOOLEAN, BYTEA, TEXTS, WITH_NAN, Value
 
 _LONGEST_LITERAL: Final = 100
 """Longer constants become global variables."""
@@ -137,7 +138,7 @@ class PythonSource:
             **{function.__name__: function for function in _CALLED},
         }
         self._numbers = count(1)
-        self._depth = 0
+        self._depth = self._conditions = 0
         self._takes_long = False
         self._long_comparisons = 0
         self._known_values: dict[int, str] = {}
@@ -170,7 +171,9 @@ class PythonSource:
         """The source that computes the value of an expression."""
         pause_if_due()
         self._depth += 1
+        self._conditions += expression.type is BOOLEAN
         code = self._outlined(expression) if self._depth > _DEEPEST else self._value_of(expression)
+        self._conditions -= expression.type is BOOLEAN
         self._depth -= 1
         return _Code(self._outline(code.text), code.nullable) if len(code.text) > _LONG_SOURCE else code
 
@@ -267,7 +270,9 @@ class PythonSource:
             return self._paused(call, inline.format(*arguments, **names))
         self._takes_long = True
         context = ["c"] if function.takes_context else []
-        text = f"{self.global_name(function.implementation)}({', '.join([*context, *arguments])})"
+        is_recalled = self._conditions and can_be_recalled(call)
+        implementation = Recalled(function.implementation) if is_recalled else function.implementation
+        text = f"{self.global_name(implementation)}({', '.join([*context, *arguments])})"
         if function.result not in OF_ANY_LENGTH:
             return text
         if not function.strict or function.nullable:
@@ -369,12 +374,14 @@ class PythonSource:
         NULL.
         """
         self._depth += 1
+        self._conditions += 1
         if self._depth > _DEEPEST:
             depth, self._depth = self._depth, 0
             text = self._outline(self.test(expression, wanted))
             self._depth = depth
         else:
             text = self._test_of(expression, wanted)
+        self._conditions -= 1
         self._depth -= 1
         return self._outline(text) if len(text) > _LONG_SOURCE else text
 

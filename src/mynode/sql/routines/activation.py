@@ -55,13 +55,14 @@ class Activation:
         changing: the tables of the running statements that change rows.
         altering: the tables whose definition a running statement changes.
         allowed: the routines whose privileges were checked, each with the role.
+        effects: how many notices and calls of VOLATILE routines there have been.
         memory: counts the rows that routines hold.
         resumed: the procedure that the next CALL continues; see `segments`.
     """
 
     __slots__ = (
         "_left_out", "_notice_chars", "_notices", "allowed", "altering", "changing",
-        "context", "cursors", "frames", "memory", "resumed", "trigger_depth",
+        "context", "cursors", "effects", "frames", "memory", "resumed", "trigger_depth",
     )  # fmt: skip
 
     def __init__(self, context: ExecutionContext) -> None:
@@ -72,13 +73,14 @@ class Activation:
         self.altering: list[Table] = []
         self.allowed: set[tuple[int, str]] = set()
         self.memory = Memory()
-        self.trigger_depth = 0
+        self.effects = self.trigger_depth = 0
         self.resumed: tuple[Instance, Rest] | None = None
         self._notices: list[Notice] = []
         self._notice_chars = self._left_out = 0
 
     def notify(self, notice: Notice) -> None:
         """Add a notice for the client. Beyond `MAX_NOTICE_CHARS`, notices are only counted."""
+        self.effects += 1
         self._notice_chars += len(notice.message) + len(notice.detail or "") + _CHARS_PER_NOTICE
         if self._notice_chars <= MAX_NOTICE_CHARS:
             self._notices.append(notice)

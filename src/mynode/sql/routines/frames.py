@@ -111,8 +111,9 @@ class Sql:
 
     @cached_property
     def expression(self) -> ast.Expression | None:
-        """The tree, if the text is nothing but an expression without sub-queries."""
-        return None if any(isinstance(node, ast.Query) for node in ast.walk(self._tree)) else self._tree
+        """The tree, if the text is nothing but an expression without sub-queries, or a SELECT of one."""
+        tree = self._tree if self.is_expression else _only_expression(self.parsed.ast)
+        return None if any(isinstance(node, ast.Query) for node in ast.walk(tree)) else tree
 
     def check_syntax(self) -> None:
         """Raises `SqlSyntaxError`. Other errors, such as for missing features, wait until the statement is reached."""
@@ -121,6 +122,31 @@ class Sql:
         except SqlError as error:
             if isinstance(error, SqlSyntaxError):
                 raise
+
+
+def _only_expression(statement: ast.Statement) -> ast.Expression | None:
+    match statement:
+        case ast.Query(ast.Select((ast.SelectExpression(value),), (), None, (), None), (), None, None, ()):
+            select = statement.body
+            is_bare = isinstance(select, ast.Select) and not (select.distinct_on or select.grouping_sets)
+            return value if is_bare and statement.as_of is None else None
+    return None
+
+
+def bound_expression(sql: Sql, types: Sequence[SqlType], catalog: Catalog) -> tuple[Expression, Needs] | None:
+    """`Sql.expression` for variables of these types. None if it must run as a query."""
+    if sql.expression is None:
+        return None
+    calls: list[tuple[Routine, ast.FunctionCall]] = []
+    tables, token = TableNames(catalog), CALLED.set(calls)
+    try:
+        value = folded(Binder(Scope(), _parameters(sql, types), ColumnIds(), "this place").value(sql.expression))
+    except SqlError:  # As a query it has the right error, or none: it can be an aggregate, for example.
+        return None
+    finally:
+        CALLED.reset(token)
+    need_schemas(sql.expression, calls, tables)
+    return value, Needs(tuple(tables.needs.values()))
 
 
 class Result(Frozen):
@@ -213,20 +239,13 @@ class Frame:
         if sql.expression is None:
             return None
         catalog = self.context.unrecorded_catalog()
-        plans, key = _plans(catalog), (_Simple, self._key(sql, self.types))
+        plans, key = plans_of(catalog), (_Simple, self._key(sql, self.types))
         simple: _Simple | None = plans.get(key)
         if simple is None:
-            calls: list[tuple[Routine, ast.FunctionCall]] = []
-            tables, token = TableNames(catalog), CALLED.set(calls)
-            try:
-                binder = Binder(Scope(), _parameters(sql, self.types), ColumnIds(), "this place")
-                value = folded(binder.value(sql.expression))
-            except SqlError:  # As a query it has the right error, or none: it can be an aggregate, for example.
+            if (bound := bound_expression(sql, self.types, catalog)) is None:
                 return None
-            finally:
-                CALLED.reset(token)
-            need_schemas(sql.expression, calls, tables)
-            simple = _Simple(Compiler().values((value,)), value.type, Needs(tuple(tables.needs.values())))
+            value, needs = bound
+            simple = _Simple(Compiler().values((value,)), value.type, needs)
             plans.put(key, len(sql.text), simple)
         simple.needs.check(catalog)
         return simple
@@ -244,7 +263,7 @@ class Frame:
 
     def execute_text(self, text: str, arguments: Sequence[tuple[Value, SqlType]], *, keeps: bool = True) -> Result:
         """Run a statement that was put together at run time. It sees the arguments, but no variables."""
-        plans = _plans(self.context.unrecorded_catalog())
+        plans = plans_of(self.context.unrecorded_catalog())
         sql: Sql | None = plans.get((text, len(arguments)))
         if sql is None:
             sql = Sql(text, {}, len(arguments))
@@ -326,7 +345,7 @@ class Frame:
     ) -> tuple[PreparedStatement, tuple[SqlType, ...]]:
         """The plan of a statement for variables of these types, and the types of its columns."""
         catalog = self.context.unrecorded_catalog()
-        plans, who = _plans(catalog), catalog.has_row_security and viewer()
+        plans, who = plans_of(catalog), catalog.has_row_security and viewer()
         key = self._key(sql, types), who, *[(name, slot, types[slot]) for name, slot in tables.items()]
         planned: tuple[PreparedStatement, tuple[SqlType, ...]] | None = plans.get(key)
         if planned is None or not planned[0].assumptions.still_hold(self.context.transaction):
@@ -340,7 +359,8 @@ class Frame:
         return sql, session_context(), *[types[slot] for slot in sql.slots]
 
 
-def _plans(catalog: Catalog) -> RecentlyUsed[object, Any]:
+def plans_of(catalog: Catalog) -> RecentlyUsed[object, Any]:
+    """What has been planned for the routines of this catalog."""
     plans: RecentlyUsed[object, Any] | None = catalog.derived.get(Frame)
     if plans is None:
         plans = catalog.derived[Frame] = RecentlyUsed(PLAN_CACHE_ENTRIES)

@@ -86,6 +86,7 @@ class Instance:
         if depth >= MAX_CALL_DEPTH:
             raise too_deep()
         activation.frames.append(frame)
+        activation.effects += frame.may_write
         try:
             if not (routine.is_definer or routine.settings or depth == _SHALLOW):
                 return self._run(frame, arguments, types, tables)

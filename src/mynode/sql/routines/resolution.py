@@ -54,6 +54,7 @@ from mynode.sql.routines.data_types import (
     referenced_type,
     row_of,
 )
+from mynode.sql.routines.inferred_volatility import with_inferred_volatility
 from mynode.sql.routines.invocation import Instance
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -352,10 +353,12 @@ def call_of(
 ) -> Call:
     """The call with one argument for each input of the routine."""
     routine, values = choice.routine, arguments_of(choice, node, arguments, calls, catalog)
-    CALLED.get([]).append((routine, node))
     if (notes := current_notes()) is not None:
         notes.routines[id(node)] = routine
-    key = (Instance, routine.id, in_from, *[each.type for each in choice.types])
+    else:  # The parts of its body must not enter the notes.
+        routine = with_inferred_volatility(routine, choice.types, catalog)
+    CALLED.get([]).append((routine, node))
+    key = (Instance, routine.id, routine.volatility, in_from, *[each.type for each in choice.types])
     if key not in catalog.derived:  # Equal calls must have the same function, for GROUP BY.
         result = choice.result or unreachable("checked with the arguments")
         catalog.derived[key] = _function(Instance(routine, choice.types, result), in_from=in_from)
