@@ -24,7 +24,7 @@ from dataclasses import replace
 from datetime import UTC, tzinfo
 from itertools import starmap
 from random import Random
-from typing import Final, cast
+from typing import Final
 
 import msgpack
 
@@ -60,7 +60,7 @@ from mynode.session.settings import (
     read_value,
     text_of,
 )
-from mynode.session.short import SettingsToRead, Shared
+from mynode.session.short import Shared, settings_to_read
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
 from mynode.session.statistics import Statistics
 from mynode.session.system_settings import check_default, session_defaults
@@ -70,7 +70,7 @@ from mynode.sql.binding.privileges import check_may_be_replica, current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
 from mynode.sql.execution.context import Memory, in_batches
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
-from mynode.sql.functions.system import Segment, SessionSettings
+from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks
 from mynode.values.infinite_times import ALL_UPGRADED
@@ -209,7 +209,7 @@ class SessionData:
         self.last_numbers: dict[int, int] = {}
         self.segment: Segment | None = None
         self.temporary: str | None = None
-        self.to_read = cast("SessionSettings", SettingsToRead(self, is_copy=False))
+        self.to_read = settings_to_read(self, is_copy=False)
         self.tracing: Trace | None = None
         self.trace: Trace | None = None
         self._variables = Context()
@@ -263,7 +263,7 @@ class SessionData:
         user, user_id, settings = msgpack.unpackb(context)
         data = cls(SessionRegistry(), user, user_id)
         data.use(Settings(settings))
-        data.to_read = cast("SessionSettings", SettingsToRead(data, is_copy=True))
+        data.to_read = settings_to_read(data, is_copy=True)
         return data
 
     def end(self) -> None:

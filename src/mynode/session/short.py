@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from random import Random
-from typing import TYPE_CHECKING, Final, NoReturn
+from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from msgspec.structs import replace
 
@@ -26,6 +26,7 @@ from mynode.session.api import Row, StatementRequest, check_columns
 from mynode.session.steps import WriteResult
 from mynode.sql.engine import PreparedStatement, SqlEngine
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import python_types
@@ -40,20 +41,22 @@ class NeedsSessionError(MyNodeError):
     """A statement can only run alone. Clients never see this error."""
 
 
-class SettingsToRead:
-    """The `SessionSettings` of a short statement, which can only read them.
+def settings_to_read(data: SessionData, *, is_copy: bool) -> SessionSettings:
+    """The settings of a short statement, which can only read them.
 
     Args:
         is_copy: whether the data comes from `SessionData.of_context`, which lacks the names that have been reset.
     """
+    return cast("SessionSettings", _SettingsToRead(data, is_copy=is_copy))
 
+
+class _SettingsToRead:
     __slots__ = ("_data", "_is_copy")
 
     def __init__(self, data: SessionData, *, is_copy: bool) -> None:
         self._data, self._is_copy = data, is_copy
 
     def get(self, name: str) -> str:
-        """The value of a setting. Raises `UndefinedSettingError` or `NeedsSessionError`."""
         try:
             return self._data.get(name)
         except UndefinedSettingError:
