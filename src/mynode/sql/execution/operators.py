@@ -7,7 +7,7 @@ from functools import partial
 from importlib import import_module
 from itertools import chain
 from types import ModuleType
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, TypeVar
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import late_import
@@ -24,13 +24,16 @@ from mynode.sql.catalog.tables import (
     system_rows,
     system_rows_with,
 )
-from mynode.sql.execution.compiler import RowsFunction
+from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Batches, Execute, ExecutionContext, RowsOf, in_batches, without_rows
 from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.backends import notify
 from mynode.sql.functions.sequences import with_last_value
+from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
+
+T = TypeVar("T")
 
 
 def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
@@ -41,6 +44,19 @@ def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
         return iter(([*found],)) if len(found) == 1 else in_batches(found)
 
     return run
+
+
+def after_values(values: Sequence[Expression], run: Callable[[ExecutionContext], T]) -> Callable[[ExecutionContext], T]:
+    """An operator that first raises the errors of these values."""
+    if not values:
+        return run
+    compute = Compiler().values(values)
+
+    def checked(context: ExecutionContext) -> T:
+        compute(context)
+        return run(context)
+
+    return checked
 
 
 def notifying(channel: str, payload: str) -> Execute:

@@ -18,9 +18,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence, Set
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer.barriers import narrowed
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_arrays import join_arrays
@@ -100,19 +102,36 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
     left_columns = frozenset(node.left.columns)
     if isinstance(right, plan.CatalogRows):
         return _catalog_lookup(node, right, conditions)
-    if not isinstance(right, plan.Scan):
+    outer = [as_outer(part, left_columns) for part in conditions]
+    read = partial(_table_lookup, left=left_columns, has_keys=bool(_hashed(node, condition).keys))
+    found = None
+    if isinstance(right, plan.Scan):
+        found = read(right, outer)
+    elif _is_barrier(right) and (inside := narrowed(right, outer, read)) is not None:
+        found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
+    return found and plan.LookupJoin(node.kind, node.left, found, node.rows)
+
+
+def _is_barrier(node: plan.QueryNode) -> bool:
+    return isinstance(node.input if isinstance(node, plan.Project) else node, plan.Barrier)
+
+
+def _table_lookup(
+    node: plan.QueryNode, conditions: Sequence[Expression], *, left: Set[PlanColumn], has_keys: bool
+) -> plan.QueryNode | None:
+    """The look-up in a scan, whose own filter comes first. With keys for a hash join, only an equality will do."""
+    if isinstance(node, plan.Filter):
+        node, conditions = node.input, (*conjuncts(node.condition), *conditions)
+    if not isinstance(node, plan.Scan) or (condition := conjunction((*conditions, *node.settled))) is None:
         return None
-    table = replace(right, path=None, access=plan.FullScan(), settled=(), search=None)
-    conditions = (*(as_outer(part, left_columns) for part in conditions), *right.settled)
-    filtered = plan.Filter(table, conjunction(conditions) or condition)
+    filtered = plan.Filter(replace(node, path=None, access=plan.FullScan(), settled=(), search=None), condition)
     lookup = use_inverted_index(unite_indexes(use_index(filtered)))
     scans = [below for below in nodes(lookup) if isinstance(below, plan.Scan)]
-    if all(_is_by_key(scan, left_columns) for scan in scans):
-        return plan.LookupJoin(node.kind, node.left, lookup, node.rows)
-    if _hashed(node, condition).keys:
+    if all(_is_by_key(scan, left) for scan in scans):
+        return lookup
+    if has_keys:
         return None
-    found = lookup if all(_is_between(scan, left_columns) for scan in scans) else _by_elements(filtered)
-    return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
+    return lookup if all(_is_between(scan, left) for scan in scans) else _by_elements(filtered)
 
 
 def _is_between(scan: plan.Scan, left: Set[PlanColumn]) -> bool:

@@ -30,6 +30,7 @@ from mynode.sql.optimizer.comparisons import comparisons, equated
 from mynode.sql.optimizer.costs import PAIRED, RUN, cost_of, matching_cost, row_cost
 from mynode.sql.optimizer.estimate import estimated_rows, least_share, matching_share, rows_with_value, values_in_table
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_in, conjuncts, is_volatile
+from mynode.sql.plan.parts import nodes
 
 _LARGEST_FAMILY: Final = 6
 """No equalities are derived among more columns than this."""
@@ -150,6 +151,10 @@ class JoinGraph:
 def _lookups(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[tuple[float, float]]:
     """For each access path that can use the values of these columns: the rows that it finds, and the cost of each."""
     scan = node.input if isinstance(node, plan.Filter) else node
+    if isinstance(scan, plan.Barrier):
+        for table in nodes(scan):
+            if isinstance(table, plan.Scan) and not given.isdisjoint(table.columns):
+                yield from _lookups(table, given)
     if isinstance(scan, plan.CatalogRows):
         yield from ((rows_with_value(column), PAIRED) for column in scan.columns if column in given)
     if not isinstance(scan, plan.Scan):
@@ -200,8 +205,8 @@ def _join_condition(
     condition: Expression, family: int, inputs: Sequence[plan.QueryNode], numbers: dict[PlanColumn, int]
 ) -> JoinCondition:
     used = _inputs_of(condition, numbers)
-    nodes = [each for number, each in enumerate(inputs) if used >> number & 1]
-    found = JoinCondition(condition, used, matching_share(condition, *nodes), family)
+    joined = [each for number, each in enumerate(inputs) if used >> number & 1]
+    found = JoinCondition(condition, used, matching_share(condition, *joined), family)
     pair = equated(condition)
     if pair is None or is_volatile(condition):
         return found
@@ -209,7 +214,7 @@ def _join_condition(
     if not of_left or not of_right or of_left & of_right:
         return found
     columns = tuple(operand.column for operand in pair if isinstance(operand, ColumnValue))
-    return replace(found, sides=(of_left, of_right), columns=columns, least_share=least_share(pair, *nodes))
+    return replace(found, sides=(of_left, of_right), columns=columns, least_share=least_share(pair, *joined))
 
 
 def _inputs_of(expression: Expression, numbers: dict[PlanColumn, int]) -> int:

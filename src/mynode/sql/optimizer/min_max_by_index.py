@@ -60,6 +60,9 @@ def _first_row(node: plan.QueryNode, call: AggregateCall) -> plan.Limit | None:
         case plan.Scan() as scan:
             ordered = _ordered(scan, call.argument, (), descending=descending)
             return None if ordered is None else plan.Limit(ordered, _ONE, None)
+        case plan.Barrier():
+            first = _first_row(node.input, call)
+            return first and replace(first, input=replace(node, input=first.input))
         case plan.Filter(input=plan.Scan() as scan, condition=condition) as below if not is_volatile(condition):
             if below.kept and looked_up(condition)[0]:
                 return None  # a hash table already finds the few rows

@@ -19,23 +19,21 @@ An OR over both sides stays, but what follows from it for one side moves down (s
 
 Two more limits:
 
-- Only leakproof conditions pass a `Barrier`: comparisons of stored columns, which cannot fail or have an effect.
+- Only leakproof conditions pass a `Barrier` (see `barriers`).
 - DISTINCT, GROUP BY and PARTITION BY put 1.0 and 1.00 together. `n::text = '1.0'` tells them apart, and stays above.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from mynode.sql import plan
+from mynode.sql.optimizer.barriers import admitted
 from mynode.sql.optimizer.implied_conditions import compared, factored, implied
 from mynode.sql.plan.expressions import (
     ColumnValue,
-    Constant,
     Expression,
-    OuterValue,
-    ParameterValue,
     PlanColumn,
     columns_in,
     columns_of,
@@ -44,7 +42,6 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     substitute,
 )
-from mynode.sql.plan.parts import nodes
 from mynode.values.compare import has_equal_forms
 
 
@@ -72,9 +69,8 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
         case plan.Sort() | plan.Distinct():
             return _filter_above(replace(node, input=_filtered(node.input, moving)), staying)
         case plan.Barrier():
-            stored = _stored_columns(node.input)
-            below = [part for part in moving if _is_leakproof(part, stored)]
-            inside = replace(node, input=_filtered(node.input, below)) if below else node
+            barrier, below = admitted(node, moving)
+            inside = replace(barrier, input=_filtered(node.input, below)) if below else node
             return _filter_above(inside, [part for part in conditions if part not in below])
         case plan.Apply():
             on_result = [part for part in moving if node.column in columns_in(part)]
@@ -104,29 +100,6 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
 def _tells_equals_apart(condition: Expression) -> bool:
     computed = (part for part in compared(condition) if not isinstance(part, ColumnValue))
     return any(has_equal_forms(column.type) for column in columns_of(computed))
-
-
-def _is_leakproof(condition: Expression, stored: Set[PlanColumn]) -> bool:
-    return all(
-        part.column in stored
-        if isinstance(part, ColumnValue)
-        else isinstance(part, Constant | ParameterValue | OuterValue)
-        for part in compared(condition)
-    )
-
-
-def _stored_columns(query: plan.QueryNode) -> set[PlanColumn]:
-    """The columns that hold a table's values unchanged. A computed one could fail for a row that the query rejects."""
-    stored: set[PlanColumn] = set()
-    for node in reversed(list(nodes(query))):
-        if isinstance(node, plan.Scan):
-            stored.update(node.columns)
-        elif isinstance(node, plan.Project):
-            pairs = zip(node.columns, node.values, strict=True)
-            stored.update(
-                column for column, value in pairs if isinstance(value, ColumnValue) and value.column in stored
-            )
-    return stored
 
 
 def _renamed(

@@ -327,7 +327,12 @@ class Barrier(_SameColumns):
 
     So nothing above it sees a row that the input rejects: it protects a `security_barrier` view, and keeps the
     conditions of a MERGE in their order.
+
+    Attributes:
+        first: values below it that depend on no row. It computes them before it reads one, only for their errors.
     """
+
+    first: tuple[Expression, ...] = ()
 
 
 class FirstOfEach(_SameColumns):

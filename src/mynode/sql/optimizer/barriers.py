@@ -1,0 +1,105 @@
+"""Which conditions may pass a `Barrier`, so that an index can serve them.
+
+Such a condition is *leakproof*: it only compares stored columns, so it can neither fail nor have an effect for a row
+that the barrier hides. The other operand can be computed by built-in functions, as in `at > now() - $1`. If that failed
+only when a row reaches it, the error would tell that the row exists. So the barrier computes it first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from mynode.sql import plan
+from mynode.sql.optimizer.implied_conditions import compared
+from mynode.sql.plan.expressions import (
+    Call,
+    ColumnValue,
+    Constant,
+    Expression,
+    InList,
+    OuterValue,
+    ParameterValue,
+    PlanColumn,
+    children,
+    columns_in,
+    is_steady,
+    substitute,
+    walk,
+)
+from mynode.sql.plan.parts import nodes
+
+_PLAIN: Final = (ColumnValue, Constant, ParameterValue, OuterValue)
+
+
+def admitted(barrier: plan.Barrier, conditions: Sequence[Expression]) -> tuple[plan.Barrier, list[Expression]]:
+    """The barrier as it must be if its leakproof conditions pass, and these conditions."""
+    stored, first, passing = _stored_columns(barrier.input), dict.fromkeys(barrier.first), []
+    for part in conditions:
+        is_membership = isinstance(part, Call) and part.function.name == "= ANY" and not part.function.takes_context
+        operands = children(part) if is_membership else compared(part)
+        computed = [operand for operand in operands if not isinstance(operand, _PLAIN)]
+        if computed and not (isinstance(part, Call | InList) and all(map(is_steady, computed))):
+            continue  # In an OR, the other operands may protect it from an error.
+        is_harmless = not any(_may_run_code(each) for operand in computed for each in walk(operand))
+        if columns_in(part) <= stored and is_harmless and part not in computed:
+            first |= dict.fromkeys(computed)
+            passing.append(part)
+    return replace(barrier, first=tuple(first)), passing
+
+
+def _may_run_code(part: Expression) -> bool:
+    """Whether it may reach a user's function, which could count its calls. A cast to a domain can, for example."""
+    if not isinstance(part, Call) or not part.function.takes_context:
+        return False
+    return part.function.routine is not None or (bool(part.arguments) and part.function.name != "current_setting")
+
+
+def _stored_columns(query: plan.QueryNode) -> set[PlanColumn]:
+    """The columns that hold a table's values unchanged. A computed one could fail for a row that the query rejects."""
+    stored: set[PlanColumn] = set()
+    for node in reversed(list(nodes(query))):
+        if isinstance(node, plan.Scan):
+            stored.update(node.columns)
+        elif isinstance(node, plan.Project):
+            pairs = zip(node.columns, node.values, strict=True)
+            stored.update(
+                column for column, value in pairs if isinstance(value, ColumnValue) and value.column in stored
+            )
+    return stored
+
+
+def narrowed(
+    node: plan.QueryNode,
+    conditions: Sequence[Expression],
+    read: Callable[[plan.QueryNode, Sequence[Expression]], plan.QueryNode | None],
+) -> plan.QueryNode | None:
+    """A finished plan with barriers, in which one table is read for some of the conditions. They must still be tested.
+
+    Args:
+        read: takes a scan, perhaps with its filter, and the conditions that have reached it.
+    """
+    conditions = [part for part in conditions if columns_in(part) and columns_in(part) <= set(node.columns)]
+    match node:
+        case _ if not conditions:
+            return None
+        case plan.Scan() | plan.Filter(input=plan.Scan()):
+            return read(node, conditions)
+        case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
+            if (left := narrowed(node.left, conditions, read)) is not None:
+                return replace(node, left=left, rows=None)
+            right = narrowed(node.right, conditions, read) if node.kind is plan.JoinKind.INNER else None
+            return right and replace(node, right=right, rows=None)
+        case plan.Barrier():
+            node, conditions = admitted(node, conditions)
+        case plan.Project():
+            values: dict[Expression, Expression] = dict(zip(map(ColumnValue, node.columns), node.values, strict=True))
+            copied = {column for column in node.columns if isinstance(values[ColumnValue(column)], ColumnValue)}
+            conditions = [substitute(part, values.get) for part in conditions if columns_in(part) <= copied]
+        case plan.Filter() | plan.Apply():
+            pass
+        case _:
+            return None
+    below = narrowed(node.input, conditions, read)
+    return below and replace(node, input=below)
