@@ -15,9 +15,8 @@ that belong between their results. `settle` puts everything together:
     session gets        A, B
     client receives     bound │ result A │ bound │ result B │ ready
 
-The batches of drivers repeat one INSERT. The session gets these as one request, and inserts their rows at once. If it
-cannot, or a row is wrong, they run one by one. Other writes always do, because one request would lock its rows in the
-order of their keys, and applications avoid deadlocks by an order of their own.
+The session first gets them as one request, to try them together (`session.together`). If they repeat one INSERT, as the
+batches of drivers do, it even inserts their rows at once. Where either fails, they run one by one.
 """
 
 from __future__ import annotations
@@ -62,6 +61,8 @@ from mynode.values.sizes import has_long_value
 from mynode.values.types import type_from_text
 
 AHEAD_AT_MOST: Final = 256
+FEWEST_TOGETHER: Final = 4
+"""Fewer short statements are faster without the session's task."""
 _INSERTED: Final = Completion("INSERT 0 1", 1)
 _INSERTED_REPLY: Final = replies.command_complete(_INSERTED.tag)
 _ALL_SENT = Completion("SELECT 0", 0)
@@ -92,6 +93,11 @@ class Portal(Struct):
     completion: Completion | None = None
     encoders: Sequence[Encode] = ()
     kept_bytes: int = ENTRY_BYTES
+
+    @property
+    def known_columns(self) -> tuple[ColumnInfo, ...]:
+        """The columns that the client expects, unless it is told them."""
+        return () if self.tells_columns else self.statement.known_columns
 
     def has_run(self, completion: Completion, columns: Sequence[ColumnInfo]) -> None:
         """Its whole result has been sent, in a round."""
@@ -153,12 +159,27 @@ class Portals:
         self._exchange.replies += last
 
     async def _run_each(self, ahead: _Ahead) -> None:
-        for first in range(0, len(ahead), SESSION_INBOX):  # The session would refuse more.
-            for portal, _ in (started := ahead[first : first + SESSION_INBOX]):
+        done = 0
+        while done < len(ahead):
+            count = await self._run_together(ahead[done:]) if len(ahead) - done >= FEWEST_TOGETHER else 0
+            done += count
+            started = ahead[done : done + SESSION_INBOX] if count <= 1 else []  # The session would refuse more.
+            for portal, _ in started:
                 self._start(portal)
             for portal, before in started:
                 self._exchange.replies += before
                 await self.finish(portal, is_simple=False)
+            done += len(started)
+
+    async def _run_together(self, ahead: _Ahead) -> int:
+        """Run the first statement, and as many of the others as the session can. Returns how many have run."""
+        self._start(ahead[0][0], following=[portal for portal, _ in ahead[1:]])
+        first = await self._session.unchecked_reply()
+        for (portal, before), reply in zip(ahead, (first, *first.following), strict=False):
+            self._session.put_back(reply)
+            self._exchange.replies += before
+            await self.finish(portal, is_simple=False)
+        return 1 + len(first.following)
 
     async def _insert_in_bulk(self, ahead: _Ahead) -> int:
         """Run the first statement, and as many of the others as the session can. Returns how many have run."""
@@ -212,9 +233,14 @@ class Portals:
         """Send the result of a statement that has been started."""
         self._complete(portal, await self._receive(portal, max_rows, is_simple=is_simple), max_rows)
 
-    def _start(self, portal: Portal, request: PortalRequest | None = None, more: tuple[Row, ...] = ()) -> None:
+    def _start(
+        self,
+        portal: Portal,
+        request: PortalRequest | None = None,
+        more: tuple[Row, ...] = (),
+        following: Sequence[Portal] = (),
+    ) -> None:
         statement = portal.statement
-        known = () if portal.tells_columns else statement.known_columns
         self._session.start(
             statement.sql,
             portal.parameters,
@@ -222,8 +248,12 @@ class Portals:
             is_bulk=bool(more),
             portal=request,
             types=statement.parameter_types,
-            known_columns=known,
+            known_columns=portal.known_columns,
             takes_records=1 not in portal.formats,
+            following=[
+                (each.statement.sql, each.parameters, each.statement.parameter_types, each.known_columns)
+                for each in following
+            ],
         )
 
     def _complete(self, portal: Portal, sent: int, max_rows: int) -> None:

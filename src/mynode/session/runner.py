@@ -232,6 +232,8 @@ class Runner:
         coordinator: Coordinator,
         work: Callable[[Transaction], T],
         block: TransactionBlock | None,
+        *,
+        waits: bool = True,
     ) -> Steps[T]:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
         data = self.data
@@ -252,7 +254,7 @@ class Runner:
                 data.set_variables()
             return work(transaction)
 
-        return coordinator.run(run)
+        return coordinator.run(run, waits=waits)
 
     def for_past(self, request: StatementRequest, parsed: ParsedStatement, past: ReadView, newest: ReadView) -> Runner:
         """The runner for a query of the past. Privileges and policies hold both as they were and as they are.

@@ -26,14 +26,17 @@ from mynode.session.api import Completion, StatementReply, StatementRequest, Tra
 from mynode.session.autocommit import Autocommit
 from mynode.session.cursor_control import CursorControl
 from mynode.session.data import SessionRegistry
-from mynode.session.effects import Limit, OpenView
+from mynode.session.effects import Emit, Limit, OpenView
 from mynode.session.explicit import ExplicitTransactions
 from mynode.session.runner import Runner, as_of
+from mynode.session.short import Shortcut
 from mynode.session.short_statements import SHORT_WORDS, ShortStatements, ShortSteps
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, open_view
+from mynode.session.together import Together
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
+from mynode.session.transaction_block import TransactionBlock
 from mynode.session.vacuum import checked_vacuum
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
@@ -270,6 +273,8 @@ class Session:
         if block is not None:
             if request.portal is not None and isinstance(parsed.ast, ast.Query) and parsed.is_read_only:
                 return self._cursors.portal(request, parsed, request.portal, block)
+            if request.following:
+                return self._together(request, parsed, block)
             return self._explicit.run(request, parsed, block)
         if isinstance(parsed.ast, ast.LockTable) and parsed.ast.mode != "ACCESS SHARE":
             data.block_for("LOCK TABLE")
@@ -281,6 +286,17 @@ class Session:
         if isinstance(parsed.ast, ast.RoutineStatement):
             return self._autocommit.call(request, parsed)
         return self._autocommit.write(request, parsed)
+
+    def _together(self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock) -> Steps[None]:
+        block.check_usable()
+        runner, registry = self._runner, self._registry
+        shortcut = Shortcut(self._engine, registry.shared, runner.now, self._random)
+        results = yield from Together(runner, self._engine, shortcut, block).run(request, registry.statistics)
+        if not results or block.transaction is None:
+            yield from self._explicit.run(request, parsed, block)
+            return
+        first, *others = [runner.reply(request, result, block.transaction.version) for result in results]
+        yield Emit(replace(first, following=others))
 
     def _vacuum_full(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         if self.data.block is not None:
@@ -305,7 +321,7 @@ class Session:
     def if_short(self, request: StatementRequest) -> StatementCounts | None:
         """The statement's counts, if it should be tried in a batch. Never in a failed or lost transaction."""
         data, sql = self.data, request.sql
-        if request.is_retry or request.more or not request.timeout_ms or data.temporary:
+        if request.is_retry or request.more or request.following or not request.timeout_ms or data.temporary:
             return None
         if request.portal is not None and (request.portal.name or request.portal.goes_on):
             return None

@@ -132,15 +132,22 @@ class Shortcut:
         *,
         may_write: bool,
         is_generalized: bool,
+        may_pause: bool = False,
     ) -> WriteResult:
         """The result of a query or, if `may_write`, of an INSERT, UPDATE or DELETE.
 
         Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short. The caller undoes its writes.
+
+        Args:
+            may_pause: whether the caller runs in the session's task, and so under `paced`.
         """
         context = ExecutionContext(
             transaction, request.parameters, now, self._random, self._clock, numbers=numbers, settings=data.to_read
         )
-        return data.variables().run(without_pause, self._run, data, request, context, may_write, is_generalized)
+        variables = data.variables()
+        if may_pause:
+            return self._run(data, request, context, may_write, is_generalized)
+        return variables.run(without_pause, self._run, data, request, context, may_write, is_generalized)
 
     def _run(
         self,

@@ -46,6 +46,8 @@ class StatementCounts:
     """The detours after the last failure."""
     failed_at: int | None = None
     """The number of calls at that failure."""
+    needs_session: bool = False
+    """Whether it cannot run together with others of its pipeline (`session.together`)."""
 
     def has_failed(self) -> None:
         """The shortcut has failed. Only failures that follow each other closely cause detours, twice as many each time.

@@ -217,17 +217,18 @@ class Coordinator:
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
-    def run(self, work: Callable[[Transaction], T]) -> Steps[T]:
+    def run(self, work: Callable[[Transaction], T], *, waits: bool = True) -> Steps[T]:
         """Run a statement until it has its locks and its result is valid. `work` can be called several times.
 
-        Raises the errors of `work` and of `Lock`, or `SerializationFailureError`.
+        Raises the errors of `work` and of `Lock`, or `SerializationFailureError`. Without `waits`, it also raises that
+        if a lock is busy, or if the second run is not valid either.
         """
         writes, mark = self.transaction.writes, self.locks.mark()
         if self._schema is not None:  # A transaction that has let go of its view can find itself on a newer one.
             self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
-            return (yield from self._run_until_valid(work, savepoint, mark))
+            return (yield from self._run_until_valid(work, savepoint, mark, waits))
         except BaseException:
             writes.rollback_to(savepoint)
             self.locks.release_to(mark)
@@ -235,7 +236,7 @@ class Coordinator:
         finally:
             writes.release(savepoint)
 
-    def _run_until_valid(self, work: Callable[[Transaction], T], savepoint: int, mark: int) -> Steps[T]:
+    def _run_until_valid(self, work: Callable[[Transaction], T], savepoint: int, mark: int, waits: bool) -> Steps[T]:
         transaction, locks = self.transaction, self.locks
         busy: set[bytes] = set()
         restarts, reads_exactly, is_first_write = 0, False, not transaction.writes
@@ -273,12 +274,14 @@ class Coordinator:
                 room=self._room,
             )
             try:
-                granted = yield from self._acquire(statement, needs)
+                granted = yield from self._acquire(statement, needs, waits)
             except DeadlockError:
                 if not (is_plain and needs.large):
                     raise
                 self._keep_count(needs)  # Two loads of one table both want all of it, but may well have other keys.
                 return self._without_locks(statement, answer, mark, {})
+            if not waits and (isinstance(granted, Busy) or restarts >= _THOROUGH_RUNS):
+                raise serialization_failure(self.level)
             if isinstance(granted, Busy):
                 transaction.writes.rollback_to(savepoint)
                 if (yield from self._waits_for_tables(needs, granted)):
@@ -303,7 +306,7 @@ class Coordinator:
             raise answer
         if self.keeps_view and is_first_write and written and granted is not None and not self._reads_hold(granted):
             raise serialization_failure(self.level, _DEPENDENCIES)  # Until now it had only read, and could commit.
-        if restarts:
+        if restarts and waits:  # Otherwise the work may have announced the tables of queries.
             locks.release_surplus(mark, needs.locks)
         return answer[0]
 
@@ -328,12 +331,13 @@ class Coordinator:
         is_unread = self.transaction.reads.keys.keys().isdisjoint(written)
         return not self.skips_locks and (is_unread or bool(self.locks.held))
 
-    def _acquire(self, statement: Transaction, needs: Needs) -> Steps[ReadView | Busy | None]:
+    def _acquire(self, statement: Transaction, needs: Needs, waits: bool) -> Steps[ReadView | Busy | None]:
         """Get the statement's locks. The view has all that their earlier holders committed; None if none was new."""
         if needs.changes_schema and self._schema is None:
             self._schema = SchemaGuard(statement.view)
         tries_tables = self.level is Level.READ_COMMITTED and not (needs.changes_schema or needs.large)
-        granted = yield from self.locks.acquire(needs.with_tables_at_once() if tries_tables else needs.locks)
+        wanted = needs.with_tables_at_once() if tries_tables else needs.locks
+        granted = yield from self.locks.acquire(wanted if waits else {key: wanted[key] | NOWAIT for key in wanted})
         if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
             return (yield from self._advisory.view_of_grant())
         return granted

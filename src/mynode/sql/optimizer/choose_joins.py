@@ -121,7 +121,7 @@ def _table_lookup(
 ) -> plan.QueryNode | None:
     """The look-up in a scan, whose own filter comes first. With keys for a hash join, only an equality will do."""
     if isinstance(node, plan.Filter):
-        node, conditions = node.input, (*conjuncts(node.condition), *conditions)
+        conditions, node = (*conjuncts(node.condition), *conditions), node.input
     if not isinstance(node, plan.Scan) or (condition := conjunction((*conditions, *node.settled))) is None:
         return None
     filtered = plan.Filter(replace(node, path=None, access=plan.FullScan(), settled=(), search=None), condition)
