@@ -158,3 +158,11 @@ def test_how_often_a_function_runs(database: SqlDatabase, body: str, query: str,
     with patch.object(Instance, "invoke", autospec=True, side_effect=Instance.invoke) as invoke:
         database.rows(f"SELECT {query}")
     assert invoke.call_count == calls
+
+
+def test_a_function_of_parameters_runs_once_and_only_if_a_row_needs_it(database: SqlDatabase) -> None:
+    sql = "SELECT count(CASE WHEN v > $1 THEN $2::text::jsonb END) FROM t"
+    with patch.object(json_texts.short_json, "value_of", wraps=json_texts.short_json.value_of) as read:
+        assert database.rows(sql, (ROWS, "wrong")) == [(0,)]
+        assert database.rows(sql, (1, "[]")) == [(ROWS - 1,)]
+    assert read.call_count == 1

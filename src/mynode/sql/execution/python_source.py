@@ -26,7 +26,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_COMPILED_CHARS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import StatementTooComplexError
-from mynode.sql.execution.recalled import Recalled, can_be_recalled
+from mynode.sql.execution.recalled import Recalled, can_be_recalled, is_same_for_all_rows
 from mynode.sql.execution.runtime import (
     LARGE,
     NO_BRANCH,
@@ -251,6 +251,11 @@ class PythonSource:
         return operands
 
     def _call(self, call: Call) -> _Code:
+        if self._rows and is_same_for_all_rows(call, in_condition=self._conditions > 0):
+            source = PythonSource()
+            code = source.value(call)
+            compute = source.function(f"def f(c):\n p = c.parameters\n return {code.text}")
+            return _Code(f"{self.global_name(Recalled(compute))}(c)", code.nullable)
         if not call.function.strict:
             arguments = [self.value(argument).text for argument in call.arguments]
             if call.function.inline is None and arguments:

@@ -1,17 +1,25 @@
-"""In a condition, a STABLE or IMMUTABLE routine runs once for the same arguments, as if an index had used it.
+"""Results that an execution keeps, instead of computing them again for each row.
 
-A policy such as `owner = current_member()` would otherwise call it for each row. Outside conditions each call runs,
-because programs get away with calling a generator of ids STABLE.
+| what                                                    | for example               | where         |
+|---------------------------------------------------------|---------------------------|---------------|
+| built-in functions of constants and parameters          | `to_tsquery($1)`          | anywhere      |
+| the same with `current_setting`                         |                           | in conditions |
+| a STABLE or IMMUTABLE routine, for the same arguments   | `is_member(team)`         | in conditions |
+
+For a condition, an index could have computed the value once, too. Elsewhere each call of a routine runs, because
+programs get away with calling a generator of ids STABLE. A result is computed when the first row needs it, so an error
+comes where it would have come. All are forgotten after a notice, or a call of a VOLATILE routine.
 """
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import Final
 
 from mynode.base.limits import KIB
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Implementation
-from mynode.sql.plan.expressions import Call
+from mynode.sql.plan.expressions import Call, Case, Coalesce, Constant, IsNull, ParameterValue, walk
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import BOOLEAN, INTEGERS, TEXT, UUID, VARCHAR, Row, Value
 
@@ -19,6 +27,7 @@ _EXACT: Final = frozenset((BOOLEAN, *INTEGERS, TEXT, VARCHAR, UUID))
 """Types whose equal values are the same in every respect."""
 _MOST_RESULTS: Final = 256
 _LONG_BYTES: Final = 4 * KIB
+_MOST_PARTS: Final = 32
 
 
 def can_be_recalled(call: Call) -> bool:
@@ -28,8 +37,23 @@ def can_be_recalled(call: Call) -> bool:
     return is_stable and all(argument.type in _EXACT for argument in call.arguments)
 
 
+def is_same_for_all_rows(call: Call, *, in_condition: bool) -> bool:
+    """Whether the call has one result in an execution, and that is worth keeping."""
+    if call.function.inline is not None or not call.arguments:
+        return False
+    parts = list(islice(walk(call), _MOST_PARTS))
+    for part in parts:
+        if isinstance(part, Call):
+            function = part.function
+            if function.routine or function.volatile or (function.name == "current_setting" and not in_condition):
+                return False
+        elif not isinstance(part, Constant | ParameterValue | Coalesce | Case | IsNull):
+            return False
+    return len(parts) < _MOST_PARTS
+
+
 class Recalled:
-    """The implementation of such a call. It forgets its results after a notice, or a call of a VOLATILE routine."""
+    """A function of the context and the arguments, whose results are kept."""
 
     __slots__ = ("_implementation",)
 
@@ -45,6 +69,6 @@ class Recalled:
         if arguments in (known := kept[1]):
             return known[arguments]
         result: Value = self._implementation(context, *arguments)
-        if len(known) < _MOST_RESULTS and estimated_bytes([(*arguments, result)]) < _LONG_BYTES:
+        if not arguments or (len(known) < _MOST_RESULTS and estimated_bytes([(*arguments, result)]) < _LONG_BYTES):
             known[arguments] = result
         return result
