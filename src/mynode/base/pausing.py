@@ -37,6 +37,7 @@ Value = TypeVar("Value")
 
 TURN_S: Final = 0.002
 """How long work runs before it pauses."""
+_FEW_ITEMS: Final = 4
 _MOST_AT_ONCE: Final = 16
 _FREED_AT_ONCE: Final = 4_096
 """Freeing this many rows, or other objects, takes less than a millisecond."""
@@ -179,6 +180,9 @@ def with_pauses(items: Iterable[T]) -> Iterator[T]:
     each item takes a millisecond, such as the hash of a long text, a turn does not last much longer than planned.
     """
     rest = iter(items)
+    if (type(items) is tuple or type(items) is list) and len(items) <= _FEW_ITEMS:
+        pause_if_due()
+        return rest
 
     def portions() -> Iterator[tuple[T, ...]]:
         at_once = 1

@@ -101,7 +101,8 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
     """
     columns = table.columns
     skipped = {columns[ordinal].slot for ordinal in unused if columns[ordinal].type.base in _SLOW_TYPES}
-    if not skipped or any(column.type.base.element is not None for column in columns):
+    used = (column for ordinal, column in enumerate(columns) if ordinal not in unused)
+    if not skipped or any(column.type.base.element is not None for column in used):
         return Decoder(ROW_CACHE, decode_records)
     slots = tuple(Ext | None if slot in skipped else Any for slot in range(table.slots))
     typed: msgspec.msgpack.Decoder[list[Row]] = msgspec.msgpack.Decoder(

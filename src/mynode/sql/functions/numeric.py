@@ -99,9 +99,7 @@ def _first_group(value: Decimal) -> int:
     """The value of the first group of four digits that is not zero."""
     if not value:
         return 0
-    in_group = value.adjusted() % _GROUP_DIGITS + 1
-    digits = value.as_tuple().digits[:in_group]
-    return int("".join(map(str, digits)).ljust(in_group, "0"))
+    return abs(int(value.scaleb(-_GROUP_DIGITS * _weight(value), EXACT)))
 
 
 # --- roundings ------------------------------------------------------------------------------------------------------
