@@ -55,7 +55,8 @@ async def test_a_trigger_that_fails_leaves_nothing_in_its_batch(autojump_clock) 
         ("PERFORM set_config('a.b', 'c', true)", "TRIGGER g AFTER UPDATE ON t", ""),
         ("CREATE TABLE made ()", "TRIGGER g AFTER UPDATE ON t", ""),
         ("BEGIN PERFORM 1 / (new.n - 1); EXCEPTION WHEN OTHERS THEN END", "TRIGGER g AFTER UPDATE ON t", ""),
-        ("NULL", "TRIGGER g AFTER UPDATE ON t", "SECURITY DEFINER"),
+        ("NULL", "TRIGGER g AFTER UPDATE ON t", "SET work_mem = '1MB'"),
+        ("PERFORM current_setting('search_path')", "TRIGGER g AFTER UPDATE ON t", "SET search_path = public"),
         ("RAISE NOTICE 'x'", "CONSTRAINT TRIGGER g AFTER UPDATE ON t INITIALLY DEFERRED", ""),
     ],
 )
@@ -66,6 +67,39 @@ async def test_a_trigger_that_needs_its_session_fires_once(short, autojump_clock
         assert [(1,)] in await crowd.script(0, f"BEGIN; {update}; COMMIT" if in_transaction else update)
         assert update not in short
         assert await crowd.other.execute("SELECT id FROM log") == [(0,)]
+
+
+async def test_calls_of_a_function_that_writes_share_an_entry(short, autojump_clock) -> None:
+    async with crowd_on(3) as crowd:
+        await crowd.run(crowd.inserts(0, 1, 2))
+        body = "UPDATE t SET n = n + 1 WHERE id = $1 RETURNING n"
+        await crowd.other.execute(f"CREATE FUNCTION f(int) RETURNS BIGINT LANGUAGE sql AS '{body}'")
+        call = "SELECT f(?)"
+        assert await crowd.run([crowd.request(0, call, 0)]) == [[(1,)]]
+        crowd.connection.submit([crowd.request(session, call, 0) for session in range(3)])
+        replies = await crowd.replies(3)
+        assert len({reply.version for reply in replies}) == 1
+        assert [reply.rows[0] for reply in replies] == [(2,), (3,), (4,)]
+        assert await crowd.run([crowd.request(0, call, 0), crowd.request(1, call, 9)]) == [[(5,)], [(None,)]]
+        assert short.count(call) == 4
+        assert await crowd.script(0, "BEGIN; SELECT f(1); SELECT f(1); ROLLBACK") == [[], [(1,)], [(2,)], []]
+        assert "SELECT f(1)" in short
+        assert await crowd.script(0, "BEGIN READ ONLY; SELECT f(1); ROLLBACK") == [[], "25006", []]
+        await crowd.other.execute("CREATE OR REPLACE FUNCTION f(int) RETURNS BIGINT LANGUAGE sql AS 'SELECT 7::int8'")
+        await crowd.both("SELECT 1")
+        assert await crowd.run([crowd.request(0, call, 0)]) == [[(7,)]]
+        assert short.count(call) == 5
+
+
+async def test_a_function_of_another_role_leaves_the_session_as_it_was(short, autojump_clock) -> None:
+    async with crowd_on(1) as crowd:
+        await crowd.script(0, "CREATE ROLE guest; CREATE SCHEMA own; CREATE TABLE own.t AS SELECT 4 AS n")
+        options, body = "STABLE SECURITY DEFINER SET search_path = own", "SELECT current_user || n / $1 FROM t"
+        await crowd.script(0, f"CREATE FUNCTION f(int) RETURNS text LANGUAGE sql {options} AS '{body}'; SET ROLE guest")
+        call, who = "SELECT f(2), current_user", "SELECT current_user, current_schema()"
+        expected = [[("mynode2", "guest")], "22012", [("guest", "public")]]
+        assert await crowd.script(0, f"{call}; SELECT f(0); {who}") == expected
+        assert {call, who} <= set(short)
 
 
 async def test_a_query_sees_the_newest_body_of_its_function(short, autojump_clock) -> None:

@@ -315,17 +315,12 @@ class Batch:
         request = _statement_of(job)
         general = self._shortcut.generalized(request)
         try:
-            result = encode_result(
-                self._shortcut.run(
-                    data,
-                    general,
-                    transaction,
-                    self._now,
-                    numbers,
-                    may_write=True,
-                    is_generalized=general is not request,
-                )
+            answer = self._shortcut.run(
+                data, general, transaction, self._now, numbers, may_write=True, is_generalized=general is not request
             )
+            if answer.completion.tag.startswith("SELECT") and not transaction.writes.written_since(savepoint):
+                raise NeedsSessionError("the functions of a query have only read, so it needs no entry")
+            result = encode_result(answer)
         except SqlError as error:
             # Only the exact text can say where an invalid literal is.
             stored = ("22", "23") if general is request else ("23",)

@@ -57,6 +57,8 @@ class _SettingsToRead:
         self._data, self._is_copy = data, is_copy
 
     def get(self, name: str) -> str:
+        if name in ("search_path", "timezone"):
+            raise NeedsSessionError("a routine's SET clause may have changed this setting, but not in the session")
         try:
             return self._data.get(name)
         except UndefinedSettingError:
@@ -121,6 +123,13 @@ class Shortcut:
             return request
         parameters, types = general.completed(request.parameters, request.parameter_types)
         return replace(request, sql=general.text, parameters=parameters, parameter_types=types)
+
+    def calls_writer(self, request: StatementRequest, catalog: CatalogVersion | None = None) -> bool:
+        """Whether this query called a VOLATILE routine when it was last planned, if given for this catalog."""
+        plan = self._plans.get(request.sql)
+        if plan is None or plan.prepared.is_read_only:
+            return False
+        return plan.prepared.uses_routines and catalog in (None, plan.catalog)
 
     def run(
         self,

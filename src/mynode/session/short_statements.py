@@ -162,23 +162,27 @@ class ShortStatements:
         return None if data.is_tracing else (yield from self.run(request, counts))
 
     def _read(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
-        result, version = yield from _on_fresh_view(partial(self._query, request))
+        general = self._shortcut.generalized(request)
+        if self._shortcut.calls_writer(general):
+            newest = yield from open_view(_NEWEST)
+            if self._shortcut.calls_writer(general, self._engine.catalog(newest).version):
+                return (yield from self._write(request, counts))
+        result, version = yield from _on_fresh_view(partial(self._query, general, general is not request))
         if result is None:
             counts.has_failed()
             return None
         return self._runner.reply(request, result, version)
 
-    def _query(self, request: StatementRequest, view: ReadView) -> WriteResult | None:
+    def _query(self, request: StatementRequest, is_generalized: bool, view: ReadView) -> WriteResult | None:
         """Run a query without changing the session. Returns None if it fails, or is not short."""
         data, reads, shortcut = self._data, self._shared.reads, self._shortcut
         try:
             shared = reads.get(database := data.state.settings.database)
             if shared is None or shared[0].view is not view:
                 shared = reads[database] = self._runner.transaction(view, record_reads=False), self._runner.now()
-            (transaction, now), general = shared, shortcut.generalized(request)
-            is_generalized = general is not request
+            transaction, now = shared
             return shortcut.run(
-                data, general, transaction, now, self._no_numbers, may_write=False, is_generalized=is_generalized
+                data, request, transaction, now, self._no_numbers, may_write=False, is_generalized=is_generalized
             )
         except MyNodeError:
             return None
@@ -240,10 +244,11 @@ class ShortStatements:
             parsed = self._engine.parse(general.sql)
         except SqlError:
             return None
-        if block.is_read_only and not parsed.is_read_only:
+        only_reads = parsed.is_read_only and not self._shortcut.calls_writer(general)
+        if block.is_read_only and not only_reads:
             return None
         coordinator = block.coordinator
-        if parsed.is_read_only and coordinator is not None and coordinator.level is _READ_COMMITTED:
+        if only_reads and coordinator is not None and coordinator.level is _READ_COMMITTED:
             transaction, block.has_snapshot = coordinator.transaction, True
 
             def query(view: ReadView) -> WriteResult:
@@ -252,7 +257,7 @@ class ShortStatements:
 
             return self._runner.reply(request, *(yield from _on_fresh_view(query)))
         coordinator = yield from self._runner.opened(block)
-        if parsed.is_read_only:
+        if only_reads:
             result = self._run(general, general is not request, counts, block, False, coordinator.transaction)
         else:
             work = partial(self._run, general, general is not request, counts, block, True)

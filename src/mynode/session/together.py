@@ -88,7 +88,7 @@ class Together:
             return None
         general = self._shortcut.generalized(request)
         try:
-            may_write = not self._engine.parse(general.sql).is_read_only
+            may_write = not self._engine.parse(general.sql).is_read_only or self._shortcut.calls_writer(general)
         except SqlError:
             return None
         member = _Member(general, general is not request, may_write, counts)

@@ -90,7 +90,8 @@ class Instance:
         try:
             if not (routine.is_definer or routine.settings or depth == _SHALLOW):
                 return self._run(frame, arguments, types, tables)
-            context.must_stay_undoable()
+            if depth == _SHALLOW or settings.need_session(routine.settings):
+                context.must_stay_undoable()
             with ExitStack() as stack:
                 if depth == _SHALLOW:
                     stack.enter_context(_DEEP_CALLS.allowed())

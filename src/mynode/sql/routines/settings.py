@@ -47,10 +47,15 @@ def refresh(context: ExecutionContext) -> None:
             use_identity(who)
 
 
+def need_session(settings: Sequence[tuple[str, tuple[str, ...]]]) -> bool:
+    """Whether they have another effect without a session, as in an `attempt`. There, `$user` is the current role."""
+    return any(name not in WITHOUT_SESSION or "$user" in "".join(values) for name, values in settings)
+
+
 @contextmanager
 def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionContext) -> Iterator[None]:
     """A block in which these settings hold."""
-    session, path, zone = context.settings, search_path(), session_zone()
+    session, path, zone = None if context.attempt else context.settings, search_path(), session_zone()
     before: list[tuple[str, str]] = []
     try:
         for name, values in settings:
@@ -63,14 +68,16 @@ def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionC
                 use_search_path(with_temporary(own, temporary) if temporary else own)
             elif name == _ZONE:
                 use_session_zone(setting_zone(as_text(name, values)).zone)
-        refresh(context)
+        if session is not None:
+            refresh(context)
         yield
     finally:
         use_search_path(path)
         use_session_zone(zone)
         while session is not None and before:
             session.set(*before.pop(), local=True, catalog=context.unrecorded_catalog())
-        refresh(context)
+        if session is not None:
+            refresh(context)
 
 
 def prepare_for(parsed: ParsedStatement, context: ExecutionContext) -> None:
