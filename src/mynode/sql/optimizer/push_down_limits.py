@@ -11,8 +11,8 @@
 
 Two rows of `t` are enough for two rows of the left join, so they can look up their partners. With `LIMIT 2 OFFSET 1`
 the lower limit is 3. The rule applies to projections, sub-queries, the left side of a left join, both sides of a join
-without a condition, and the branches of UNION ALL. For `(... UNION ALL ...) ORDER BY a LIMIT 2`, each branch is sorted,
-too. So is `t` for `t LEFT JOIN u ... GROUP BY t.id ORDER BY t.a LIMIT 2`, and for such a DISTINCT.
+without a condition, the branches of UNION ALL, and ranks. For `(... UNION ALL ...) ORDER BY a LIMIT 2`, each branch is
+sorted, too. So is `t` for `t LEFT JOIN u ... GROUP BY t.id ORDER BY t.a LIMIT 2`, and for such a DISTINCT.
 """
 
 from __future__ import annotations
@@ -29,6 +29,9 @@ from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression,
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT
 
+_NUMBERING: Final = ("row_number", "rank", "dense_rank")
+"""The window functions that need no later rows."""
+
 
 def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Limit) or node.limit is None:
@@ -37,7 +40,7 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
     match below:
         case plan.Project() | plan.Apply():
             return replace(below, input=push_down_limits(replace(node, input=below.input)))
-        case plan.Join() | plan.SetOperation() | plan.Sort():
+        case plan.Join() | plan.SetOperation() | plan.Sort() | plan.Windowed():
             return replace(node, input=_with_limits(below, first_rows(node.limit, node.offset)))
     return node
 
@@ -54,8 +57,13 @@ def first_rows(limit: Expression, offset: Expression | None) -> Expression:
     return limit if offset is None else folded(Call(_FIRST_ROWS, (limit, offset)))
 
 
-def _with_limits(node: plan.Join | plan.SetOperation | plan.Sort, rows: Expression) -> plan.QueryNode:
+def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
     match node:
+        case plan.Windowed() if all(each.function.name in _NUMBERING for each in node.calls):
+            return replace(node, input=_limited(node.input, rows))
+        case plan.Sort(input=plan.Windowed(input=plan.Sort(keys=keys)) as windowed, first=None):
+            is_in_order = node.keys == keys[: len(node.keys)]
+            return replace(node, input=_with_limits(windowed, rows)) if is_in_order else node
         case plan.Join(kind=plan.JoinKind.LEFT):
             return replace(node, left=_limited(node.left, rows))
         case plan.Join(kind=plan.JoinKind.INNER, condition=None):
