@@ -7,7 +7,7 @@ only when a row reaches it, the error would tell that the row exists. So the bar
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -25,7 +25,6 @@ from mynode.sql.plan.expressions import (
     children,
     columns_in,
     is_steady,
-    substitute,
     walk,
 )
 from mynode.sql.plan.parts import nodes
@@ -68,38 +67,3 @@ def _stored_columns(query: plan.QueryNode) -> set[PlanColumn]:
                 column for column, value in pairs if isinstance(value, ColumnValue) and value.column in stored
             )
     return stored
-
-
-def narrowed(
-    node: plan.QueryNode,
-    conditions: Sequence[Expression],
-    read: Callable[[plan.QueryNode, Sequence[Expression]], plan.QueryNode | None],
-) -> plan.QueryNode | None:
-    """A finished plan with barriers, in which one table is read for some of the conditions. They must still be tested.
-
-    Args:
-        read: takes a scan, perhaps with its filter, and the conditions that have reached it.
-    """
-    conditions = [part for part in conditions if columns_in(part) and columns_in(part) <= set(node.columns)]
-    match node:
-        case _ if not conditions:
-            return None
-        case plan.Scan() | plan.Filter(input=plan.Scan()):
-            return read(node, conditions)
-        case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
-            if (left := narrowed(node.left, conditions, read)) is not None:
-                return replace(node, left=left, rows=None)
-            right = narrowed(node.right, conditions, read) if node.kind is plan.JoinKind.INNER else None
-            return right and replace(node, right=right, rows=None)
-        case plan.Barrier():
-            node, conditions = admitted(node, conditions)
-        case plan.Project():
-            values: dict[Expression, Expression] = dict(zip(map(ColumnValue, node.columns), node.values, strict=True))
-            copied = {column for column in node.columns if isinstance(values[ColumnValue(column)], ColumnValue)}
-            conditions = [substitute(part, values.get) for part in conditions if columns_in(part) <= copied]
-        case plan.Filter() | plan.Apply():
-            pass
-        case _:
-            return None
-    below = narrowed(node.input, conditions, read)
-    return below and replace(node, input=below)

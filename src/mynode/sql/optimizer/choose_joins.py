@@ -10,6 +10,8 @@
 
 Without `WHERE orders.id = 7` the join becomes a Hash Join with `Hash Cond: (orders.id = items.order_id)`.
 
+The side that is looked up can also be a whole plan (`narrowing`).
+
 Look-ups are chosen if they cost less (`costs`), and always for up to `FEW_LOOKUPS` rows, because they read few keys and
 so conflict with few other transactions. An inner join may swap its sides, so that the hash table holds the smaller one.
 """
@@ -22,10 +24,10 @@ from functools import partial
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.barriers import narrowed
-from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.costs import RUN, cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_arrays import join_arrays
+from mynode.sql.optimizer.narrowing import Narrowing
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
@@ -40,23 +42,31 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
 )
-from mynode.sql.plan.parts import nodes, outer_columns
+from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
 
 FEW_LOOKUPS: Final = 200
 """If the left side has at most this many rows, look-ups are used whatever their estimated cost."""
+_FEWEST_ASSUMED: Final = 10
+"""An estimate of fewer rows is too often wrong to repeat a costly plan for each."""
+_MUCH_CHEAPER: Final = 4
+"""Vectors make a whole plan cheaper than its cost says, but not a look-up."""
 _MUCH_SMALLER: Final = 0.5
 """Sides are swapped only if that halves the hash table; otherwise rows keep the order of FROM."""
 
 
 def choose_joins(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Join):
-        return node
+    return _chosen(node, is_ordered=True) if isinstance(node, plan.Join) else node
+
+
+def _chosen(node: plan.Join, *, is_ordered: bool = False) -> plan.QueryNode:
+    """The cheapest form of the join. If `is_ordered`, `order_joins` has considered the inner joins right below it."""
     node = replace(node, rows=estimated_rows(node))
     if node.condition is None:
         return _smaller_right(node)
     orders = [node]
     if node.kind is plan.JoinKind.INNER:
         orders.append(replace(node, left=node.right, right=node.left))
+        orders = [each for each in orders if not (is_ordered and _is_inner_join(each.right))]
     lookups = [lookup for join in orders if (lookup := lookup_join(join, node.condition)) is not None]
     hashed = _smaller_right(_hashed(node, node.condition))
     if not lookups:
@@ -65,6 +75,10 @@ def choose_joins(node: plan.QueryNode) -> plan.QueryNode:
     is_quadratic = not hashed.keys and estimated_rows(hashed.right) > FEW_LOOKUPS
     is_cheap = _are_few(best) or cost_of(best) < cost_of(hashed)
     return best if is_quadratic or is_cheap else hashed
+
+
+def _is_inner_join(node: plan.QueryNode) -> bool:
+    return isinstance(node, plan.Join | plan.LookupJoin) and node.kind is plan.JoinKind.INNER
 
 
 def _are_few(lookups: plan.LookupJoin) -> bool:
@@ -107,13 +121,18 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
     found = None
     if isinstance(right, plan.Scan):
         found = read(right, outer)
-    elif _is_barrier(right) and (inside := narrowed(right, outer, read)) is not None:
-        found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
+    elif (most := _most_per_lookup(node.left, right)) > RUN:
+        inside = Narrowing(read, _chosen).of(right, outer[: len(conjuncts(condition))])
+        if inside is not None and cost_of(inside) < most:
+            found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
     return found and plan.LookupJoin(node.kind, node.left, found, node.rows)
 
 
-def _is_barrier(node: plan.QueryNode) -> bool:
-    return isinstance(node.input if isinstance(node, plan.Project) else node, plan.Barrier)
+def _most_per_lookup(left: plan.QueryNode, right: plan.QueryNode) -> float:
+    """What a look-up in a plan of several nodes may cost. Only a policy's volatile functions may run again."""
+    if is_volatile_plan(right) and not isinstance(right, plan.Barrier):
+        return 0
+    return cost_of(right) / _MUCH_CHEAPER / max(_FEWEST_ASSUMED, estimated_rows(left))
 
 
 def _table_lookup(
@@ -181,7 +200,7 @@ def _hashed(node: plan.Join, condition: Expression) -> plan.Join:
             rest.append(part)
         else:
             keys.append(pair)
-    return replace(node, keys=tuple(keys), condition=conjunction(tuple(rest)))
+    return replace(node, keys=tuple(keys), condition=conjunction(tuple(rest)), whole_condition=condition)
 
 
 def equated_sides(

@@ -30,7 +30,6 @@ from mynode.sql.optimizer.comparisons import comparisons, equated
 from mynode.sql.optimizer.costs import PAIRED, RUN, cost_of, matching_cost, row_cost
 from mynode.sql.optimizer.estimate import estimated_rows, least_share, matching_share, rows_with_value, values_in_table
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_in, conjuncts, is_volatile
-from mynode.sql.plan.parts import nodes
 
 _LARGEST_FAMILY: Final = 6
 """No equalities are derived among more columns than this."""
@@ -151,10 +150,14 @@ class JoinGraph:
 def _lookups(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[tuple[float, float]]:
     """For each access path that can use the values of these columns: the rows that it finds, and the cost of each."""
     scan = node.input if isinstance(node, plan.Filter) else node
-    if isinstance(scan, plan.Barrier):
-        for table in nodes(scan):
-            if isinstance(table, plan.Scan) and not given.isdisjoint(table.columns):
-                yield from _lookups(table, given)
+    if isinstance(scan, plan.Project):
+        pairs = zip(scan.columns, scan.values, strict=True)
+        copied = {value.column for column, value in pairs if column in given and isinstance(value, ColumnValue)}
+        yield from _lookups(scan.input, copied)
+    if isinstance(scan, plan.Barrier | plan.Apply):
+        yield from _lookups(scan.input, given)
+    if isinstance(scan, plan.Join) and scan.kind in (plan.JoinKind.LEFT, *plan.ONE_SIDED):
+        yield from _lookups(scan.left, given)
     if isinstance(scan, plan.CatalogRows):
         yield from ((rows_with_value(column), PAIRED) for column in scan.columns if column in given)
     if not isinstance(scan, plan.Scan):

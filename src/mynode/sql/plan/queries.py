@@ -374,6 +374,7 @@ class Join:
         keys: pairs (left expression, right expression) that must also be equal. The executor puts the right side into
             a hash table by them. The rule `choose_joins` takes them out of the condition.
         rows: about how many rows it returns, if a rule has estimated them.
+        whole_condition: the condition before that, so that the join can be chosen again.
     """
 
     kind: JoinKind
@@ -382,6 +383,7 @@ class Join:
     condition: Expression | None
     keys: tuple[tuple[Expression, Expression], ...] = ()
     rows: float | None = field(default=None, compare=False)
+    whole_condition: Expression | None = field(default=None, compare=False, repr=False)
     columns: tuple[PlanColumn, ...] = field(init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:

@@ -1,0 +1,82 @@
+"""Turns a finished plan into a look-up, for a join with a view, a nested join or a table with a policy.
+
+    SELECT * FROM post LEFT JOIN (post_tag JOIN tag ON tag.id = tag_id) ON post_id = post.id WHERE post.id = 7
+
+The condition `post_id = post.id` goes down to `post_tag`, which is then read by an index. That leaves few rows for the
+join with `tag`, which is chosen again. The condition is only a hint: it may get lost on its way, and the caller still
+tests it at the top.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from mynode.base.frozen import Frozen
+from mynode.base.pausing import pause_if_due
+from mynode.sql import plan
+from mynode.sql.optimizer.barriers import admitted
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_in, is_volatile, substitute
+
+
+class Narrowing(Frozen):
+    """How the parts of a plan are chosen again.
+
+    Attributes:
+        read: takes a scan, perhaps with its filter, and the conditions that reach it. None if no index helps.
+        choose: takes a join that has all its conditions and no keys.
+    """
+
+    read: Callable[[plan.QueryNode, Sequence[Expression]], plan.QueryNode | None]
+    choose: Callable[[plan.Join], plan.QueryNode]
+
+    def of(self, node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode | None:
+        """A plan that reads less, and has at least the rows that pass the conditions; None if there is none."""
+        pause_if_due()
+        conditions = [part for part in conditions if set() < columns_in(part) <= set(node.columns)]
+        match node:
+            case _ if not conditions:
+                return None
+            case plan.Scan() | plan.Filter(input=plan.Scan()):
+                return self.read(node, conditions)
+            case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
+                return self._of_join(node, conditions)
+            case plan.SetOperation(plan.SetOperator.UNION):
+                left, right = (
+                    self.of(side, _below(conditions, node.columns, [*map(ColumnValue, side.columns)]))
+                    for side in (node.left, node.right)
+                )
+                return left and right and replace(node, left=left, right=right)
+            case plan.Barrier():
+                node, conditions = admitted(node, conditions)
+            case plan.Project() if not any(map(is_volatile, node.values)):
+                conditions = _below(conditions, node.columns, node.values)
+            case plan.Filter() | plan.Apply():
+                pass
+            case _:
+                return None
+        below = self.of(node.input, conditions)
+        return below and replace(node, input=below)
+
+    def _of_join(self, node: plan.Join | plan.LookupJoin, conditions: Sequence[Expression]) -> plan.QueryNode | None:
+        if (left := self.of(node.left, conditions)) is not None:
+            node = replace(node, left=left, rows=None)
+        elif node.kind is plan.JoinKind.INNER and (right := self.of(node.right, conditions)) is not None:
+            node = replace(node, right=right, rows=None)
+        else:
+            return None
+        if isinstance(node, plan.Join) and node.whole_condition is not None:
+            return self.choose(plan.Join(node.kind, node.left, node.right, node.whole_condition))
+        return node
+
+
+def _below(
+    conditions: Sequence[Expression], columns: Sequence[PlanColumn], values: Sequence[Expression]
+) -> list[Expression]:
+    """Those of the conditions whose columns are only copies of an input's columns, written for that input."""
+    copied = {column: value for column, value in zip(columns, values, strict=True) if isinstance(value, ColumnValue)}
+
+    def original(part: Expression) -> Expression | None:
+        return copied[part.column] if isinstance(part, ColumnValue) else None
+
+    return [substitute(part, original) for part in conditions if columns_in(part) <= copied.keys()]
