@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from heapq import merge
 from itertools import groupby
+from math import prod
 from typing import Final, Protocol
 
 from mynode.base.frozen import Frozen
@@ -111,6 +112,16 @@ class _AtLeast(Frozen):
         if len(self.parts) > _MOST_PROBES:
             return True
         return sum(part.allows(transaction, row) for part in self.parts) >= self.count
+
+
+def matching_share(search: Search, transaction: Transaction, rows: float) -> float:
+    """About the share of a table's rows that match, as if terms were independent; 0 if the index cannot tell."""
+    pause_if_due()
+    if isinstance(search, _AllOf):
+        return prod(matching_share(part, transaction, rows) for part in search.parts) if search.parts else 0
+    if isinstance(search, _AtLeast) and search.count == 1:
+        return max((matching_share(part, transaction, rows) for part in search.parts), default=0)
+    return min(1, search.size(transaction) / rows) if isinstance(search, _Term) else 0
 
 
 EVERYTHING: Final[Search] = _AllOf(())

@@ -60,6 +60,22 @@ def test_a_search_finds_what_a_scan_finds():
 
 
 @pytest.mark.parametrize(
+    ("tags", "found"), [("{all}", [900, 899]), ("{all,odd}", [899, 897]), ("{7}", [807, 707]), ("{odd,8}", [])]
+)
+def test_the_first_rows_with_common_terms_are_read_in_order(tags, found):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, n INT UNIQUE, tags TEXT[])")
+    database.execute("CREATE INDEX ON t USING gin (tags)")
+    tags_of = "ARRAY['all', (n % 100)::text, CASE n % 2 WHEN 1 THEN 'odd' END]"
+    database.execute(f"INSERT INTO t SELECT n, n, {tags_of} FROM generate_series(1, 1000) AS n")
+    database.execute("ANALYZE")
+    sql = "SELECT n FROM t WHERE tags @> $1::text[] AND n <= 900 ORDER BY n DESC LIMIT 2"
+    transaction = Transaction(database.view)
+    assert database.run(transaction, sql, (tags,)).rows == [(n,) for n in found]
+    assert len(transaction.reads.keys) < 50
+
+
+@pytest.mark.parametrize(
     ("change", "conflicts"),
     [
         ("INSERT INTO t VALUES (90, '{rare,common}')", True),

@@ -22,7 +22,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.plan.expressions import Expression
-from mynode.sql.plan.knowledge import ValueTest
+from mynode.sql.plan.knowledge import SearchTest, Test
 from mynode.values.types import Row
 
 _STEP: Final = 4
@@ -33,7 +33,7 @@ _Levels: TypeAlias = tuple[int, ...]
 
 
 def by_values(
-    general: Execute, tests: Sequence[ValueTest], planned_for: Callable[[Mapping[ValueTest, float]], Execute]
+    general: Execute, tests: Sequence[Test], planned_for: Callable[[Mapping[Test, float]], Execute]
 ) -> Execute:
     """Runs the variant for the shares of rows that pass the tests.
 
@@ -52,7 +52,10 @@ def by_values(
 
     def run(context: ExecutionContext) -> Execution:
         try:
-            shares = [test.share(values(context)) for test, values in computed]
+            shares = [
+                test.estimate(values(context), context) if isinstance(test, SearchTest) else test.share(values(context))
+                for test, values in computed
+            ]
         except SqlError:
             return general(context)
         levels = tuple([round(log(max(share, _LEAST_SHARE), _STEP)) for share in shares])

@@ -9,19 +9,20 @@ from math import inf
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.relation.keys import index_prefix
-from mynode.relation.postings import Search
+from mynode.relation.postings import Search, matching_share
 from mynode.relation.rows import TableRows
+from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.scan import Given, rechecked
+from mynode.sql.plan.knowledge import SearchTest
 from mynode.values.types import Row
 
 
 def searched(rows: TableRows, node: plan.IndexSearch, whole_table: Batches, give: Given) -> Batches:
     """The candidates. If the values allow all rows, as in `tags @> '{}'`, `whole_table` reads them."""
-    table = rows.table
-    prefixes = {name: index_prefix(table.id, index.id) for name in node.indexes if (index := table.index(name))}
+    prefixes = _prefixes(rows.table, node)
     if len(prefixes) < len(node.indexes):  # The search was planned for a parent of this table.
         return whole_table
     values = Compiler().values(node.values)
@@ -44,3 +45,18 @@ def searched(rows: TableRows, node: plan.IndexSearch, whole_table: Batches, give
                 step = min(2 * step, ROWS_PER_BATCH)
 
     return run
+
+
+def search_test(table: Table, node: plan.IndexSearch, rows: float, least: float) -> SearchTest:
+    """The test for a table with so many rows. Shares below `least` count as 0, so that they share a plan."""
+    prefixes = _prefixes(table, node)
+
+    def estimate(values: Row, context: ExecutionContext) -> float:
+        share = matching_share(node.search(iter(values), prefixes, context), context.transaction, rows)
+        return share if share >= least else 0
+
+    return SearchTest(table.id, node.condition, node.values, estimate)
+
+
+def _prefixes(table: Table, node: plan.IndexSearch) -> dict[str, bytes]:
+    return {name: index_prefix(table.id, index.id) for name in node.indexes if (index := table.index(name))}

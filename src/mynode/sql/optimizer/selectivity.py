@@ -66,14 +66,14 @@ class KnownColumn(Frozen):
         if len(constants) == len(values):
             return test.share(constants)
         is_equality = operators[0] == "="
-        if (self.statistics.is_skewed or not is_equality) and _are_known_at_start(values):
+        if (self.statistics.is_skewed or not is_equality) and are_known_at_start(values):
             knowledge.asked[test] = None
             if test in knowledge.assumed:
                 return knowledge.assumed[test]
         return min(1.0, len(values) * self.statistics.average_share) if is_equality else RANGE ** min(2, len(values))
 
 
-def _are_known_at_start(values: Sequence[Expression]) -> bool:
+def are_known_at_start(values: Sequence[Expression]) -> bool:
     """Whether the values can be computed before the statement runs, quickly and without an effect."""
     calls = (part for value in values for part in walk(value) if isinstance(part, Call))
     return len(values) <= _MOST_VALUES and all(map(is_steady, values)) and not any(c.function.routine for c in calls)

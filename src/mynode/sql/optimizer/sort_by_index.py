@@ -15,7 +15,8 @@ If the path by which the table is read has the wrong order, another path may hav
 first rows are wanted, and the conditions let enough rows pass. With statistics, costs decide. Without them, the rule
 takes another path only if it does not read many more rows.
 
-For `ORDER BY a, b LIMIT 10`, an index on (a) still saves reading the rows after the tenth `a`.
+For `ORDER BY a, b LIMIT 10`, an index on (a) still saves reading the rows after the tenth `a`. Such a path also
+replaces the search of an inverted index, in the executions whose terms are common.
 """
 
 from __future__ import annotations
@@ -23,15 +24,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import takewhile
+from math import sqrt
 from typing import Final
 
 from mynode.relation.paths import AccessPath, primary_path
 from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
+from mynode.sql.binding.late import inverted
 from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.push_down_limits import first_rows
-from mynode.sql.optimizer.selectivity import known
+from mynode.sql.optimizer.selectivity import are_known_at_start, known, passing_share
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import Use, uses, without_index
 from mynode.sql.plan.expressions import Constant, Expression, conjuncts, is_nullable
@@ -39,6 +42,7 @@ from mynode.values.compare import has_labels
 from mynode.values.types import BIGINT
 
 _FEW: Final = 0.02
+_COMMON: Final = 0.5
 
 
 def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
@@ -77,7 +81,8 @@ def _without_sort(node: plan.Sort) -> plan.QueryNode:
     path = scan.path or primary_path(scan.table)
     ordered = None if path is None else _ordered_by(scan, path, node.keys)
     if scan.search is not None:  # It returns the rows in the order of the table.
-        ordered = ordered if ordered is not None and ordered.path is None else None
+        if ordered is None or ordered.path is not None:
+            return _instead_of_search(node, scan, scan.search) or node
     elif ordered is None and isinstance(below, plan.Filter) and below.kept:
         ordered = next(_whole_paths(scan, conjuncts(below.condition), node.keys), None) if node.first else None
     elif ordered is None:
@@ -87,15 +92,33 @@ def _without_sort(node: plan.Sort) -> plan.QueryNode:
     return replace(below, input=ordered) if isinstance(below, plan.Filter) else ordered
 
 
+def _instead_of_search(node: plan.Sort, scan: plan.Scan, search: plan.IndexSearch) -> plan.QueryNode | None:
+    """Like `_by_other_path`, if so many rows have the terms that the first ones are found sooner without them."""
+    whole, knowledge = without_index(node.input), scan.knowledge
+    if node.first is None or knowledge is None or not isinstance(whole, plan.Filter) or not has_statistics(scan):
+        return None
+    table, conditions = whole.input, conjuncts(whole.condition)
+    ways = _ordered_ways(table, conditions, node.keys) if isinstance(table, plan.Scan) else []
+    if not ways or not are_known_at_start(search.values):
+        return None
+    way = min(ways, key=estimated_rows)
+    others = [each for each in conditions if each not in (*conjuncts(search.condition), *way.settled)]
+    # In order, it takes `read / share` rows to find the wanted ones. The search has `share * table_rows`.
+    read = UNEVEN * wanted_rows(*node.first) / max(passing_share(others, table), 1 / scan.table_rows)
+    least = sqrt(read / scan.table_rows)
+    if least >= _COMMON:
+        return None
+    knowledge.asked[test := inverted.search_test(scan.table, search, scan.table_rows, least)] = None
+    return Use(way).filtered(conditions) if knowledge.assumed.get(test, 0) >= least else None
+
+
 def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
     """The sort's input, read by another path that has the order; None if there is none, or sorting is better."""
     whole = without_index(node.input)
     table, conditions = (whole.input, conjuncts(whole.condition)) if isinstance(whole, plan.Filter) else (whole, ())
     if not isinstance(table, plan.Scan):
         return None
-    parts = (use.scan for use in uses(table, conditions))
-    ways = [ordered for part in parts if part.path and (ordered := _ordered_by(part, part.path, node.keys))]
-    ways += _whole_paths(table, conditions, node.keys)
+    ways = _ordered_ways(table, conditions, node.keys)
     if not ways or not conditions:
         return ways[0] if ways else None
     if has_statistics(scan):
@@ -107,6 +130,12 @@ def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
         best = min(ways, key=estimated_rows)
         is_better = node.first is not None if scan.path is None else estimated_rows(best) < 2 * estimated_rows(scan)
     return Use(best).filtered(conditions) if is_better else None
+
+
+def _ordered_ways(table: plan.Scan, conditions: Sequence[Expression], keys: Sequence[plan.SortKey]) -> list[plan.Scan]:
+    parts = (use.scan for use in uses(table, conditions))
+    ways = [ordered for part in parts if part.path and (ordered := _ordered_by(part, part.path, keys))]
+    return [*ways, *_whole_paths(table, conditions, keys)]
 
 
 def _whole_paths(

@@ -7,8 +7,9 @@ and is never checked.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Final
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
@@ -52,6 +53,23 @@ class ValueTest(Frozen):
         return self.column.share_between(low, high)
 
 
+@dataclass(frozen=True, slots=True)
+class SearchTest:
+    """A search of inverted indexes, which themselves tell how many rows have its terms.
+
+    Attributes:
+        estimate: returns that share of the rows. It takes the values and the execution context.
+    """
+
+    table_id: int
+    condition: Expression
+    values: tuple[Expression, ...]
+    estimate: Callable[..., float] = field(compare=False)
+
+
+Test: TypeAlias = ValueTest | SearchTest
+
+
 class Knowledge:
     """The row counts and statistics of a plan's tables, by table id.
 
@@ -67,8 +85,8 @@ class Knowledge:
     def __init__(self, rows: Mapping[int, float], statistics: Mapping[int, TableStatistics]) -> None:
         self.rows = rows
         self.statistics = statistics
-        self.assumed: Mapping[ValueTest, float] = {}
-        self.asked: dict[ValueTest, None] = {}
+        self.assumed: Mapping[Test, float] = {}
+        self.asked: dict[Test, None] = {}
         self.is_used = False
         self.computed: dict[object, float | None] = {}
 
@@ -81,7 +99,7 @@ class Knowledge:
         other.assumed = self.assumed
         return other
 
-    def assuming(self, shares: Mapping[ValueTest, float]) -> Knowledge:
+    def assuming(self, shares: Mapping[Test, float]) -> Knowledge:
         """The same knowledge with an empty log, for another variant of the plan."""
         other = Knowledge(self.rows, self.statistics)
         other.assumed, other.computed = shares, self.computed
