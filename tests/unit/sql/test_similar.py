@@ -114,6 +114,29 @@ def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, tex
     assert database.rows(text.format(3)) == first == second != [(0,)]
 
 
+@pytest.mark.parametrize(
+    ("text", "values"),
+    [
+        ("a IN (1, 2, 3, 4, 5) AND b NOT IN (6,7,8,9,10,11,12)", (1, 2, 3, 4, 5, 5, 6, 7, 8, 9, 10, 11, 12, 12)),
+        ("a in('a'::uuid, 'b'::uuid, 'c'::uuid, 'd'::uuid, 'e'::uuid)", tuple("abcdee")),
+        ("a IN (1, 2, 3, 4, 5 + b)", (1, 2, 3, 4, 5)),
+        ("a IN ('a'::text, 'b'::text, 'c'::text, 'd'::text, 'e'::char)", tuple("abcde")),
+        ("a IN (1, 2, 3, 4, 5, $1)", (1, 2, 3, 4, 5)),
+        ("a = twin(1, 2, 3, 4, 5)", (1, 2, 3, 4, 5)),
+        (f"a IN {tuple(range(999))}", tuple(range(999))),
+    ],
+    ids=range(7),
+)
+def test_only_whole_lists_after_in_are_padded(text, values) -> None:
+    assert general(f"SELECT a FROM t WHERE {text}")[1] == values
+
+
+def test_lists_of_many_lengths_have_few_shapes(database) -> None:
+    texts = [f"SELECT count(*) FROM t WHERE id IN {tuple(range(length, 1, -1))}" for length in range(6, 66)]
+    assert len({shape_of(text).key for text in texts}) == 8
+    assert [database.rows(text) for text in texts] == [[(2,)]] * len(texts)
+
+
 def test_a_literal_becomes_a_parameter_when_it_first_differs() -> None:
     statements, text = engine.SqlEngine(), "SELECT a FROM t WHERE a = {} AND b = '{}' LIMIT {}"
     parsed = [statements.parse(text.format(*values)) for values in ("1x1", "2x1", "3x2", "3y1", "4x1")]

@@ -10,7 +10,8 @@ From the second such text on, both become one general statement with parameters,
     SELECT name FROM users WHERE id = $1 AND kind = 'x' AND seen < $2::date LIMIT 1        with (8, '2026-01-02')
 
 A literal becomes a parameter once two texts have differed in it. Until then the plan can use its value, for example to
-choose a partial index. Literals that are more than a value always stay, such as the 1 of LIMIT or of ORDER BY.
+choose a partial index. Literals that are more than a value always stay, such as the 1 of LIMIT or of ORDER BY. Lists
+after IN are padded, so that those of about the same length are similar, too.
 
 To recognize a similar text, this module does not parse it. A regular expression splits it at the literals, and what is
 left between them, the *shape*, is looked up.
@@ -47,6 +48,9 @@ _PIECE: Final = re.compile(
 )
 """A quoted name, a string, or a number. With a set of first characters, `re` searches faster."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
+_LIST: Final = re.compile(r"[\s)\"]in ?\(\Z", re.IGNORECASE)
+_COMMA: Final = re.compile(r"((?:::\w+)?), ?")
+_SHORT_LIST: Final = 4
 _LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
 _FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
 _STRING, _INTEGER, _BIGINT, _NUMERIC = "\0'", "\0i", "\0b", "\0n"
@@ -116,6 +120,8 @@ def shape_of(text: str) -> Shape | None:
     pieces, had_comments = _clear_pieces(bare) if may_be_unclear else _PIECE.split(text), len(bare) < len(text)
     if not pieces or (len(pieces) == 1 and not had_comments):
         return None
+    if len(pieces) > 2 * _SHORT_LIST + 1:
+        _pad_lists(pieces)
     marked = pieces.copy()
     for number in range(1, len(pieces), 2):
         piece = pieces[number]
@@ -124,6 +130,22 @@ def shape_of(text: str) -> Shape | None:
         elif piece[0] != '"':
             marked[number] = _INTEGER if len(piece) < 10 and piece.isdecimal() else _mark_of_number(piece)
     return Shape("".join(marked), pieces, had_comments)
+
+
+def _pad_lists(pieces: list[str]) -> None:
+    """Repeat the last item of each IN list of literals, until its length is one of 4, 6, 8, 12, 16, 24 and so on."""
+    first = 1
+    while first + 2 * _SHORT_LIST < len(pieces):
+        last, between = first, pieces[first + 1]
+        if "," in between and (comma := _COMMA.fullmatch(between)) and _LIST.search(pieces[first - 1][-8:]):
+            while last + 2 < len(pieces) and pieces[last + 1] == between and pieces[last + 2][0] != '"':
+                last += 2
+            count = (last - first) // 2 + 1
+            if count > _SHORT_LIST and pieces[last + 1].startswith(f"{comma[1]})"):
+                missing = -count % 2 ** ((count - 1).bit_length() - 2)
+                if len(pieces) // 2 + missing <= SIMILAR_LITERALS:
+                    pieces[last:last] = [pieces[last], between] * missing
+        first = last + 2
 
 
 def _is_prefix(character: str) -> bool:
