@@ -98,6 +98,17 @@ async def test_rows_are_locked_in_the_order_of_the_statements(client, sessions, 
     assert together == [0]
 
 
+async def test_an_attempt_that_fails_has_not_set_a_sequence(client, together) -> None:
+    statements = "SELECT nextval('s')", "SELECT 1", "SELECT setval('s', 100)", "SELECT 1 / (count(*) - 1) FROM t"
+    await client.ask(run("CREATE SEQUENCE s", *statements[:3]))
+    await client.ask(run(statements[3], "SELECT setval('s', 1)", "INSERT INTO t VALUES (1)"))
+    together.clear()
+    number, *others = await client.ask(run(*statements))
+    assert int(number) < 100
+    assert others == ["SELECT 1", "1", "SELECT 1", "100", "SELECT 1", "22012", "ZI"]
+    assert together == [0]
+
+
 @pytest.mark.parametrize("level", ["READ COMMITTED", "SERIALIZABLE"])
 async def test_a_query_sees_what_a_lock_has_protected(client, sessions, together, monkeypatch, level) -> None:
     lock, count, work = "SELECT FROM t WHERE a = 1 FOR UPDATE", "SELECT count(*) FROM t", Together._work

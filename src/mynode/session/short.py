@@ -187,8 +187,7 @@ class Shortcut:
             block.note_run(prepared)
         if transaction.record_reads:
             transaction.rely_on(plan.records)
-        if prepared.uses_routines:
-            context.attempt = "write" if may_write else "query"
+        context.attempt = "write" if may_write else "query"
         run = prepared.run_again(context)
         rows: list[Row] = []
         rows_bytes = 0

@@ -51,6 +51,7 @@ class Together:
         self._runner, self._engine, self._shortcut, self._block = runner, engine, shortcut, block
         self._members: list[_Member] = []
         self._numbers = Numbers(engine.numbers)
+        self._has_run = False
 
     def run(self, request: StatementRequest, statistics: Statistics) -> Steps[list[WriteResult]]:
         """The results of the statement and of the first that are `following` it; none if the attempt is given up."""
@@ -97,7 +98,9 @@ class Together:
     def _work(self, transaction: Transaction) -> list[WriteResult]:
         data, clock, results = self._runner.data, self._runner.now, []
         self._numbers.give_back()
-        self._numbers, end = Numbers(self._engine.numbers, data.last_numbers.copy()), clock() + _LONGEST
+        self._numbers = Numbers(self._engine.numbers, data.last_numbers.copy())
+        end = None if self._has_run else clock() + _LONGEST  # A second run must keep all that have their locks.
+        self._has_run = True
         for each in self._members:
             pause_if_due()
             try:
@@ -115,7 +118,7 @@ class Together:
                 each.counts.needs_session = not isinstance(error.__cause__ or error, SqlError)
                 raise _StatementFailed from error
             results.append(result)
-            if clock() > end:
+            if end is not None and clock() > end:
                 break
         del self._members[len(results) :]
         return results

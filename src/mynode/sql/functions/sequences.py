@@ -35,6 +35,8 @@ class _Context(CatalogContext, Protocol):
 
     def catalog(self) -> Catalog: ...
 
+    def must_stay_undoable(self) -> None: ...
+
     def unrecorded_facts(self) -> CatalogFacts: ...
 
 
@@ -78,6 +80,7 @@ def _last_value(context: _Context) -> int:
 def _set_value(context: _Context, of: int | str, value: int, is_called: bool = True) -> int:
     """The next number is the one after `value`, or `value` itself if not `is_called`."""
     context.transaction.check_writable("setval()")
+    context.must_stay_undoable()
     sequence, transaction = _found(context, of, "UPDATE"), context.writer or context.transaction
     if not sequence.minimum <= value <= sequence.maximum:
         bounds = f"({sequence.minimum}..{sequence.maximum})"
