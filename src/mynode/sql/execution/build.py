@@ -513,7 +513,7 @@ class Builder:
             case plan.Recursion():
                 return self._recursion(node)
             case plan.Barrier():
-                return operators.after_values(node.first, self.query(node.input))
+                return operators.behind(node, self.query(node.input))
             case plan.Shared():
                 self._keeps_rows = True
                 return shared(self.query(node.input), node.key, sorted(map(_id, outer_columns(node.input))))

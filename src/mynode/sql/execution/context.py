@@ -137,6 +137,10 @@ class Closable(Protocol):
         """Free the rows. Raises nothing."""
 
 
+RECALLED: Final = "recalled"
+"""The key in `ExecutionContext.kept` for the results of calls."""
+
+
 class ExecutionContext(Struct):
     """One execution of a statement.
 
@@ -187,6 +191,12 @@ class ExecutionContext(Struct):
         """End an `attempt` before it does more than to read, or as a write to change rows. Raises `TooLongError`."""
         if self.attempt is not None:
             raise TooLongError("the statement needs its session")
+
+    def forget_results(self) -> None:
+        """Something has changed that functions can read; see `recalled`."""
+        self.kept.pop(RECALLED, None)
+        if self.routines is not None:
+            self.routines.activation.effects += 1
 
     def catalog(self) -> Catalog:
         """The catalog as the transaction sees it. All of it enters the read set."""

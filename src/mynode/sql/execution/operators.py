@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from itertools import chain
@@ -11,7 +12,7 @@ from typing import Final, TypeAlias, TypeVar
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import late_import
-from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
+from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError, SqlError
 from mynode.sql import plan
 from mynode.sql.binding.late import large_objects
 from mynode.sql.catalog.system_tables import system_tables
@@ -29,7 +30,6 @@ from mynode.sql.execution.context import Batches, Execute, ExecutionContext, Row
 from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.backends import notify
 from mynode.sql.functions.sequences import with_last_value
-from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
 
@@ -46,14 +46,19 @@ def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
     return run
 
 
-def after_values(values: Sequence[Expression], run: Callable[[ExecutionContext], T]) -> Callable[[ExecutionContext], T]:
-    """An operator that first raises the errors of these values."""
-    if not values:
+def behind(
+    barrier: plan.Barrier, run: Callable[[ExecutionContext], Iterator[T]]
+) -> Callable[[ExecutionContext], Iterator[T]]:
+    """The operator of a barrier, given that of its input."""
+    if not (barrier.first or barrier.guards):
         return run
-    compute = Compiler().values(values)
+    guards, first = [Compiler().values((guard,)) for guard in barrier.guards], Compiler().values(barrier.first)
 
-    def checked(context: ExecutionContext) -> T:
-        compute(context)
+    def checked(context: ExecutionContext) -> Iterator[T]:
+        with suppress(SqlError):  # A filter raises it again, if a row gets that far.
+            if not all(guard(context)[0] for guard in guards):
+                return iter(())
+        first(context)
         return run(context)
 
     return checked

@@ -8,7 +8,7 @@
 
 For a condition, an index could have computed the value once, too. Elsewhere each call of a routine runs, because
 programs get away with calling a generator of ids STABLE. A result is computed when the first row needs it, so an error
-comes where it would have come. All are forgotten after a notice, or a call of a VOLATILE routine.
+comes where it would have come. All are forgotten after a notice, `set_config` or a call of a VOLATILE routine.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from itertools import islice
 from typing import Final
 
 from mynode.base.limits import KIB
-from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.context import RECALLED, ExecutionContext
 from mynode.sql.functions.function import Implementation
 from mynode.sql.plan.expressions import Call, Case, Coalesce, Constant, IsNull, ParameterValue, walk
 from mynode.values.sizes import estimated_bytes
@@ -63,10 +63,11 @@ class Recalled:
     def __call__(self, context: ExecutionContext, *arguments: Value) -> Value:
         """The routine's value."""
         effects = 0 if context.routines is None else context.routines.activation.effects
-        kept: tuple[int, dict[Row, Value]] | None = context.kept.get(self._implementation)
+        kept = context.kept.get(RECALLED)
         if kept is None or kept[0] != effects:
-            kept = context.kept[self._implementation] = effects, {}
-        if arguments in (known := kept[1]):
+            context.kept[RECALLED] = effects, {}
+        known: dict[Row, Value] = context.kept[RECALLED][1].setdefault(self._implementation, {})
+        if arguments in known:
             return known[arguments]
         result: Value = self._implementation(context, *arguments)
         if not arguments or (len(known) < _MOST_RESULTS and estimated_bytes([(*arguments, result)]) < _LONG_BYTES):

@@ -103,6 +103,8 @@ class _Context(CatalogContext, Protocol):
 
     def catalog(self) -> Catalog: ...
 
+    def forget_results(self) -> None: ...
+
 
 def _trigger_depth(context: _Context) -> int:
     return 0 if context.routines is None else int(context.routines.activation.trigger_depth)
@@ -191,6 +193,7 @@ def _set_config(context: _Context, name: str | None, text: str | None, is_local:
         raise NullValueNotAllowedError("SET requires parameter name")
     name = _known_length(name)
     catalog = context.catalog() if name in ("role", "session_authorization", "session_replication_role") else None
+    context.forget_results()
     return settings_of(context).set(name, text, local=bool(is_local), catalog=catalog)
 
 

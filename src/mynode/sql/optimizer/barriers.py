@@ -24,10 +24,11 @@ from mynode.sql.plan.expressions import (
     PlanColumn,
     children,
     columns_in,
+    conjuncts,
     is_steady,
     walk,
 )
-from mynode.sql.plan.parts import nodes
+from mynode.sql.plan.parts import expressions, nodes
 
 _PLAIN: Final = (ColumnValue, Constant, ParameterValue, OuterValue)
 
@@ -45,7 +46,23 @@ def admitted(barrier: plan.Barrier, conditions: Sequence[Expression]) -> tuple[p
         if columns_in(part) <= stored and is_harmless and part not in computed:
             first |= dict.fromkeys(computed)
             passing.append(part)
-    return replace(barrier, first=tuple(first)), passing
+    guards = (*barrier.guards, *guards_among(conditions)) if len(first) > len(barrier.first) else barrier.guards
+    return replace(barrier, first=tuple(first), guards=guards), passing
+
+
+def guards_among(conditions: Sequence[Expression]) -> tuple[Expression, ...]:
+    """Those that may protect the others from an error, as in `$1 <> '' AND id = $1::int`."""
+    return tuple(filter(is_steady, conditions))
+
+
+def with_guards(node: plan.QueryNode) -> plan.QueryNode:
+    """A filter on a scan, behind a barrier if it has guards. The scan computes its keys before the filter runs."""
+    if not (isinstance(node, plan.Filter) and isinstance(node.input, plan.Scan)) or node.kept:
+        return node
+    if all(isinstance(value, _PLAIN) for value in expressions(node.input)):
+        return node
+    guards = guards_among(conjuncts(node.condition))
+    return plan.Barrier(node, guards=guards) if guards else node
 
 
 def _may_run_code(part: Expression) -> bool:

@@ -24,6 +24,7 @@ from functools import partial
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import RUN, cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_arrays import join_arrays
@@ -122,10 +123,13 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
     if isinstance(right, plan.Scan):
         found = read(right, outer)
     elif (most := _most_per_lookup(node.left, right)) > RUN:
-        inside = Narrowing(read, _chosen).of(right, outer[: len(conjuncts(condition))])
+        # Anything but a comparison of a column could fail for a row that the plan would have rejected.
+        tests = comparisons(outer[: len(conjuncts(condition))])
+        hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
+        inside = Narrowing(read, _chosen).of(right, hints)
         if inside is not None and cost_of(inside) < most:
             found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
-    return found and plan.LookupJoin(node.kind, node.left, found, node.rows)
+    return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
 
 
 def _most_per_lookup(left: plan.QueryNode, right: plan.QueryNode) -> float:

@@ -10,6 +10,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.assumptions import note_knowledge
+from mynode.sql.optimizer.barriers import with_guards
 from mynode.sql.optimizer.choose_joins import choose_joins
 from mynode.sql.optimizer.drop_empty import drop_empty
 from mynode.sql.optimizer.fold_constants import fold_constants
@@ -91,4 +92,5 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
     for rule in RULES:
         if rule is not without:
             node = rewrite_plan(node, rule)
+    node = rewrite_plan(node, with_guards)
     return node if without is prune_columns else change_top(node, prune_columns)

@@ -29,10 +29,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from mynode.sql import plan
-from mynode.sql.optimizer.barriers import admitted
+from mynode.sql.optimizer.barriers import admitted, guards_among
 from mynode.sql.optimizer.implied_conditions import compared, factored, implied
 from mynode.sql.plan.expressions import (
     ColumnValue,
+    Constant,
     Expression,
     PlanColumn,
     columns_in,
@@ -150,6 +151,8 @@ def _filtered_join(node: plan.Join, on: Sequence[Expression], where: Sequence[Ex
         movable = not is_volatile(part)
         if movable and moves_left and used <= left_columns:
             to_left.append(part)
+            if not isinstance(part, Constant):
+                to_right += guards_among((part,))
         elif movable and node.kind is not plan.JoinKind.FULL and used <= right_columns:
             to_right.append(part)
         else:

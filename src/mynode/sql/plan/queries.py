@@ -330,9 +330,11 @@ class Barrier(_SameColumns):
 
     Attributes:
         first: values below it that depend on no row. It computes them before it reads one, only for their errors.
+        guards: conditions that depend on no row. If one is not TRUE, it returns no rows and computes nothing.
     """
 
     first: tuple[Expression, ...] = ()
+    guards: tuple[Expression, ...] = ()
 
 
 class FirstOfEach(_SameColumns):

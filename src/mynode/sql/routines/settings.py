@@ -96,6 +96,7 @@ def run_control(
     match statement:
         case ast.SetVariable(str() as name, values, local) if session is not None:
             text = None if values is None else as_text(name, values)
+            context.forget_results()
             session.set(name, text, local=local, catalog=context.unrecorded_catalog())
             refresh(context)
             return (), (), [], Completion("SET", -1)

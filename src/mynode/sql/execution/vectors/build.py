@@ -18,7 +18,7 @@ from mynode.sql import plan
 from mynode.sql.execution.analyze import B, Source
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import lookup_joined
-from mynode.sql.execution.operators import after_values
+from mynode.sql.execution.operators import behind
 from mynode.sql.execution.scan import Limits
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
 from mynode.sql.execution.vectors.choice import has_vector_form, lookup_of
@@ -130,7 +130,7 @@ class _Builder:
                 scan, limits = self._scan(node, wanted), self._rows.limits(node)
                 return lambda context: scan.batches(limits(context), context)
             case plan.Barrier():
-                return after_values(node.first, self._input(node.input, wanted))
+                return behind(node, self._input(node.input, wanted))
             case plan.Filter():
                 source, test = self._input(node.input, wanted | columns_of([node.condition])), tester(node.condition)
                 return lambda context: filter(None, (batch.where(test(batch, context)) for batch in source(context)))

@@ -142,8 +142,10 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return is_in_order and is_plain and isinstance(node.access, plan.FullScan | plan.KeyRange)
         case plan.Filter():
             return not node.kept
-        case plan.Project() | plan.Barrier():
+        case plan.Project():
             return True
+        case plan.Barrier():
+            return not node.guards  # The keys of a scan decide whether vectors are used, so they would come first.
         case plan.Distinct():
             return bool(node.columns)
         case plan.Join():
