@@ -62,10 +62,16 @@ _SHORT_LOOP_CHARS: Final = 300
 
 
 class Compiler:
-    """Compiles functions over rows with these columns, or over pairs of such rows and their partners."""
+    """Compiles functions over rows with these columns, or over pairs of such rows and their partners.
 
-    def __init__(self, columns: Sequence[PlanColumn] = (), partners: Sequence[PlanColumn] = ()) -> None:
-        self._source = PythonSource(columns, partners)
+    Args:
+        recalls: whether the functions get the context of one execution, and can keep results there (`recalled`).
+    """
+
+    def __init__(
+        self, columns: Sequence[PlanColumn] = (), partners: Sequence[PlanColumn] = (), *, recalls: bool = True
+    ) -> None:
+        self._source = PythonSource(columns, partners, recalls=recalls)
 
     def rows(self, condition: Expression | None, values: Sequence[Expression] | None) -> RowsFunction:
         """A filter and a projection. Either can be None."""

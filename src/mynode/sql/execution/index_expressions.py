@@ -43,12 +43,12 @@ class _Expressions:
         columns = ColumnIds().of_table(table, table.name)
         bound = _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
         values = [key for key, column in zip(bound.keys, index.columns, strict=True) if column.expression is not None]
-        return _computing(table, index, Compiler(columns).rows(bound.condition, values))
+        return _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, values))
 
     def terms(self, table: Table, index: Index) -> RowTerms:
         columns = ColumnIds().of_table(table, table.name)
         bound = _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
-        compute = _computing(table, index, Compiler(columns).rows(bound.condition, bound.keys))
+        compute = _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, bound.keys))
         find = inverted.term_finder(table, index)
         used = {column for part in (*bound.keys, bound.condition) if part is not None for column in columns_in(part)}
         ordinals = [ordinal for ordinal, column in enumerate(columns) if column in used]

@@ -122,7 +122,10 @@ class PythonSource:
         width: the number of columns.
     """
 
-    def __init__(self, columns: Sequence[PlanColumn] = (), partners: Sequence[PlanColumn] = ()) -> None:
+    def __init__(
+        self, columns: Sequence[PlanColumn] = (), partners: Sequence[PlanColumn] = (), *, recalls: bool = True
+    ) -> None:
+        self._recalls = recalls
         self.ordinals = {column.id: ordinal for ordinal, column in enumerate(columns)}
         self.width = len(columns)
         self._names = {column.id: f"r[{ordinal}]" for ordinal, column in enumerate(columns)}
@@ -251,7 +254,7 @@ class PythonSource:
         return operands
 
     def _call(self, call: Call) -> _Code:
-        if self._rows and is_same_for_all_rows(call, in_condition=self._conditions > 0):
+        if self._recalls and self._rows and is_same_for_all_rows(call, in_condition=self._conditions > 0):
             source = PythonSource()
             code = source.value(call)
             compute = source.function(f"def f(c):\n p = c.parameters\n return {code.text}")
@@ -275,7 +278,7 @@ class PythonSource:
             return self._paused(call, inline.format(*arguments, **names))
         self._takes_long = True
         context = ["c"] if function.takes_context else []
-        is_recalled = self._conditions and can_be_recalled(call)
+        is_recalled = self._recalls and self._conditions and can_be_recalled(call)
         implementation = Recalled(function.implementation) if is_recalled else function.implementation
         text = f"{self.global_name(implementation)}({', '.join([*context, *arguments])})"
         if function.result not in OF_ANY_LENGTH:

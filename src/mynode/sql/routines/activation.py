@@ -55,7 +55,7 @@ class Activation:
         changing: the tables of the running statements that change rows.
         altering: the tables whose definition a running statement changes.
         allowed: the routines whose privileges were checked, each with the role.
-        effects: how many notices, calls of VOLATILE routines and changes of settings there have been.
+        effects: counts notices, calls of VOLATILE routines, their writes, and changes of settings.
         memory: counts the rows that routines hold.
         resumed: the procedure that the next CALL continues; see `segments`.
     """
