@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import repeat
 from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     UndefinedColumnError,
@@ -123,6 +124,9 @@ class DataType:
 
     def row(self, values: Row, types: Sequence[SqlType], context: ExecutionContext) -> Record:
         """A row of this type. Entries without a value are NULL, and surplus values are left out."""
+        if len(values) == len(types) == len(self.fields):
+            pause_if_due()
+            return Record(self.names, tuple(map(DataType.convert, self.fields, values, types, repeat(context))))
         given = [*zip(values, types, strict=True), *[(None, TEXT)] * (len(self.fields) - len(values))]
         pairs = with_pauses(zip(self.fields, given, strict=False))
         return Record(self.names, tuple([field.convert(value, type_, context) for field, (value, type_) in pairs]))
