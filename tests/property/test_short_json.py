@@ -52,6 +52,7 @@ def _readings(text: str) -> list:
         found += [
             _outcome(lambda: list(json_texts.by_key(text).items())),
             list(json_texts.elements(text)),
+            list(json_texts.tokens(text)),
             *(_outcome(json_reading.member, text, key) for key in ("", "a", "é")),
             *(json_reading.element(text, index) for index in (0, 2, -1, -3)),
         ]

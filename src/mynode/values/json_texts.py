@@ -44,6 +44,7 @@ _PORTION: Final = _CHARACTERS + "{0,4096}+"
 """A run of string characters with few enough escapes to be matched without a pause."""
 _NUMBER: Final = r"-?(?:0|[1-9][0-9]*+)(?>(?:\.[0-9]++)?)(?>(?:[eE][+-]?[0-9]++)?)"
 _TOKEN: Final = re.compile(rf"{_SPACE}([{{}}\[\],:]|\"{_PORTION}\"|(?:{_NUMBER}|true|false|null)(?![\w.]))")
+_VALID_TOKEN: Final = re.compile(r'("[^"\\]*+(?:\\.[^"\\]*+)*"|[][{}]|[^][{}\s,:"]++)(\s*+:)?')
 _INVALID_TOKEN: Final = re.compile(r"-?[0-9]+(?:\.[0-9]*)?(?:[eE][+-]?[0-9]*)?\w*|-?\w+|.", re.DOTALL)
 _INVALID_STRING: Final = re.compile(rf'"{_CHARACTERS}*+(\\u|\\.|[\x00-\x1f])?')
 _CHARACTERS_AT_ONCE: Final = re.compile(_PORTION)
@@ -75,6 +76,12 @@ def tokens(text: str) -> Iterator[tuple[str, bool]]:
 
     Raises `InvalidTextRepresentationError` as soon as the text is not JSON, and `StatementTooComplexError`.
     """
+    if len(text) <= PORTION and short_json.is_valid(text):
+        return with_pauses([(token, bool(colon)) for token, colon in _VALID_TOKEN.findall(text)])
+    return _checked_tokens(text)
+
+
+def _checked_tokens(text: str) -> Iterator[tuple[str, bool]]:
     due = _VALUE
     """What has to come next, in the words of PostgreSQL's messages."""
     around: list[str] = []
@@ -131,7 +138,7 @@ def _end_of_string(text: str, start: int) -> int:
 def check(text: str) -> None:
     """Check that the text is valid JSON. Raises the errors of `tokens`."""
     if not short_json.is_valid(text):
-        for _ in tokens(text):
+        for _ in _checked_tokens(text):
             pass
 
 

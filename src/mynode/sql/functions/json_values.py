@@ -35,6 +35,8 @@ _BOTH: Final[tuple[tuple[str, SqlType, _Make], ...]] = (("json", JSON, Json), ("
 def written(value: Value) -> str:
     """The JSON text of a value. Whatever JSON has no form for becomes a string."""
     pause_if_due()
+    if type(value) is int:  # The most frequent type would come late below.
+        return str(value)
     match value:
         case None:
             return "null"
