@@ -9,7 +9,7 @@
                           ...                                            Index Cond: (id = post.author_id)
 
 Look-ups keep the order of their left side, so the join stops after its rows. That is slow if few rows have a partner.
-So the rule needs statistics, and applies only if it costs less.
+So the rule needs statistics, and applies only if it costs less. DISTINCT keeps that order, too, also without a join.
 """
 
 from __future__ import annotations
@@ -23,7 +23,16 @@ from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.order_joins import collect_inner_joins
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.trial import final_cost
-from mynode.sql.plan.expressions import Constant, Expression, columns_in, columns_of, conjunction
+from mynode.sql.plan.expressions import (
+    ColumnValue,
+    Constant,
+    Expression,
+    columns_in,
+    columns_of,
+    conjunction,
+    is_volatile,
+    substitute,
+)
 from mynode.values.types import BIGINT
 
 
@@ -32,10 +41,20 @@ def join_in_order(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Limit(input=plan.Sort(input=plan.Join() as joins) as sort, limit=limit) if limit is not None:
             ordered = _in_order(joins, sort, wanted_rows(limit, node.offset))
             return node if ordered is None else replace(node, input=ordered)
+        case plan.Limit(input=plan.Sort(input=plan.Distinct(input=plan.Project() as chosen) as rows) as sort):
+            values: dict[Expression, Expression] = dict(
+                zip(map(ColumnValue, chosen.columns), chosen.values, strict=True)
+            )
+            if node.limit is None or any(map(is_volatile, chosen.values)):
+                return node
+            keys = tuple(replace(key, value=substitute(key.value, values.get)) for key in sort.keys)
+            wanted = wanted_rows(node.limit, node.offset) * estimated_rows(chosen) / max(1, estimated_rows(rows))
+            ordered = _in_order(chosen.input, plan.Sort(chosen.input, keys), wanted)
+            return node if ordered is None else replace(node, input=plan.Distinct(replace(chosen, input=ordered)))
     return node
 
 
-def _in_order(joins: plan.Join, sort: plan.Sort, wanted: float) -> plan.QueryNode | None:
+def _in_order(joins: plan.QueryNode, sort: plan.Sort, wanted: float) -> plan.QueryNode | None:
     inner: plan.QueryNode = joins
     one_sided: list[plan.Join] = []
     while isinstance(inner, plan.Join) and inner.kind in plan.ONE_SIDED:
