@@ -166,3 +166,14 @@ def test_a_function_of_parameters_runs_once_and_only_if_a_row_needs_it(database:
         assert database.rows(sql, (ROWS, "wrong")) == [(0,)]
         assert database.rows(sql, (1, "[]")) == [(ROWS - 1,)]
     assert read.call_count == 1
+
+
+def test_a_plan_for_rare_values_follows_the_first_statistics(database: SqlDatabase) -> None:
+    database.execute("UPDATE t SET v = NULL WHERE id > 2")
+    database.execute("CREATE INDEX ON t (v)")
+    sql, ranges = "SELECT * FROM t WHERE v IS NOT NULL", []
+    for _ in range(2):
+        database.run(transaction := Transaction(database.view), sql)
+        ranges.append(list(transaction.reads.ranges))
+        database.execute("ANALYZE t")
+    assert ranges[0] != ranges[1]

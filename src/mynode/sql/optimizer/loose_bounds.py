@@ -20,6 +20,7 @@ from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import IS_NOT_NULL, Comparison, comparison
+from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.prefix_ranges import NARROW, prefix_range
 from mynode.sql.optimizer.selectivity import known
@@ -39,7 +40,7 @@ def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Ex
             case Call():
                 yield from prefix_range(scan, keys, part)
                 yield from _of_time(keys, part)
-            case Not(IsNull(operand)) if operand in keys:
+            case Not(IsNull(operand)) if operand in keys and has_statistics(scan):
                 if (column := known(operand, (scan,))) and 1 - column.statistics.values.null_share < NARROW:
                     yield Comparison(operand, IS_NOT_NULL, (), part)
             case IsTruth(operand, truth) if operand in keys:
