@@ -13,7 +13,6 @@ This module writes the loops; `python_source` writes the expressions in them.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import cache
 from typing import Any, Final, TypeAlias
 
 from mynode.base.limits import MAX_COMPILED_CHARS
@@ -31,10 +30,8 @@ from mynode.sql.plan.expressions import (
     Call,
     Constant,
     Expression,
-    ParameterValue,
     PlanColumn,
     is_volatile,
-    rewrite,
 )
 from mynode.values.compare import AFTER_TEXTS, LONG_KEY_CHARS, order_key_for
 from mynode.values.types import INTEGERS, SHORT_TYPES, TEXT, VARCHAR, WITH_NAN, Row, Value, is_comparable
@@ -56,7 +53,6 @@ PairsFunction: TypeAlias = Callable[[Iterable[tuple[Row, Sequence[Row] | None]],
 """Computes result rows from left rows, each given with the list of its partners or with None."""
 
 
-_FEW_ROWS: Final = 16
 _SHORT_LOOP_CHARS: Final = 300
 """A loop of this length without calls takes less than a microsecond for each row."""
 
@@ -101,8 +97,6 @@ class Compiler:
         pick = picked(values)
         if pick is not None:
             return lambda context: list(zip(*[iter(pick(context))] * width, strict=True))
-        if len(rows) > _FEW_ROWS:
-            return self._rows_by_shape(rows)
         parts = [
             self._source.function(f"def f(c):\n p = c.parameters\n return [{', '.join(part)}]")
             for part in portions(map(self._source.row, rows))
@@ -110,30 +104,6 @@ class Compiler:
         if len(parts) == 1:
             return parts[0]
         return lambda context: [row for part in with_pauses(parts) for row in part(context)]
-
-    def _rows_by_shape(self, rows: Sequence[Sequence[Expression]]) -> Callable[[Context], Sequence[Row]]:
-        """`(1, now()), (2, now())` share a function for the shape `($1, now())`, because compiling is slow."""
-        leaves: list[Expression] = []
-        function_of = cache(self.row_for_each)
-        steps: list[tuple[RowsFunction, slice]] = []
-        start = 0
-
-        def numbered(part: Expression) -> Expression | None:
-            if not isinstance(part, Constant | ParameterValue):
-                return None
-            leaves.append(part)
-            return ParameterValue(len(leaves) - start, part.type)
-
-        for row in with_pauses(rows):
-            shape = tuple([rewrite(value, numbered) for value in row])
-            steps.append((function_of(shape), slice(start, start := len(leaves))))
-        values_of = picked(leaves) or self.values(leaves)
-
-        def run(context: Context) -> Sequence[Row]:
-            values = values_of(context)
-            return [function([values[own]], context)[0] for function, own in with_pauses(steps)]
-
-        return run
 
     def row_for_each(self, values: Sequence[Expression]) -> RowsFunction:
         """One row of values that use no input row, for each of several rows of parameters."""
