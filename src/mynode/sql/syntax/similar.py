@@ -49,6 +49,8 @@ _PIECE: Final = re.compile(
 """A quoted name, a string, or a number. With a set of first characters, `re` searches faster."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
 _LIST: Final = re.compile(r"[\s)\"]in ?\(\Z", re.IGNORECASE)
+_POSITION: Final = re.compile(r"\bposition\s*\(", re.IGNORECASE)
+"""In this function, a row can follow IN."""
 _COMMA: Final = re.compile(r"((?:::\w+)?), ?")
 _SHORT_LIST: Final = 4
 _LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
@@ -121,7 +123,7 @@ def shape_of(text: str) -> Shape | None:
     if not pieces or (len(pieces) == 1 and not had_comments):
         return None
     if len(pieces) > 2 * _SHORT_LIST + 1:
-        _pad_lists(pieces)
+        _pad_lists(pieces, bare)
     marked = pieces.copy()
     for number in range(1, len(pieces), 2):
         piece = pieces[number]
@@ -132,7 +134,7 @@ def shape_of(text: str) -> Shape | None:
     return Shape("".join(marked), pieces, had_comments)
 
 
-def _pad_lists(pieces: list[str]) -> None:
+def _pad_lists(pieces: list[str], text: str) -> None:
     """Repeat the last item of each IN list of literals, until its length is one of 4, 6, 8, 12, 16, 24 and so on."""
     first = 1
     while first + 2 * _SHORT_LIST < len(pieces):
@@ -141,7 +143,8 @@ def _pad_lists(pieces: list[str]) -> None:
             while last + 2 < len(pieces) and pieces[last + 1] == between and pieces[last + 2][0] != '"':
                 last += 2
             count = (last - first) // 2 + 1
-            if count > _SHORT_LIST and pieces[last + 1].startswith(f"{comma[1]})"):
+            is_whole = count > _SHORT_LIST and pieces[last + 1].startswith(f"{comma[1]})")
+            if is_whole and not _POSITION.search(text):
                 missing = -count % 2 ** ((count - 1).bit_length() - 2)
                 if len(pieces) // 2 + missing <= SIMILAR_LITERALS:
                     pieces[last:last] = [pieces[last], between] * missing
