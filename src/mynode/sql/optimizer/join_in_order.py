@@ -21,6 +21,7 @@ from mynode.sql.optimizer.choose_joins import lookup_join
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.order_joins import collect_inner_joins
+from mynode.sql.optimizer.selectivity import known
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.plan.expressions import (
@@ -48,6 +49,8 @@ def join_in_order(node: plan.QueryNode) -> plan.QueryNode:
             if node.limit is None or any(map(is_volatile, chosen.values)):
                 return node
             keys = tuple(replace(key, value=substitute(key.value, values.get)) for key in sort.keys)
+            if (first := known(keys[0].value, (chosen.input,))) is not None and first.statistics.is_skewed:
+                return node  # One of the first values may have most of the rows.
             wanted = wanted_rows(node.limit, node.offset) * estimated_rows(chosen) / max(1, estimated_rows(rows))
             ordered = _in_order(chosen.input, plan.Sort(chosen.input, keys), wanted)
             return node if ordered is None else replace(node, input=plan.Distinct(replace(chosen, input=ordered)))
