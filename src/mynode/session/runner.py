@@ -7,6 +7,7 @@ commits. All of them use a `Runner` for the statement itself.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from copy import copy
 from dataclasses import replace
 from datetime import datetime
@@ -422,7 +423,7 @@ class Runner:
         """Begin a query whose client fetches the rows in portions. Raises its `SqlError`."""
         prepared = self._prepared(request, parsed, transaction)
         context = self._context(transaction, request.parameters, now)
-        return Cursor(prepared.run(context), prepared.columns, context.memory)
+        return Cursor(_forgetting(prepared.run(context), context), prepared.columns, context.memory)
 
     def only_reads(self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction) -> bool:
         """Whether the statement neither writes nor locks, not even through a view. Raises its `SqlError`."""
@@ -545,6 +546,19 @@ class Runner:
             None,
             settings.reported if settings.changed else None,
         )
+
+
+def _forgetting(run: Execution, context: ExecutionContext) -> Execution:
+    """The execution of a cursor, between whose batches other statements can change the settings."""
+    with closing(run):
+        while True:
+            try:
+                batch = next(run)
+            except StopIteration as stop:
+                completion: Completion = stop.value
+                return completion
+            yield batch
+            context.forget_results()
 
 
 def as_of(parsed: ParsedStatement) -> ast.IntegerLiteral | ast.StringLiteral | None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from itertools import chain
@@ -12,7 +11,7 @@ from typing import Final, TypeAlias, TypeVar
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import late_import
-from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError, SqlError
+from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
 from mynode.sql import plan
 from mynode.sql.binding.late import large_objects
 from mynode.sql.catalog.system_tables import system_tables
@@ -55,9 +54,8 @@ def behind(
     guards, first = [Compiler().values((guard,)) for guard in barrier.guards], Compiler().values(barrier.first)
 
     def checked(context: ExecutionContext) -> Iterator[T]:
-        with suppress(SqlError):  # A filter raises it again, if a row gets that far.
-            if not all(guard(context)[0] for guard in guards):
-                return iter(())
+        if not all(guard(context)[0] for guard in guards):
+            return iter(())
         first(context)
         return run(context)
 

@@ -45,7 +45,8 @@ def is_same_for_all_rows(call: Call, *, in_condition: bool) -> bool:
     for part in parts:
         if isinstance(part, Call):
             function = part.function
-            if function.routine or function.volatile or (function.name == "current_setting" and not in_condition):
+            may_change = function.volatile or function.name.startswith("pg_")  # such as pg_sequence_last_value
+            if function.routine or may_change or (function.name == "current_setting" and not in_condition):
                 return False
         elif not isinstance(part, Constant | ParameterValue | Coalesce | Case | IsNull):
             return False

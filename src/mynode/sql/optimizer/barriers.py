@@ -56,13 +56,11 @@ def guards_among(conditions: Sequence[Expression]) -> tuple[Expression, ...]:
 
 
 def with_guards(node: plan.QueryNode) -> plan.QueryNode:
-    """A filter on a scan, behind a barrier if it has guards. The scan computes its keys before the filter runs."""
-    if not (isinstance(node, plan.Filter) and isinstance(node.input, plan.Scan)) or node.kept:
+    """A filter, behind a barrier if it has guards. Otherwise its scans would compute their keys before it runs."""
+    if not isinstance(node, plan.Filter) or node.kept or not (guards := guards_among(conjuncts(node.condition))):
         return node
-    if all(isinstance(value, _PLAIN) for value in expressions(node.input)):
-        return node
-    guards = guards_among(conjuncts(node.condition))
-    return plan.Barrier(node, guards=guards) if guards else node
+    keys = (value for below in nodes(node.input) if isinstance(below, plan.Scan) for value in expressions(below))
+    return node if all(isinstance(value, _PLAIN) for value in keys) else plan.Barrier(node, guards=guards)
 
 
 def _may_run_code(part: Expression) -> bool:
