@@ -125,10 +125,15 @@ def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, tex
         ("a = twin(1, 2, 3, 4, 5)", (1, 2, 3, 4, 5)),
         (f"a IN {tuple(range(999))}", tuple(range(999))),
     ],
-    ids=range(8),
+    ids=range(7),
 )
 def test_only_whole_lists_after_in_are_padded(text, values) -> None:
     assert general(f"SELECT a FROM t WHERE {text}")[1] == values
+
+
+def test_a_row_in_position_is_not_padded() -> None:
+    text = "SELECT position('a' IN ('b', 'c', 'd', 'e', 'f')::text)"
+    assert "".join(shape_of(text).pieces) == text
 
 
 def test_lists_of_many_lengths_have_few_shapes(database) -> None:
