@@ -268,6 +268,30 @@ async def test_a_holder_that_is_cut_off_loses_its_locks_but_no_update_is_lost(nu
         assert await c("SELECT n FROM t WHERE id = 1") == [12]
 
 
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ"])
+@pytest.mark.parametrize("lock", ["LOCK TABLE t IN EXCLUSIVE MODE", "LOCK t IN SHARE MODE", "DO 'BEGIN LOCK t; END'"])
+async def test_a_lost_table_lock_fails_the_commit_that_relied_on_it(nursery, autojump_clock, level, lock):
+    async with users(nursery, *TABLE) as (cluster, (a, b, c)):
+        assert await b(f"BEGIN ISOLATION LEVEL {level}", lock, "SELECT n FROM t WHERE id = 1") == [10]
+        cluster.network.partition([b.node], [a.node, c.node])
+        waiting = await c.waits("UPDATE t SET n = n + 2 WHERE id = 1 RETURNING n")
+        assert await waiting.result(6) == [12]
+        cluster.network.heal()
+        assert await b("UPDATE t SET n = 10 + 5 WHERE id = 2", "COMMIT") == "40001"
+        assert await c("SELECT n FROM t ORDER BY id") == [12, 20, 30]
+
+
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ"])
+async def test_writes_before_a_table_lock_do_not_fail_its_holder(nursery, autojump_clock, level):
+    async with users(nursery, *TABLE) as (_, (a, b, _)):
+        await a("BEGIN", "UPDATE t SET n = 11 WHERE id = 1")
+        await b(f"BEGIN ISOLATION LEVEL {level}", "SELECT 1")
+        waiting = await b.waits("LOCK t")
+        await a("COMMIT")
+        assert await waiting.result() == []
+        assert await b("LOCK t", "UPDATE t SET n = 21 WHERE id = 2", "COMMIT") == []
+
+
 async def test_workers_take_different_jobs_by_index(nursery, autojump_clock):
     jobs = "INSERT INTO t SELECT n, 10 * n FROM generate_series(4, 300) AS n"
     take = "DELETE FROM t WHERE id IN (SELECT id FROM t ORDER BY n LIMIT 2 FOR UPDATE SKIP LOCKED) RETURNING id"

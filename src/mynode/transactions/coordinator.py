@@ -66,7 +66,7 @@ from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
 from mynode.transactions.loads import check_duplicates, own_keys
 from mynode.transactions.lock_messages import Busy, TurnedAway
-from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, shared_tables
+from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
 from mynode.transactions.schema_locks import SchemaGuard
 
 T = TypeVar("T")
@@ -407,6 +407,10 @@ class Coordinator:
         if self.level is not Level.SERIALIZABLE:
             if not has_failed and (needs.rows or not needs.guard.is_implied_by(self._guards[-_GUARDS_COMPARED:])):
                 self._guards.append(needs.guard)
+            # After a restart, the locks came with the statement's own view. Only READ COMMITTED restarts.
+            since = statement if newest is None and not self.keeps_view else newest
+            if not has_failed and since is not None and (locked := rows_of_locked_tables(statement)):
+                self._guards.append(Guard(since.version, locked))
         elif self.transaction.record_reads:
             self.transaction.reads.add_all(self._all_reads(statement).reads)
             if statement.notes.predicates and not has_failed:

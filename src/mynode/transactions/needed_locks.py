@@ -58,7 +58,7 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import decode_relation
-from mynode.relation.keys import RecordKind, index_prefix_of_table, record_kind, row_prefix, table_record_key
+from mynode.relation.keys import ABOVE, RecordKind, index_prefix_of_table, record_kind, row_prefix, table_record_key
 from mynode.relation.names import INTERNAL, is_temporary
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table, View
@@ -205,6 +205,15 @@ def needs_of(
             locks[key] = rows[key]
     guard = Guard(statement.version, reads, predicates)
     return Needs(locks, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
+
+
+def rows_of_locked_tables(statement: Transaction) -> ReadSet:
+    """The rows that LOCK TABLE keeps others from writing. Later queries rely on that, but have no guards."""
+    reads = ReadSet(is_exact=True)
+    for key, modes in statement.notes.wanted.items() if statement.notes.is_explicit else ():
+        if len(key) == TABLE_BYTES and CONFLICTS[modes & ~NOWAIT] & ROW_EXCLUSIVE:
+            reads.add_range(key, key + ABOVE)
+    return reads
 
 
 def _only_inserted(
