@@ -7,7 +7,6 @@ commits. All of them use a `Runner` for the statement itself.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import closing
 from copy import copy
 from dataclasses import replace
 from datetime import datetime
@@ -60,7 +59,7 @@ from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.late import policies
 from mynode.sql.binding.privileges import current_role, hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
-from mynode.sql.execution.context import Execution, ExecutionContext, Export
+from mynode.sql.execution.context import Execution, ExecutionContext, Export, map_batches
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
@@ -423,7 +422,12 @@ class Runner:
         """Begin a query whose client fetches the rows in portions. Raises its `SqlError`."""
         prepared = self._prepared(request, parsed, transaction)
         context = self._context(transaction, request.parameters, now)
-        return Cursor(_forgetting(prepared.run(context), context), prepared.columns, context.memory)
+
+        def forgetting(batch: list[Row]) -> list[Row]:
+            context.forget_results()  # Other statements can change the settings before the next batch.
+            return batch
+
+        return Cursor(map_batches(prepared.run(context), forgetting), prepared.columns, context.memory)
 
     def only_reads(self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction) -> bool:
         """Whether the statement neither writes nor locks, not even through a view. Raises its `SqlError`."""
@@ -546,19 +550,6 @@ class Runner:
             None,
             settings.reported if settings.changed else None,
         )
-
-
-def _forgetting(run: Execution, context: ExecutionContext) -> Execution:
-    """The execution of a cursor, between whose batches other statements can change the settings."""
-    with closing(run):
-        while True:
-            try:
-                batch = next(run)
-            except StopIteration as stop:
-                completion: Completion = stop.value
-                return completion
-            yield batch
-            context.forget_results()
 
 
 def as_of(parsed: ParsedStatement) -> ast.IntegerLiteral | ast.StringLiteral | None:

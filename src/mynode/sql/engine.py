@@ -27,7 +27,7 @@ This file has the same order: first the engine that drives the steps, then each 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from copy import copy
 from dataclasses import replace
 from functools import cache, partial
@@ -73,7 +73,7 @@ from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.session_context import SessionContext, session_context
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
-from mynode.sql.execution.context import Execute, Execution, Export
+from mynode.sql.execution.context import Execute, Execution, Export, map_batches
 from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
 from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
@@ -87,7 +87,7 @@ from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.plan.expressions import Expression, PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.result import ColumnInfo, Completion, Notice
+from mynode.sql.plan.result import ColumnInfo, Notice
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import SessionControl, TransactionControl
@@ -635,14 +635,7 @@ def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalo
 
 def _converted(execute: Execute, convert: Callable[[Row], Row]) -> Execute:
     def run(context: ExecutionContext) -> Execution:
-        with closing(execute(context)) as execution:
-            while True:
-                try:
-                    batch = next(execution)
-                except StopIteration as ended:
-                    completion: Completion = ended.value
-                    return completion
-                yield list(map(convert, batch))
+        return (yield from map_batches(execute(context), lambda batch: list(map(convert, batch))))
 
     return run
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from datetime import datetime
 from random import Random
 from time import perf_counter
@@ -296,6 +296,18 @@ def in_batches(rows: Sequence[Row]) -> Iterator[list[Row]]:
     for start in range(0, len(rows), ROWS_PER_BATCH):
         pause_if_due()
         yield list(rows[start : start + ROWS_PER_BATCH])
+
+
+def map_batches(execution: Execution, change: Callable[[list[Row]], list[Row]]) -> Execution:
+    """The execution with each of its batches passed through `change`."""
+    with closing(execution):
+        while True:
+            try:
+                batch = next(execution)
+            except StopIteration as ended:
+                completion: Completion = ended.value
+                return completion
+            yield change(batch)
 
 
 def typed_if_deep(execute: Execute) -> Execute:
