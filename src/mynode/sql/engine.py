@@ -78,7 +78,7 @@ from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
 from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
 from mynode.sql.execution.prepared import called_with, declared_types, discreetly
-from mynode.sql.execution.variants import by_answers, by_values
+from mynode.sql.execution.variants import by_answers, by_values, hedged
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.null_parameters import null_tests, with_answers
@@ -87,6 +87,7 @@ from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.plan.expressions import Expression, PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.plan.parts import is_volatile_plan, nodes
 from mynode.sql.plan.result import ColumnInfo, Notice
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
@@ -509,8 +510,8 @@ def _plan(
             catalog if catalog.has_partitions else None,
         )
         builder = new_builder()
-        execute = builder.statement(node)
         variant = partial(_variant, without_rule, new_builder, tables)
+        execute = _with_fallback(builder.statement(node), node, tables, knowledge, partial(variant, bound))
         execute = _by_shares(execute, bound, knowledge, variant)
         if parameters.count and "null" in parsed.text.lower() and (tests := null_tests(bound)):
             knowledge.is_used = True  # by the variants
@@ -593,11 +594,26 @@ def _variant(
     use_types(tables.catalog)
     token = CALLED.set([])
     try:
-        return new_builder().statement(_optimized(bound, tables, knowledge, without_rule))
+        node = _optimized(bound, tables, knowledge, without_rule)
+        again = partial(_variant, without_rule, new_builder, tables, bound)
+        return _with_fallback(new_builder().statement(node), node, tables, knowledge, again)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     finally:
         CALLED.reset(token)
+
+
+def _with_fallback(
+    execute: Execute, node: plan.Plan, tables: TableNames, knowledge: Knowledge, again: Callable[[Knowledge], Execute]
+) -> Execute:
+    """With a second plan, if a query makes a bet (`optimizer.bets`) and can start again."""
+    if not isinstance(node, plan.Select) or not knowledge.is_used or tables.locked:
+        return execute
+    if not any(isinstance(part, plan.Scan) and part.stake for part in nodes(node.input)):
+        return execute
+    if is_volatile_plan(node.input):
+        return execute
+    return hedged(execute, knowledge, cache(lambda: again(knowledge.without_bets())))
 
 
 def _optimized(bound: plan.Plan, tables: TableNames, knowledge: Knowledge, without_rule: Rule | None) -> plan.Plan:

@@ -63,6 +63,7 @@ from mynode.sql.execution.recursion import recursive
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
 from mynode.sql.execution.sort import SortPass, sorted_rows
+from mynode.sql.execution.variants import staked
 from mynode.sql.execution.vectors.choice import chosen_parts, if_large, is_large, picked_columns
 from mynode.sql.execution.with_changes import Step, as_before, checking_unique, merged, with_changes
 from mynode.sql.execution.with_queries import shared
@@ -475,6 +476,8 @@ class Builder:
             case plan.Scan() if self._calls_writers:
                 rows = self._scan(node)
                 return lambda context: rows(context.before_statement())
+            case plan.Scan(stake=int() as stake):
+                return staked(self._scan(node), stake, node.knowledge)
             case plan.Scan():
                 return self._scan(node)
             case plan.Filter(kept=True):

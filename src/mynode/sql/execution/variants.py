@@ -1,4 +1,4 @@
-"""Chooses among several plans of a statement by the values of its parameters.
+"""Chooses among several plans of a statement: by the values of its parameters, or after one has taken too long.
 
     SELECT * FROM job WHERE tenant = $1 AND state = $2         with indexes on tenant and on state
 
@@ -13,16 +13,18 @@ dozens of short executions.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
 from math import dist, log
 from typing import Final, TypeAlias
 
 from mynode.base.limits import PLAN_VARIANTS
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
-from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.plan.expressions import Expression
-from mynode.sql.plan.knowledge import SearchTest, Test
+from mynode.sql.plan.knowledge import Knowledge, SearchTest, Test
+from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
 
 _STEP: Final = 4
@@ -79,5 +81,54 @@ def by_answers(
         if answers not in variants and len(variants) < PLAN_VARIANTS:
             variants[answers] = planned_for(dict(zip(tests, map(bool, answers), strict=True)))
         return variants.get(answers, general)(context)
+
+    return run
+
+
+class _BetLostError(Exception):
+    """A scan has read more rows than its stake."""
+
+
+def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) -> Execute:
+    """Runs a query without effects by the bold plan. If that loses a bet before its first batch, the other one runs.
+
+    Args:
+        knowledge: that of the bold plan. It is a key of `ExecutionContext.kept` while the plan may give up.
+    """
+
+    def run(context: ExecutionContext) -> Execution:
+        kept, held = context.kept.copy(), len(context.held)
+        execution = bold(context)
+        context.kept[knowledge] = True
+        try:
+            first = next(execution)
+        except StopIteration as stop:
+            completion: Completion = stop.value
+            return completion
+        except _BetLostError:
+            first = None
+        finally:
+            context.kept.pop(knowledge, None)
+        if first is None:
+            context.kept = kept  # Both plans would find the rows of a WITH under the same key.
+            del context.held[held:]
+            return (yield from careful()(context))
+        with closing(execution):
+            yield first
+            return (yield from execution)
+
+    return run
+
+
+def staked(scan: Batches, stake: int, knowledge: Knowledge | None) -> Batches:
+    """A scan that makes its plan give up after so many rows, if it is `hedged`."""
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        left = stake
+        for batch in scan(context):
+            yield batch
+            left -= len(batch)
+            if left < 0 and knowledge in context.kept:
+                raise _BetLostError
 
     return run

@@ -17,6 +17,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql import plan
+from mynode.sql.optimizer.bets import bet, rows_worth
 from mynode.sql.optimizer.choose_joins import lookup_join
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
@@ -79,7 +80,9 @@ def _in_order(joins: plan.QueryNode, sort: plan.Sort, wanted: float) -> plan.Que
     joined = _looked_up(start, [each for each in inputs if each is not first], conditions)
     for join in reversed(one_sided):
         joined = joined and _joined(replace(join, left=joined))
-    return joined if joined is not None and cost_of(joined) * part < final_cost(sort) else None
+    if joined is None or cost_of(joined) * part >= (sorted_cost := final_cost(sort)):
+        return None
+    return bet(joined, rows_worth(joined, sorted_cost))
 
 
 def _looked_up(

@@ -25,6 +25,8 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer.bets import bet, rows_worth
+from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.plan.expressions import AggregateCall, Constant, Expression, conjuncts, is_nullable, is_volatile
 from mynode.sql.plan.parts import looked_up
@@ -67,7 +69,11 @@ def _first_row(node: plan.QueryNode, call: AggregateCall) -> plan.Limit | None:
             if below.kept and looked_up(condition)[0]:
                 return None  # a hash table already finds the few rows
             ordered = _ordered(scan, call.argument, conjuncts(condition), descending=descending)
-            return None if ordered is None else plan.Limit(replace(below, input=ordered), _ONE, None)
+            if ordered is None:
+                return None
+            filtered = replace(below, input=ordered)
+            chosen = filtered if scan.path else bet(filtered, rows_worth(filtered, cost_of(below)))
+            return chosen and plan.Limit(chosen, _ONE, None)
     return None
 
 

@@ -31,6 +31,7 @@ from mynode.relation.paths import AccessPath, primary_path
 from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
 from mynode.sql.binding.late import inverted
+from mynode.sql.optimizer.bets import bet, rows_worth
 from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.push_down_limits import first_rows
@@ -109,7 +110,8 @@ def _instead_of_search(node: plan.Sort, scan: plan.Scan, search: plan.IndexSearc
     if least >= _COMMON:
         return None
     knowledge.asked[test := inverted.search_test(scan.table, search, scan.table_rows, least)] = None
-    return Use(way).filtered(conditions) if knowledge.assumed.get(test, 0) >= least else None
+    share = knowledge.assumed.get(test, 0)
+    return bet(Use(way).filtered(conditions), share * scan.table_rows) if share >= least else None
 
 
 def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
@@ -129,7 +131,10 @@ def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
     else:
         best = min(ways, key=estimated_rows)
         is_better = node.first is not None if scan.path is None else estimated_rows(best) < 2 * estimated_rows(scan)
-    return Use(best).filtered(conditions) if is_better else None
+    ordered = Use(best).filtered(conditions)
+    if is_better and node.first is not None and ordered is not best:
+        return bet(ordered, rows_worth(ordered, cost_of(node)))
+    return ordered if is_better else None
 
 
 def _ordered_ways(table: plan.Scan, conditions: Sequence[Expression], keys: Sequence[plan.SortKey]) -> list[plan.Scan]:

@@ -78,9 +78,10 @@ class Knowledge:
         asked: the tests of that kind whose share an estimate has needed.
         is_used: whether any estimate was made.
         computed: a cache for shares that take long to compute.
+        may_bet: whether the plan may hope for an early end; see `optimizer.bets`.
     """
 
-    __slots__ = ("asked", "assumed", "computed", "is_used", "rows", "statistics")
+    __slots__ = ("asked", "assumed", "computed", "is_used", "may_bet", "rows", "statistics")
 
     def __init__(self, rows: Mapping[int, float], statistics: Mapping[int, TableStatistics]) -> None:
         self.rows = rows
@@ -88,6 +89,7 @@ class Knowledge:
         self.assumed: Mapping[Test, float] = {}
         self.asked: dict[Test, None] = {}
         self.is_used = False
+        self.may_bet = True
         self.computed: dict[object, float | None] = {}
 
     def of_partition(self, parent: Table, partition: Table) -> Knowledge:
@@ -103,4 +105,10 @@ class Knowledge:
         """The same knowledge with an empty log, for another variant of the plan."""
         other = Knowledge(self.rows, self.statistics)
         other.assumed, other.computed = shares, self.computed
+        return other
+
+    def without_bets(self) -> Knowledge:
+        """The same knowledge, for the plan that runs after a lost bet."""
+        other = self.assuming(self.assumed)
+        other.may_bet = False
         return other

@@ -197,6 +197,7 @@ class Scan:
         unused: the ordinals of columns that no node above looks at. Their values need not be decoded.
         computed: the table's indexes on expressions and its partial indexes (see `optimizer.usable_paths`).
         search: lets a scan without a `path` skip rows that a filter above it would reject anyway.
+        stake: after so many rows, the query should rather start again with another plan; see `optimizer.bets`.
         is_locked: whether the statement changes or locks the rows; see `mvcc.recheck`.
         partitions: reads the rows of a partitioned table. It is set after the optimizer.
     """
@@ -217,6 +218,7 @@ class Scan:
     search: IndexSearch | None = None
     is_locked: bool = False
     partitions: PartitionScans | None = field(default=None, compare=False)
+    stake: int | None = field(default=None, compare=False)
 
     @property
     def columns(self) -> tuple[PlanColumn, ...]:

@@ -1,0 +1,53 @@
+"""Limits what a plan can lose by hoping for an early end.
+
+    SELECT * FROM job WHERE state = 'failed' ORDER BY created LIMIT 10
+
+If one job in a hundred has failed, the index on `created` should find ten among its first thousand rows. But if all
+failures are recent, it reads the whole table row by row, which takes many times as long as a sort. No statistics of
+single columns can tell. So such a scan gets a *stake*, a number of rows. Once it has read more, the query starts again
+with a plan that makes no bets (`execution.variants.hedged`).
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from mynode.sql import plan
+from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.rewriting import change_inputs
+from mynode.sql.plan.parts import inputs, outer_columns
+
+_PATIENCE: Final = 2
+"""The stake is so many times the cost of the other plan. That cost assumes rows in the cache, and is often too low."""
+_LEAST_ROWS: Final = 100
+
+
+def rows_worth(ordered: plan.QueryNode, other_cost: float) -> float:
+    """How many rows the first scan of a plan may read, if another plan has this cost."""
+    return _PATIENCE * other_cost / cost_of(ordered) * estimated_rows(_first_scan(ordered))
+
+
+def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
+    """The plan with this stake on its first scan; None if bets are not wanted.
+
+    A plan that runs for each outer row gets no stake, because one long run says little about the others.
+    """
+    scan, stake = _first_scan(ordered), max(_LEAST_ROWS, round(rows))
+    if not isinstance(scan, plan.Scan) or scan.knowledge is None or outer_columns(ordered):
+        return ordered
+    is_risky = stake < estimated_rows(scan)
+    if is_risky and not scan.knowledge.may_bet:
+        return None
+
+    def staked(node: plan.QueryNode) -> plan.QueryNode:
+        return replace(scan, stake=stake if is_risky else None) if node is scan else change_inputs(node, staked)
+
+    return staked(ordered)
+
+
+def _first_scan(node: plan.QueryNode) -> plan.QueryNode:
+    while below := inputs(node):
+        node = below[0]
+    return node
