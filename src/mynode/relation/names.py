@@ -73,6 +73,23 @@ DEFAULT_PATH: Final = '"$user", public'
 """The value of the setting `search_path` before any SET."""
 
 
+class _PathOfRole(tuple[str, ...]):
+    """A search path in which a role's name has replaced `"$user"`."""
+
+    written: SearchPath
+    role: str
+
+
+def for_role(path: SearchPath, role: str) -> SearchPath:
+    """The search path while this is the current role."""
+    written = path.written if isinstance(path, _PathOfRole) else path
+    if "$user" not in written:
+        return written
+    resolved = _PathOfRole(role if name == "$user" else name for name in written)
+    resolved.written, resolved.role = written, role
+    return resolved
+
+
 @lru_cache(maxsize=256)
 def read_path(text: str, user: str = SUPERUSER) -> SearchPath:
     """The schemas that a value of the setting `search_path` names. Raises `InvalidParameterValueError`.
@@ -90,7 +107,7 @@ def read_path(text: str, user: str = SUPERUSER) -> SearchPath:
         quoted, plain = part.groups()
         found.append(plain.lower() if quoted is None else quoted.replace('""', '"'))
         start = part.end()
-    return tuple(user if name == "$user" else name for name in found if name)
+    return for_role(tuple(filter(None, found)), user)
 
 
 DEFAULT_SEARCH_PATH: Final = read_path(DEFAULT_PATH)
@@ -107,6 +124,8 @@ def use_search_path(path: SearchPath) -> None:
 
 def with_temporary(path: SearchPath, schema: str) -> SearchPath:
     """The search path of a session whose temporary tables are in this schema."""
+    if isinstance(path, _PathOfRole):
+        return for_role(with_temporary(path.written, schema), path.role)
     if TEMPORARY in path:
         return tuple(schema if name == TEMPORARY else name for name in path)
     return (schema, *path)

@@ -13,7 +13,7 @@ from mynode.base.limits import MAX_CALL_DEPTH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import InvalidFunctionDefinitionError, UndefinedObjectError
 from mynode.relation.keys import routine_record_key
-from mynode.relation.roles import DEFINER, EXECUTE, FIRST_IDENTITY, identity, role_with, use_identity
+from mynode.relation.roles import EXECUTE, FIRST_IDENTITY, identity, role_with
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.privileges import current_role, denied, has_privilege
@@ -96,7 +96,7 @@ class Instance:
                 if depth == _SHALLOW:
                     stack.enter_context(_DEEP_CALLS.allowed())
                 if routine.is_definer:
-                    stack.enter_context(_as_owner(routine, context))
+                    stack.enter_context(settings.as_owner(_owner_of(routine, context)))
                 if routine.settings:
                     stack.enter_context(settings.applied(routine.settings, context))
                 return self._run(frame, arguments, types, tables)
@@ -246,16 +246,11 @@ def body_of(routine: Routine) -> Program | Sequence[Sql]:
     return body
 
 
-@contextmanager
-def _as_owner(routine: Routine, context: ExecutionContext) -> Iterator[None]:
-    caller, owner = identity(), role_with(context.unrecorded_catalog().roles, routine.owner)
+def _owner_of(routine: Routine, context: ExecutionContext) -> str:
+    owner = role_with(context.unrecorded_catalog().roles, routine.owner)
     if owner is None:
         raise UndefinedObjectError(f"the owner of {routine.kind} {routine.name} does not exist")
-    use_identity(caller._replace(role=owner.name, login_id=DEFINER))
-    try:
-        yield
-    finally:
-        use_identity(caller)
+    return owner.name
 
 
 class _DeepCalls:

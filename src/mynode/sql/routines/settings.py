@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedSettingError
-from mynode.relation.names import is_temporary, read_path, search_path, use_search_path, with_temporary
+from mynode.relation.names import for_role, is_temporary, read_path, search_path, use_search_path, with_temporary
 from mynode.relation.roles import DEFINER, identity, use_identity
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.execution.context import ExecutionContext
@@ -45,11 +45,25 @@ def refresh(context: ExecutionContext) -> None:
         context.settings.set_variables()
         if who.login_id == DEFINER:
             use_identity(who)
+            use_search_path(for_role(search_path(), who.role))
+
+
+@contextmanager
+def as_owner(role: str) -> Iterator[None]:
+    """A block in which the owner of a routine is the current role."""
+    caller = identity()
+    use_identity(caller._replace(role=role, login_id=DEFINER))
+    use_search_path(for_role(search_path(), role))
+    try:
+        yield
+    finally:
+        use_identity(caller)
+        use_search_path(for_role(search_path(), caller.role))  # A SET in the block may outlast it.
 
 
 def need_session(settings: Sequence[tuple[str, tuple[str, ...]]]) -> bool:
-    """Whether they have another effect without a session, as in an `attempt`. There, `$user` is the current role."""
-    return any(name not in WITHOUT_SESSION or "$user" in "".join(values) for name, values in settings)
+    """Whether they have another effect without a session, as in an `attempt`."""
+    return any(name not in WITHOUT_SESSION for name, _ in settings)
 
 
 @contextmanager
