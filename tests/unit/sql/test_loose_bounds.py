@@ -32,11 +32,35 @@ def test_the_rows_are_those_of_a_scan(database, column):
         assert database.rows(query(column), (pattern,)) == database.rows(query("plain"), (pattern,)), pattern
 
 
+def test_other_patterns_find_the_rows_of_a_scan(database):
+    endings = ("", "$", "*", "?a", "+", "{0}", "|_", "(?#c)*", "(b)?", ".", "\\\\", "[ab]")
+    conditions = [f"{{}} ~ '^{start}{end}'" for start in ("a", "ab", "é_") for end in endings]
+    for condition in conditions + [f"starts_with({{}}, '{text}')" for text in TEXTS[:12]]:
+        query = f"SELECT plain FROM t WHERE {condition} ORDER BY 1"
+        assert database.rows(query.replace("{}", "up")) == database.rows(query.replace("{}", "plain")), condition
+
+
+def test_a_real_is_compared_with_doubles_as_in_a_scan():
+    database = SqlDatabase()
+    reals = "ARRAY['NaN', 'Infinity', '-Infinity', '3.4e38', '0', '-0', '1e-45', '0.1', '1.5', '-0.3', NULL]::real[]"
+    database.execute(f"CREATE TABLE t AS SELECT r, r AS plain FROM unnest({reals}) AS r")
+    database.execute("CREATE INDEX ON t (r)")
+    values = "SELECT r::float8 FROM t UNION ALL VALUES (0.1), (-0.3), (1e300), (-1e300), (1e-300), (-1e-300)"
+    for operator in ("<", "<=", "=", ">=", ">"):
+        query = f"SELECT (SELECT count(*) FROM t WHERE {{}} {operator} v) FROM ({values}) q (v)".format
+        assert "Index Cond" in str(database.rows(f"EXPLAIN {query('r')}"))
+        assert database.rows(query("r")) == database.rows(query("plain"))
+
+
 @pytest.mark.parametrize(
     ("condition", "has_range"),
     [
         ("up::text LIKE 'ab%'", True),
         ("down LIKE '!%a%' ESCAPE '!'", True),
+        ("up ~ '^ab.'", True),
+        ("starts_with(down, 'a%')", True),
+        ("up ~ 'ab'", False),
+        ("up ~* '^ab'", False),
         ("up LIKE '%ab'", False),
         ("up ILIKE 'ab%'", False),
         ("up NOT LIKE 'ab%'", False),

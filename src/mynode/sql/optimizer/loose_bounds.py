@@ -4,6 +4,7 @@
 |---|---|
 | `name LIKE 'ab%'` | a range; see `prefix_ranges` |
 | `at > now()`, where `at` is a TIMESTAMP or a DATE and so is cast for each row | `at >= earliest_local(now())` |
+| `weight > 1.5`, where `weight` is a REAL, likewise | `weight >= nearest_real(1.5)` |
 | `done`, `NOT done`, `done IS TRUE` | `done = true` or `done = false` |
 | `error IS NOT NULL`, if statistics show that it seldom holds | the range of all values |
 """
@@ -13,9 +14,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from datetime import UTC, date, datetime, timedelta
 from functools import cache
+from math import copysign, inf
 from typing import Final
 
-from mynode.base.sql_errors import SqlError
+from mynode.base.sql_errors import NumericOutOfRangeError, SqlError
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
@@ -26,10 +28,11 @@ from mynode.sql.optimizer.prefix_ranges import NARROW, prefix_range
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import Call, Constant, Expression, IsNull, IsTruth, Not
 from mynode.values.infinite_times import Infinite, infinite_timestamp
+from mynode.values.reals import to_real
 from mynode.values.time_zones import offset_at
-from mynode.values.types import BOOLEAN, DATE, TIMESTAMP, TIMESTAMPTZ, SqlType
+from mynode.values.types import BOOLEAN, DATE, FLOAT, REAL, TIMESTAMP, TIMESTAMPTZ, SqlType
 
-_WIDENED: Final = ((DATE, TIMESTAMP), (DATE, TIMESTAMPTZ), (TIMESTAMP, TIMESTAMPTZ))
+_WIDENED: Final = ((DATE, TIMESTAMP), (DATE, TIMESTAMPTZ), (TIMESTAMP, TIMESTAMPTZ), (REAL, FLOAT))
 _NEARBY: Final = tuple(timedelta(days) for days in range(-2, 3))
 
 
@@ -39,7 +42,7 @@ def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Ex
         match part:
             case Call():
                 yield from prefix_range(scan, keys, part)
-                yield from _of_time(keys, part)
+                yield from _of_cast(keys, part)
             case Not(IsNull(operand)) if operand in keys and has_statistics(scan):
                 if (column := known(operand, (scan,))) and 1 - column.statistics.values.null_share < NARROW:
                     yield Comparison(operand, IS_NOT_NULL, (), part)
@@ -49,7 +52,7 @@ def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Ex
                 yield Comparison(operand, "=", (Constant(operand is part, BOOLEAN),), part)
 
 
-def _of_time(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
+def _of_cast(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
     match comparison(condition):
         case Comparison(Call(cast, (key,)), operator, values) if key in keys and cast.routine is None:
             if (key.type, cast.result) in _WIDENED and cast.name == f"{CAST_SYMBOL}{cast.result}":
@@ -62,12 +65,21 @@ def _of_time(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison
 @cache
 def _bound(narrow: SqlType, wide: SqlType, sign: int) -> Function:
     """No value of the narrow type beyond the result is cast to the argument, or to its other side."""
+    if narrow is REAL:
+        return Function("nearest_real", (wide,), narrow, _nearest_real)
 
     def bound(time: datetime) -> date:
         local = _local(time, sign) if wide is TIMESTAMPTZ else time
         return local.date() if narrow is DATE else local
 
     return Function("earliest_local" if sign < 0 else "latest_local", (wide,), narrow, bound)
+
+
+def _nearest_real(number: float) -> float:
+    try:
+        return to_real(number)
+    except NumericOutOfRangeError:
+        return copysign(inf, number) if abs(number) > 1 else 0.0
 
 
 def _local(moment: datetime, sign: int) -> datetime:

@@ -1,6 +1,6 @@
-"""Finds the range of texts that can match a LIKE, for `loose_bounds`.
+"""Finds the range of texts that can match a pattern, for `loose_bounds`.
 
-    name LIKE 'ab_d%'    implies    name >= 'ab' AND name < 'ac'
+    name LIKE 'ab_d%'    name ~ '^ab.d'    starts_with(name, 'ab')    each implies    name >= 'ab' AND name < 'ac'
 
 A pattern in a parameter may have no prefix. So it gets a range only in the variants of the plan for which statistics
 show a narrow one (`execution.variants`).
@@ -8,8 +8,9 @@ show a narrow one (`execution.variants`).
 
 from __future__ import annotations
 
+import re
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from mynode.base.limits import MAX_KEY_BYTES
@@ -27,9 +28,11 @@ NARROW: Final = 0.05
 _LONGEST_PREFIX: Final = 100
 _LAST: Final = chr(sys.maxunicode)
 _OPERATORS: Final = (">=", "<")
+_ANCHORED: Final = re.compile(r"\^([\w /:@,=-]*)(?=[^*?{(]|\Z)")
+"""The literals at the start of a regular expression. A quantifier, even behind a comment, makes the last optional."""
 
 
-def _prefix(pattern: str, escape: str) -> str:
+def _like_prefix(pattern: str, escape: str) -> str:
     found, characters = "", iter(pattern[:_LONGEST_PREFIX])
     for character in characters:
         if character in "%_" and character != escape:
@@ -38,32 +41,50 @@ def _prefix(pattern: str, escape: str) -> str:
     return found
 
 
-def _after_prefix(pattern: str, escape: str) -> str:
+def _regexp_prefix(pattern: str) -> str:
+    found = None if "|" in pattern else _ANCHORED.match(pattern)
+    return "" if found is None else found[1][:_LONGEST_PREFIX]
+
+
+def _text_prefix(text: str) -> str:
+    return text[:_LONGEST_PREFIX]
+
+
+def _after(prefix: str) -> str:
     """A text after all those with the prefix that an index can have."""
-    prefix = _prefix(pattern, escape).rstrip(_LAST)
+    prefix = prefix.rstrip(_LAST)
     if not prefix:
         return _LAST * (MAX_KEY_BYTES // len(_LAST.encode()) + 1)
     return prefix[:-1] + ("\ue000" if prefix[-1] == "\ud7ff" else chr(ord(prefix[-1]) + 1))  # past the surrogates
 
 
-_BOUNDS: Final = (
-    Function("like_prefix", (TEXT, TEXT), TEXT, _prefix),
-    Function("after_like_prefix", (TEXT, TEXT), TEXT, _after_prefix),
-)
+def _bounds(kind: str, arguments: int, prefix: Callable[..., str]) -> tuple[Function, Function]:
+    types = (TEXT,) * arguments
+    return (
+        Function(f"{kind}_prefix", types, TEXT, prefix),
+        Function(f"after_{kind}_prefix", types, TEXT, lambda *pattern: _after(prefix(*pattern))),
+    )
+
+
+_BOUNDS: Final = {
+    "like": _bounds("like", 2, _like_prefix),
+    "~": _bounds("regexp", 1, _regexp_prefix),
+    "starts_with": _bounds("text", 1, _text_prefix),
+}
 
 
 def as_like(condition: Expression) -> Call | None:
-    """The condition, if it is a LIKE on plain texts whose pattern is the same for all rows."""
+    """The condition, if it matches plain texts with a pattern that is the same for all rows."""
     match condition:
-        case Call(Function(name="like", routine=None), (operand, *pattern)) if operand.type is TEXT:
+        case Call(Function(name=name, routine=None), (operand, *pattern)) if name in _BOUNDS and operand.type is TEXT:
             return condition if all(map(is_steady, pattern)) else None
     return None
 
 
 def prefix_range(scan: plan.Scan, keys: Sequence[Expression], condition: Expression) -> Iterator[Comparison]:
-    """Both ends of the range, if the condition is a LIKE on one of these keys."""
+    """Both ends of the range, if the condition has a pattern for one of these keys."""
     if (like := as_like(condition)) is not None and (operand := like.arguments[0]) in keys:
-        bounds = [folded(Call(function, like.arguments[1:])) for function in _BOUNDS]
+        bounds = [folded(Call(function, like.arguments[1:])) for function in _BOUNDS[like.function.name]]
         if _is_narrow(scan, operand, bounds):
             for operator, bound in zip(_OPERATORS, bounds, strict=True):
                 yield Comparison(operand, operator, (bound,), condition)
