@@ -1,8 +1,12 @@
 """A plan that hopes for an early end gives up when the wanted rows come last."""
 
+from collections import Counter
+from random import Random
+
 import pytest
 
 from mynode.mvcc.transaction import Transaction
+from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 
 ROWS = 6000
@@ -66,3 +70,44 @@ def test_no_query_with_effects_starts_again(database):
     database.execute("CREATE SEQUENCE s")
     sql = "SELECT nextval('s') UNION ALL (SELECT n FROM t WHERE late ORDER BY n LIMIT 1)"
     assert database.rows(sql) == [(1,), (5401,)]
+
+
+CONDITIONS = ("true", "a.late", "NOT a.late", "a.k < 9", "a.k > 80", "a.k IS NULL", "a.id % 50 = 0", "a.id < 0")
+JOINS = (
+    "",
+    "JOIN b ON b.id = a.k",
+    "JOIN b ON b.id = a.k AND b.late",
+    "LEFT JOIN b ON b.id = a.k AND b.late",
+    "JOIN a AS o ON o.k = a.id LEFT JOIN b ON b.id = o.k",
+)
+KEYS = ("a.id", "a.k", "a.k DESC", "a.x", "a.x DESC, a.k", "a.k, a.late", "a.id DESC")
+
+
+@pytest.mark.parametrize("partitions", [False, True])
+def test_a_page_is_the_start_of_the_whole_result(partitions, monkeypatch):
+    monkeypatch.setattr("mynode.sql.optimizer.bets._LEAST_ROWS", 1)
+    random, database = Random(1), SqlDatabase()
+    columns = "(id INT PRIMARY KEY, k INT, x NUMERIC, late BOOL)"
+    database.execute(f"CREATE TABLE a {columns} {'PARTITION BY HASH (id)' * partitions}")
+    for number in range(2 * partitions):
+        database.execute(f"CREATE TABLE a{number} PARTITION OF a FOR VALUES WITH (MODULUS 2, REMAINDER {number})")
+    database.execute("CREATE TABLE b AS SELECT n AS id, n > 300 AS late FROM generate_series(1, 400) AS n")
+    values = "n, nullif(n / 4, 7), round(n % 500, n % 3), n > 1200"
+    database.execute(f"INSERT INTO a SELECT {values} FROM generate_series(1, 1500) AS n")
+    for sql in ("ALTER TABLE b ADD PRIMARY KEY (id)", "CREATE INDEX ON a (k)", "CREATE INDEX ON a (x)", "ANALYZE"):
+        database.execute(sql)
+    for _ in range(150 if IS_SOAK else 15):
+        rows = f"FROM a {random.choice(JOINS)} WHERE {random.choice(CONDITIONS)}"
+        order, limit, offset = random.choice(KEYS), random.choice((0, 1, 3, 10)), random.choice((0, 0, 2))
+        keys = order.replace(" DESC", "")
+        for sql in (
+            f"SELECT {keys}, count(*), sum(a.id) {rows} GROUP BY {keys} ORDER BY {order}",
+            f"SELECT DISTINCT {keys} {rows} ORDER BY {order}",
+            f"SELECT {keys} {rows} ORDER BY {order}",
+        ):
+            page = database.rows(f"{sql} LIMIT {limit} OFFSET {offset}")
+            assert page == database.rows(sql)[offset : offset + limit], sql
+        everything, some = (Counter(database.rows(f"SELECT a.id {rows} {end}")) for end in ("", f"LIMIT {limit}"))
+        assert some <= everything
+        assert some.total() == min(limit, everything.total())
+        assert database.rows(f"SELECT EXISTS (SELECT {rows})") == [(bool(everything),)]

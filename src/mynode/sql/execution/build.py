@@ -494,7 +494,8 @@ class Builder:
             case plan.TiedLimit():
                 parts = (node.limit or _NO_ROW_COUNT, node.offset or _NO_ROW_COUNT)
                 key_of = Compiler(node.columns).keys(node.keys)
-                return operators.limited_with_ties(self.query(node.input), Compiler().values(parts), key_of)
+                limited = operators.limited_to_keys if node.is_dense else operators.limited_with_ties
+                return limited(self.query(node.input), Compiler().values(parts), key_of)
             case plan.Aggregation():
                 return self._aggregation(node)
             case plan.Windowed():

@@ -252,6 +252,23 @@ def limited_with_ties(
     return run
 
 
+def limited_to_keys(source: Batches, limit: Callable[[ExecutionContext], Row], key_of: RowsFunction) -> Batches:
+    """The rows of a sorted source that have one of its first keys. `limit` returns their number as its first value."""
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        most, seen, last = _row_count(limit(context)[0], "LIMIT"), 0, None
+        for batch in source(context):
+            for ordinal, key in enumerate(key_of(batch, context)):
+                if key != last:
+                    if seen == most:
+                        yield batch[:ordinal]
+                        return
+                    seen, last = seen + 1, key
+            yield batch
+
+    return run
+
+
 def _row_count(value: Value, word: str) -> int | None:
     if not isinstance(value, int):
         return None

@@ -68,6 +68,10 @@ def estimated_rows(node: plan.QueryNode) -> float:
             return _scanned(node)
         case plan.Filter():
             return _filtered(node)
+        case plan.TiedLimit(is_dense=True):
+            most = node.limit.value if isinstance(node.limit, Constant) else PAGE_ROWS
+            share = most / max(1, _groups(node.keys, node.input, 1)) if isinstance(most, int) else 1
+            return estimated_rows(node.input) * min(1, max(0, share))
         case plan.Project() | plan.TiedLimit() | plan.Apply():
             return estimated_rows(node.input)
         case plan.Sort(first=(Constant(value=int() as most), None)) | plan.Limit(limit=Constant(value=int() as most)):
@@ -307,7 +311,7 @@ def _different_in_column(column: PlanColumn, waiting: list[plan.QueryNode]) -> f
                 return different_values(key, node.input)
             case plan.Filter() | plan.Sort() | plan.Limit() | plan.Distinct() | plan.Apply() | plan.Windowed():
                 waiting.append(node.input)
-            case plan.Shared():
+            case plan.Shared() | plan.TiedLimit():
                 waiting.append(node.input)
             case plan.Join() | plan.LookupJoin():
                 waiting += (node.left, node.right)

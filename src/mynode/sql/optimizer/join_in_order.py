@@ -9,12 +9,16 @@
                           ...                                            Index Cond: (id = post.author_id)
 
 Look-ups keep the order of their left side, so the join stops after its rows. That is slow if few rows have a partner.
-So the rule needs statistics, and applies only if it costs less. DISTINCT keeps that order, too, also without a join.
+So the rule needs statistics, applies only if it costs less, and is one of the `bets`. Without ORDER BY, and in EXISTS,
+any table can be the first. DISTINCT keeps the order, too, also without a join. So does GROUP BY, in effect: its input
+ends after enough different sort keys, since each of them has at least one group.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
+from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet, rows_worth
@@ -22,6 +26,7 @@ from mynode.sql.optimizer.choose_joins import lookup_join
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.order_joins import collect_inner_joins
+from mynode.sql.optimizer.push_down_limits import first_rows
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.trial import final_cost
@@ -29,60 +34,132 @@ from mynode.sql.plan.expressions import (
     ColumnValue,
     Constant,
     Expression,
+    PlanColumn,
     columns_in,
     columns_of,
     conjunction,
     is_volatile,
     substitute,
 )
+from mynode.sql.plan.parts import outer_columns
 from mynode.values.types import BIGINT
+
+_ONE: Final = Constant(1, BIGINT)
+_KEEP_LEFT: Final = (*plan.ONE_SIDED, plan.JoinKind.LEFT)
+_MOST_TRIES: Final = 3
 
 
 def join_in_order(node: plan.QueryNode) -> plan.QueryNode:
     match node:
-        case plan.Limit(input=plan.Sort(input=plan.Join() as joins) as sort, limit=limit) if limit is not None:
-            ordered = _in_order(joins, sort, wanted_rows(limit, node.offset))
-            return node if ordered is None else replace(node, input=ordered)
-        case plan.Limit(input=plan.Sort(input=plan.Distinct(input=plan.Project() as chosen) as rows) as sort):
-            values: dict[Expression, Expression] = dict(
-                zip(map(ColumnValue, chosen.columns), chosen.values, strict=True)
-            )
-            if node.limit is None or any(map(is_volatile, chosen.values)):
-                return node
-            keys = tuple(replace(key, value=substitute(key.value, values.get)) for key in sort.keys)
-            if (first := known(keys[0].value, (chosen.input,))) is not None and first.statistics.is_skewed:
-                return node  # One of the first values may have most of the rows.
-            wanted = wanted_rows(node.limit, node.offset) * estimated_rows(chosen) / max(1, estimated_rows(rows))
-            ordered = _in_order(chosen.input, plan.Sort(chosen.input, keys), wanted)
-            return node if ordered is None else replace(node, input=plan.Distinct(replace(chosen, input=ordered)))
+        case plan.Limit(limit=limit) if limit is not None:
+            first = _first_rows(node, node.input, limit)
+            return node if first is None else replace(node, input=first)
+        case plan.Apply(question=plan.AnyRow(), subquery=plan.Project(input=plan.Join() as joins) as row):
+            first = None if outer_columns(joins) else _in_any_order(joins, plan.Limit(joins, _ONE, None), 1)
+            return node if first is None else replace(node, subquery=replace(row, input=first))
     return node
 
 
-def _in_order(joins: plan.QueryNode, sort: plan.Sort, wanted: float) -> plan.QueryNode | None:
-    inner: plan.QueryNode = joins
-    one_sided: list[plan.Join] = []
-    while isinstance(inner, plan.Join) and inner.kind in plan.ONE_SIDED:
-        one_sided.append(inner)
-        inner = inner.left
-    inputs, conditions = collect_inner_joins(inner)
-    used = columns_of(key.value for key in sort.keys)
-    first = next((each for each in inputs if used <= set(each.columns)), None)
-    scan = first.input if isinstance(first, plan.Filter) else first
-    if first is None or not isinstance(scan, plan.Scan) or not has_statistics(scan):
-        return None
-    part = UNEVEN * wanted / max(1, estimated_rows(joins))
-    if part >= 1:
+def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> plan.QueryNode | None:
+    """A better input for the limit, if there is one."""
+    wanted = wanted_rows(limit, node.offset)
+    match below:
+        case plan.Join():
+            return _in_any_order(below, node, wanted)
+        case plan.Sort(input=plan.Join() as joins):
+            return _in_order(joins, below.keys, below, wanted)
+        case plan.Sort(input=plan.Distinct(input=plan.Project() as chosen)):
+            keys = _keys_below(below, chosen.columns, chosen.values)
+            ordered = keys and _groups_in_order(chosen.input, keys, below, wanted)
+            return plan.Distinct(replace(chosen, input=ordered)) if ordered else None
+        case plan.Sort(input=plan.Aggregation(more_keys=()) as groups):
+            keys = _keys_below(below, groups.columns, groups.keys)
+            are_plain = all(isinstance(key.value, ColumnValue) for key in below.keys)  # 1.0 and 1.00 differ as texts.
+            if keys and are_plain and (ordered := _groups_in_order(groups.input, keys, below, wanted)):
+                ties = tuple(key.value for key in keys)
+                first = plan.TiedLimit(ordered, first_rows(limit, node.offset), None, ties, is_dense=True)
+                return replace(below, input=replace(groups, input=first))
+    return None
+
+
+def _keys_below(sort: plan.Sort, columns: Sequence[PlanColumn], values: Sequence[Expression]) -> Sequence[plan.SortKey]:
+    """The keys for the rows that are grouped by these values. Empty if they depend on anything else."""
+    known_values: dict[Expression, Expression] = dict(zip(map(ColumnValue, columns), values, strict=False))
+    if any(map(is_volatile, values)) or not columns_of(key.value for key in sort.keys) <= set(columns[: len(values)]):
+        return ()
+    return tuple(replace(key, value=substitute(key.value, known_values.get)) for key in sort.keys)
+
+
+def _groups_in_order(
+    rows: plan.QueryNode, keys: Sequence[plan.SortKey], sort: plan.Sort, wanted: float
+) -> plan.QueryNode | None:
+    """Like `_in_order`, for the rows of the first groups of the sort."""
+    if (first := known(keys[0].value, (rows,))) is not None and first.statistics.is_skewed:
+        return None  # One of the first values may have most of the rows.
+    runs = estimated_rows(plan.FirstOfEach(rows, tuple(key.value for key in keys)))
+    return _in_order(rows, keys, sort, wanted * estimated_rows(rows) / max(1, runs))
+
+
+def _in_order(
+    joins: plan.QueryNode, keys: Sequence[plan.SortKey], usual: plan.QueryNode, wanted: float
+) -> plan.QueryNode | None:
+    """The joined rows in the order of the keys, if so many of them cost less than the `usual` plan."""
+    used = columns_of(key.value for key in keys)
+    first = next((each for each, _ in _tables(joins) if used <= set(each.columns)), None)
+    if first is None or (part := _part(joins, wanted)) >= 1:
         return None
     needed = Constant(round(part / UNEVEN * estimated_rows(first)), BIGINT)
-    start = sort_by_index(plan.Sort(first, sort.keys, (needed, None)))
-    if isinstance(start, plan.Sort):
+    start = sort_by_index(plan.Sort(first, tuple(keys), (needed, None)))
+    return None if isinstance(start, plan.Sort) else _if_cheaper(_beginning_with(joins, first, start), part, usual)
+
+
+def _in_any_order(joins: plan.Join, usual: plan.QueryNode, wanted: float) -> plan.QueryNode | None:
+    """Likewise without an order. It begins with a table that has a strict filter, if the others can be looked up."""
+    tables = _tables(joins)
+    if not tables or (part := _part(joins, wanted)) >= 1:
         return None
+    plans = (_beginning_with(joins, first, first) for first, _ in sorted(tables, key=_kept_share)[:_MOST_TRIES])
+    return _if_cheaper(next((each for each in plans if each is not None), None), part, usual)
+
+
+def _part(joins: plan.QueryNode, wanted: float) -> float:
+    return UNEVEN * wanted / max(1, estimated_rows(joins))
+
+
+def _if_cheaper(joined: plan.QueryNode | None, part: float, usual: plan.QueryNode) -> plan.QueryNode | None:
+    if joined is None or cost_of(joined) * part >= (usual_cost := final_cost(usual)):
+        return None
+    return bet(joined, rows_worth(joined, usual_cost))
+
+
+def _split(joins: plan.QueryNode) -> tuple[plan.QueryNode, list[plan.Join]]:
+    """The inner joins, and the other joins above them from the top down."""
+    others: list[plan.Join] = []
+    while isinstance(joins, plan.Join) and joins.kind in _KEEP_LEFT:
+        others.append(joins)
+        joins = joins.left
+    return joins, others
+
+
+def _tables(joins: plan.QueryNode) -> list[tuple[plan.QueryNode, plan.Scan]]:
+    """The inputs with which the joins can begin, with their scans: tables with statistics, perhaps filtered."""
+    inputs, _ = collect_inner_joins(_split(joins)[0])
+    scans = ((each, each.input if isinstance(each, plan.Filter) else each) for each in inputs)
+    return [(each, scan) for each, scan in scans if isinstance(scan, plan.Scan) and has_statistics(scan)]
+
+
+def _kept_share(table: tuple[plan.QueryNode, plan.Scan]) -> float:
+    return estimated_rows(table[0]) / max(1, table[1].table_rows)
+
+
+def _beginning_with(joins: plan.QueryNode, first: plan.QueryNode, start: plan.QueryNode) -> plan.QueryNode | None:
+    """The joins as look-ups from `start`, which replaces the input `first`. None if an index is missing."""
+    inner, others = _split(joins)
+    inputs, conditions = collect_inner_joins(inner)
     joined = _looked_up(start, [each for each in inputs if each is not first], conditions)
-    for join in reversed(one_sided):
+    for join in reversed(others):
         joined = joined and _joined(replace(join, left=joined))
-    if joined is None or cost_of(joined) * part >= (sorted_cost := final_cost(sort)):
-        return None
-    return bet(joined, rows_worth(joined, sorted_cost))
+    return joined
 
 
 def _looked_up(

@@ -73,7 +73,7 @@ def _first_row(node: plan.QueryNode, call: AggregateCall) -> plan.Limit | None:
                 return None
             filtered = replace(below, input=ordered)
             chosen = filtered if scan.path else bet(filtered, rows_worth(filtered, cost_of(below)))
-            return chosen and plan.Limit(chosen, _ONE, None)
+            return None if chosen is None else plan.Limit(chosen, _ONE, None)
     return None
 
 

@@ -331,7 +331,7 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
             parts = (("Limit", node.limit), ("Offset", node.offset))
             said = [f"{word}: {describe(part)}" for word, part in parts if part is not None]
             if isinstance(node, plan.TiedLimit):
-                said.append(f"Ties: {describe_list(node.keys)}")
+                said.append(f"{'Different Values' if node.is_dense else 'Ties'}: {describe_list(node.keys)}")
             return _Shown("Limit", tuple(said), (_shown(node.input, measures),))
         case plan.Aggregation():
             title = "Hash Aggregate" if node.keys else "Aggregate"

@@ -267,11 +267,16 @@ class Limit(_SameColumns):
 
 
 class TiedLimit(_SameColumns):
-    """FETCH ... WITH TIES: a `Limit` that also returns the following rows that equal its last one in the keys."""
+    """FETCH ... WITH TIES: a `Limit` that also returns the following rows that equal its last one in the keys.
+
+    Attributes:
+        is_dense: rows that tie count as one. There is no offset then.
+    """
 
     limit: Expression | None
     offset: Expression | None
     keys: tuple[Expression, ...]
+    is_dense: bool = False
 
 
 class Aggregation(Frozen):
