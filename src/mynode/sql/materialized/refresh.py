@@ -26,7 +26,7 @@ from mynode.mvcc.locks import EXCLUSIVE
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.catalog import current_table, discard, put_table
 from mynode.relation.keys import row_prefix
-from mynode.relation.roles import DEFINER, identity, role_with, use_identity
+from mynode.relation.roles import role_with
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
@@ -39,6 +39,7 @@ from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.execution.spool import Spool
 from mynode.sql.materialized.syntax import Refresh
 from mynode.sql.planning.queries import QueryPlanner
+from mynode.sql.routines.settings import as_owner
 from mynode.sql.syntax import ast
 from mynode.values.types import Row
 
@@ -93,14 +94,10 @@ def _replace(old: Table, new: Table, context: ExecutionContext) -> None:
 
 
 def _run_query(table: Table, take: Callable[[list[Row]], None], context: ExecutionContext) -> None:
-    caller = identity()
     owner = role_with(context.unrecorded_catalog().roles, table.owner) or unreachable("an owner exists")
-    use_identity(caller._replace(role=owner.name, login_id=DEFINER))
-    try:
+    with as_owner(owner.name):
         for batch in run_nested("", ast.QueryOfMaterialized(ast.TableName(table.schema, table.name, 0), 0), context):
             take(batch)
-    finally:
-        use_identity(caller)
     if current_table(context.transaction, table.key) != table:
         raise ObjectInUseError(f'materialized view "{table.name}" was changed by its own query')
 
