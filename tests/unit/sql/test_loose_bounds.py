@@ -6,6 +6,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
+from mynode.base.sql_errors import InvalidRegularExpressionError
 from mynode.values.time_zones import use_session_zone
 from tests.support.sql_database import SqlDatabase
 
@@ -38,6 +39,12 @@ def test_other_patterns_find_the_rows_of_a_scan(database):
     for condition in conditions + [f"starts_with({{}}, '{text}')" for text in TEXTS[:12]]:
         query = f"SELECT plain FROM t WHERE {condition} ORDER BY 1"
         assert database.rows(query.replace("{}", "up")) == database.rows(query.replace("{}", "plain")), condition
+
+
+def test_an_invalid_pattern_is_an_error_without_rows(database):
+    for pattern, parameters in (("'^zzz+('", ()), ("$1", ("^zzz+(",))):
+        with pytest.raises(InvalidRegularExpressionError):
+            database.rows(f"SELECT plain FROM t WHERE up ~ {pattern}", parameters)
 
 
 def test_a_real_is_compared_with_doubles_as_in_a_scan():

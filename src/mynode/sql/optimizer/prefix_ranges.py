@@ -11,9 +11,10 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from mynode.base.limits import MAX_KEY_BYTES
+from mynode.base.process.imports import LateModule
 from mynode.sql import plan
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import Comparison
@@ -22,6 +23,11 @@ from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import Call, Constant, Expression, is_steady
 from mynode.values.types import TEXT
+
+if TYPE_CHECKING:
+    from mynode.sql.functions import regular_expressions
+else:
+    regular_expressions = LateModule("mynode.sql.functions.regular_expressions", "regular expressions")
 
 NARROW: Final = 0.05
 """A range with a greater share of the rows is not worth a variant of the plan."""
@@ -42,6 +48,7 @@ def _like_prefix(pattern: str, escape: str) -> str:
 
 
 def _regexp_prefix(pattern: str) -> str:
+    regular_expressions.matches("", pattern)  # An invalid pattern is an error even if no row has its prefix.
     found = None if "|" in pattern else _ANCHORED.match(pattern)
     return "" if found is None else found[1][:_LONGEST_PREFIX]
 
