@@ -392,6 +392,13 @@ SHORT_TYPES: Final = frozenset((BOOLEAN, *INTEGERS, REAL, FLOAT, DATE, TIMESTAMP
 WITH_NAN: Final = frozenset((REAL, FLOAT, NUMERIC))
 """The types with the value NaN, for which Python's comparisons differ from those of SQL."""
 
+
+def holds_nan(type_: SqlType) -> bool:
+    """Whether a value can be NaN, or have it as an element or a field."""
+    value = type_.element or type_
+    return value in WITH_NAN or any(holds_nan(entry) for _, entry in value.fields)
+
+
 _NAMES: Final = {
     BOOLEAN: ("BOOLEAN", "BOOL"),
     SMALLINT: ("SMALLINT", "INT2"),

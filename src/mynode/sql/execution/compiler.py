@@ -34,7 +34,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.values.compare import AFTER_TEXTS, LONG_KEY_CHARS, order_key_for
-from mynode.values.types import INTEGERS, SHORT_TYPES, TEXT, VARCHAR, WITH_NAN, Row, Value, is_comparable
+from mynode.values.types import INTEGERS, SHORT_TYPES, TEXT, VARCHAR, WITH_NAN, Row, Value, holds_nan, is_comparable
 
 RowsFunction: TypeAlias = Callable[[Sequence[Row], Context], list[Row]]
 """Computes new rows from a batch of rows."""
@@ -138,10 +138,10 @@ class Compiler:
         for value in values:
             if not is_comparable(value.type):
                 raise UndefinedFunctionError(f"could not identify an equality operator for type {value.type}")
-        if not any(value.type in WITH_NAN for value in values):
+        if not any(holds_nan(value.type) for value in values):
             return self._source.row(values)
         texts = [(value, self._source.value(value).text) for value in values]
-        parts = [f"canonical({text})" if value.type in WITH_NAN else text for value, text in texts]
+        parts = [f"canonical({text})" if holds_nan(value.type) else text for value, text in texts]
         return f"({self._source.listed(parts)})"
 
     def groups(self, values: Sequence[Expression]) -> Callable[[Sequence[Row], Context], dict[Row, list[Row]]]:
@@ -188,7 +188,7 @@ class Compiler:
         """Like `keys`, but the key is None if a value is NULL, and a single value is its own key."""
         codes = [self._source.value(value) for value in values]
         parts = [
-            f"canonical({code.text})" if value.type in WITH_NAN else code.text
+            f"canonical({code.text})" if holds_nan(value.type) else code.text
             for value, code in zip(values, codes, strict=True)
         ]
         row = parts[0] if len(parts) == 1 else f"({self._source.listed(parts)})"

@@ -34,6 +34,7 @@ from mynode.sql.execution.runtime import (
     Members,
     canonical,
     first_branch,
+    has_nan,
     in_list,
     is_distinct,
     large,
@@ -69,7 +70,7 @@ from mynode.sql.plan.expressions import (
     is_steady,
 )
 from mynode.values.compare import LongKey
-from mynode.values.types import BOOLEAN, BYTEA, TEXTS, WITH_NAN, Value
+from mynode.values.types import BOOLEAN, BYTEA, TEXTS, Value, holds_nan
 
 _LONGEST_LITERAL: Final = 100
 """Longer constants become global variables."""
@@ -311,7 +312,7 @@ class PythonSource:
 
     def _in_list(self, expression: InList) -> _Code:
         """Many items that do not depend on the row become a set. Other items are compared one by one."""
-        operand, with_nan = self.value(expression.operand), expression.operand.type in WITH_NAN
+        operand, with_nan = self.value(expression.operand), holds_nan(expression.operand.type)
         steady = [item for item in expression.items if is_steady(item)]
         if len(steady) <= _FEW_ITEMS:
             texts = [self.value(item).text for item in expression.items]
@@ -410,7 +411,7 @@ class PythonSource:
             case IsTruth():
                 found = self.test(expression.operand, expression.truth)
                 return found if wanted else f"(not {found})"
-            case InList() if all(isinstance(item, Constant) and item.value == item.value for item in expression.items):
+            case InList() if all(isinstance(item, Constant) and not has_nan(item.value) for item in expression.items):
                 return self._test_in_constants(expression, wanted)
             case Call() if expression.function.strict and not expression.function.nullable:
                 return self._test_call(expression, wanted)

@@ -221,13 +221,4 @@ class Backlog(Struct, eq=False):
 def _unpickled(data: bytes) -> list[Any]:
     items: list[Any] = pickle.loads(data)
     has_nan = not _WITH_NANS.isdisjoint(map(type, items)) and any(map(data.__contains__, _PICKLED_NANS))
-    return list(map(_with_canonical_nans, items)) if has_nan else items
-
-
-def _with_canonical_nans(item: Any) -> Any:
-    """Dicts and sets find a NaN only by its identity, which pickling loses."""
-    if type(item) is tuple or type(item) is list:
-        return type(item)(map(_with_canonical_nans, item))
-    if isinstance(item, Record):
-        return Record(item.names, _with_canonical_nans(item.values))
-    return canonical(item)
+    return list(map(canonical, items)) if has_nan else items  # Pickling loses their identity.
