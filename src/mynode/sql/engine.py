@@ -502,6 +502,7 @@ def _plan(
     try:
         bound = with_computed_paths(Planner(tables, parameters).statement(parsed.ast))
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
+        knowledge.can_restart = bool(knowledge.statistics) and _can_restart(bound, tables)
         node = _optimized(bound, tables, knowledge, without_rule)
         new_builder = partial(
             Builder,
@@ -511,7 +512,7 @@ def _plan(
         )
         builder = new_builder()
         variant = partial(_variant, without_rule, new_builder, tables)
-        execute = _with_fallback(builder.statement(node), node, tables, knowledge, partial(variant, bound))
+        execute = _with_fallback(builder.statement(node), node, knowledge, partial(variant, bound))
         execute = _by_shares(execute, bound, knowledge, variant)
         if parameters.count and "null" in parsed.text.lower() and (tests := null_tests(bound)):
             knowledge.is_used = True  # by the variants
@@ -596,22 +597,25 @@ def _variant(
     try:
         node = _optimized(bound, tables, knowledge, without_rule)
         again = partial(_variant, without_rule, new_builder, tables, bound)
-        return _with_fallback(new_builder().statement(node), node, tables, knowledge, again)
+        return _with_fallback(new_builder().statement(node), node, knowledge, again)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     finally:
         CALLED.reset(token)
 
 
+def _can_restart(bound: plan.Plan, tables: TableNames) -> bool:
+    query = bound.plan if isinstance(bound, plan.Explain) else bound
+    return isinstance(query, plan.Select) and not tables.locked and not is_volatile_plan(query.input)
+
+
 def _with_fallback(
-    execute: Execute, node: plan.Plan, tables: TableNames, knowledge: Knowledge, again: Callable[[Knowledge], Execute]
+    execute: Execute, node: plan.Plan, knowledge: Knowledge, again: Callable[[Knowledge], Execute]
 ) -> Execute:
     """With a second plan, if a query makes a bet (`optimizer.bets`) and can start again."""
-    if not isinstance(node, plan.Select) or not knowledge.is_used or tables.locked:
+    if not isinstance(node, plan.Select) or not knowledge.is_used or not knowledge.can_restart:
         return execute
     if not any(isinstance(part, plan.Scan) and part.stake for part in nodes(node.input)):
-        return execute
-    if is_volatile_plan(node.input):
         return execute
     return hedged(execute, knowledge, cache(lambda: again(knowledge.without_bets())))
 

@@ -72,6 +72,38 @@ def test_no_query_with_effects_starts_again(database):
     assert database.rows(sql) == [(1,), (5401,)]
 
 
+@pytest.mark.parametrize(
+    "page",
+    [
+        "SELECT n FROM t JOIN owner AS o ON o.id = owner WHERE late AND NOT is_new {} LIMIT 1",
+        "SELECT count(*) FROM t WHERE late {} GROUP BY n ORDER BY n LIMIT 1",
+    ],
+)
+def test_quick_plans_make_only_bets_that_they_can_give_up(database, page):
+    def plan(sql):
+        return str(database.rows(f"EXPLAIN {sql}"))
+
+    marks = ("Nested Loop", "Different")
+    assert any(mark in plan(page.format("")) for mark in marks)
+    for sql in (
+        f"INSERT INTO owner {page.format('')}",
+        f"SELECT random(), ({page.format('')})",
+        f"SELECT ({page.format('AND n <> x')}) FROM generate_series(1, 3) AS x",
+    ):
+        assert not any(mark in plan(sql) for mark in marks), sql
+
+
+def test_a_long_page_in_parameters_gets_its_own_plan(database):
+    sql = "SELECT n FROM t JOIN owner AS o ON o.id = owner ORDER BY n LIMIT $1 OFFSET $2"
+    rows, count = fetched(database, sql, (2, 0))
+    assert rows == [(1,), (2,)]
+    assert count < 100
+    for parameters, length in (((2, 5000), 2), ((None, 0), ROWS)):
+        rows, count = fetched(database, sql, parameters)
+        assert len(rows) == length
+        assert count < 100
+
+
 CONDITIONS = ("true", "a.late", "NOT a.late", "a.k < 9", "a.k > 80", "a.k IS NULL", "a.id % 50 = 0", "a.id < 0")
 JOINS = (
     "",

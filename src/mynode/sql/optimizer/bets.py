@@ -47,6 +47,13 @@ def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
     return staked(ordered)
 
 
+def is_hedged(ordered: plan.QueryNode) -> bool:
+    """Whether the statement can give up this plan."""
+    scan = _first_scan(ordered)
+    can_restart = isinstance(scan, plan.Scan) and scan.knowledge is not None and scan.knowledge.can_restart
+    return can_restart and not outer_columns(ordered)
+
+
 def _first_scan(node: plan.QueryNode) -> plan.QueryNode:
     while below := inputs(node):
         node = below[0]

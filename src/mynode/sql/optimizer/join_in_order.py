@@ -11,7 +11,8 @@
 Look-ups keep the order of their left side, so the join stops after its rows. That is slow if few rows have a partner.
 So the rule needs statistics, applies only if it costs less, and is one of the `bets`. Without ORDER BY, and in EXISTS,
 any table can be the first. DISTINCT keeps the order, too, also without a join. So does GROUP BY, in effect: its input
-ends after enough different sort keys, since each of them has at least one group.
+ends after enough different sort keys, since each of them has at least one group. A join without an order and a grouping
+are quick anyway. So they make the bet only if the statement can give it up.
 """
 
 from __future__ import annotations
@@ -21,13 +22,13 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.bets import bet, rows_worth
+from mynode.sql.optimizer.bets import bet, is_hedged, rows_worth
 from mynode.sql.optimizer.choose_joins import lookup_join
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.order_joins import collect_inner_joins
 from mynode.sql.optimizer.push_down_limits import first_rows
-from mynode.sql.optimizer.selectivity import known
+from mynode.sql.optimizer.selectivity import are_known_at_start, known
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.plan.expressions import (
@@ -41,7 +42,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     substitute,
 )
-from mynode.sql.plan.parts import outer_columns
+from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
@@ -55,31 +56,43 @@ def join_in_order(node: plan.QueryNode) -> plan.QueryNode:
             first = _first_rows(node, node.input, limit)
             return node if first is None else replace(node, input=first)
         case plan.Apply(question=plan.AnyRow(), subquery=plan.Project(input=plan.Join() as joins) as row):
-            first = None if outer_columns(joins) else _in_any_order(joins, plan.Limit(joins, _ONE, None), 1)
+            first = _in_any_order(joins, plan.Limit(joins, _ONE, None), 1) if is_hedged(joins) else None
             return node if first is None else replace(node, subquery=replace(row, input=first))
     return node
 
 
 def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> plan.QueryNode | None:
     """A better input for the limit, if there is one."""
-    wanted = wanted_rows(limit, node.offset)
+    counts = (limit,) if node.offset is None else (limit, node.offset)
     match below:
-        case plan.Join():
-            return _in_any_order(below, node, wanted)
+        case plan.Join() if is_hedged(below):
+            return _in_any_order(below, node, _wanted(counts, below))
         case plan.Sort(input=plan.Join() as joins):
-            return _in_order(joins, below.keys, below, wanted)
+            return _in_order(joins, below.keys, below, _wanted(counts, joins))
         case plan.Sort(input=plan.Distinct(input=plan.Project() as chosen)):
             keys = _keys_below(below, chosen.columns, chosen.values)
-            ordered = keys and _groups_in_order(chosen.input, keys, below, wanted)
+            ordered = keys and _groups_in_order(chosen.input, keys, below, _wanted(counts, chosen.input))
             return plan.Distinct(replace(chosen, input=ordered)) if ordered else None
-        case plan.Sort(input=plan.Aggregation(more_keys=()) as groups):
+        case plan.Sort(input=plan.Aggregation(more_keys=()) as groups) if is_hedged(groups):
             keys = _keys_below(below, groups.columns, groups.keys)
             are_plain = all(isinstance(key.value, ColumnValue) for key in below.keys)  # 1.0 and 1.00 differ as texts.
-            if keys and are_plain and (ordered := _groups_in_order(groups.input, keys, below, wanted)):
+            if not keys or not are_plain:
+                return None
+            if ordered := _groups_in_order(groups.input, keys, below, _wanted(counts, groups.input)):
                 ties = tuple(key.value for key in keys)
                 first = plan.TiedLimit(ordered, first_rows(limit, node.offset), None, ties, is_dense=True)
                 return replace(below, input=replace(groups, input=first))
     return None
+
+
+def _wanted(counts: tuple[Expression, ...], joins: plan.QueryNode) -> float:
+    """The sum of a LIMIT and its OFFSET. If they are parameters, the plan gets variants for their values."""
+    are_open = not all(isinstance(each, Constant) for each in counts) and are_known_at_start(counts)
+    if are_open and (tables := _tables(joins)) and (knowledge := tables[0][1].knowledge) is not None:
+        knowledge.asked[test := PageTest(counts)] = None
+        if test in knowledge.assumed:
+            return knowledge.assumed[test] * MOST_PAGE_ROWS
+    return wanted_rows(*counts)
 
 
 def _keys_below(sort: plan.Sort, columns: Sequence[PlanColumn], values: Sequence[Expression]) -> Sequence[plan.SortKey]:

@@ -23,6 +23,8 @@ from mynode.values.types import Value
 
 _BEYOND_LONG_VALUE: Final = 0.1
 """The share assumed for a range whose bound would take too long to encode."""
+MOST_PAGE_ROWS: Final = 4**12
+_LEAST_PAGE_ROWS: Final = 16
 
 
 class ValueTest(Frozen):
@@ -67,7 +69,18 @@ class SearchTest:
     estimate: Callable[..., float] = field(compare=False)
 
 
-Test: TypeAlias = ValueTest | SearchTest
+class PageTest(Frozen):
+    """A LIMIT and its OFFSET, if it has one. Their sum counts as a share of `MOST_PAGE_ROWS`."""
+
+    values: tuple[Expression, ...]
+
+    def share(self, values: Sequence[Value]) -> float:
+        """The share for these values. A LIMIT of NULL means all rows."""
+        rows = sum(value for value in values if isinstance(value, int))
+        return 1.0 if values[0] is None else min(1.0, max(_LEAST_PAGE_ROWS, rows) / MOST_PAGE_ROWS)
+
+
+Test: TypeAlias = ValueTest | SearchTest | PageTest
 
 
 class Knowledge:
@@ -79,9 +92,10 @@ class Knowledge:
         is_used: whether any estimate was made.
         computed: a cache for shares that take long to compute.
         may_bet: whether the plan may hope for an early end; see `optimizer.bets`.
+        can_restart: whether the statement has no effects, so that it can start again after a lost bet.
     """
 
-    __slots__ = ("asked", "assumed", "computed", "is_used", "may_bet", "rows", "statistics")
+    __slots__ = ("asked", "assumed", "can_restart", "computed", "is_used", "may_bet", "rows", "statistics")
 
     def __init__(self, rows: Mapping[int, float], statistics: Mapping[int, TableStatistics]) -> None:
         self.rows = rows
@@ -90,6 +104,7 @@ class Knowledge:
         self.asked: dict[Test, None] = {}
         self.is_used = False
         self.may_bet = True
+        self.can_restart = False
         self.computed: dict[object, float | None] = {}
 
     def of_partition(self, parent: Table, partition: Table) -> Knowledge:
@@ -104,7 +119,7 @@ class Knowledge:
     def assuming(self, shares: Mapping[Test, float]) -> Knowledge:
         """The same knowledge with an empty log, for another variant of the plan."""
         other = Knowledge(self.rows, self.statistics)
-        other.assumed, other.computed = shares, self.computed
+        other.assumed, other.computed, other.can_restart = shares, self.computed, self.can_restart
         return other
 
     def without_bets(self) -> Knowledge:
