@@ -155,7 +155,7 @@ def test_a_scan_can_replace_lookups(loaded, monkeypatch, sql):
     assert "Nested Loop" in str(loaded.rows(f"EXPLAIN {sql}"))
     expected = Counter(answer(twin(loaded), sql))
     for lookup_us in (0, 1e9):
-        monkeypatch.setattr("mynode.sql.execution.vectors.joins._LOOKUP_US", lookup_us)
+        monkeypatch.setattr("mynode.sql.execution.vectors.choice._LOOKUP_US", lookup_us)
         with vectors_everywhere():
             assert Counter(answer(twin(loaded), sql)) == expected
 
@@ -171,6 +171,33 @@ def test_lookups_that_find_many_rows_become_a_scan(decodings, monkeypatch):
     assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
     assert database.rows(sql) == [(400,)]
     assert sum(decodings) == 2 + 1000
+
+
+@pytest.mark.parametrize(
+    "rest",
+    [
+        "SELECT a.id, b.n FROM a JOIN b ON b.id = a.k WHERE",
+        "SELECT a.id, b.id FROM a LEFT JOIN b ON b.n = a.k AND b.id % 3 = 0 WHERE",
+        "SELECT a.id FROM a WHERE EXISTS (SELECT FROM b WHERE b.n = a.k AND b.id > a.id) AND",
+        "SELECT a.id FROM a WHERE NOT EXISTS (SELECT FROM b WHERE b.id = a.k) AND",
+    ],
+)
+def test_lookups_that_were_not_expected_become_a_scan(decodings, monkeypatch, rest):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE a AS SELECT n id, n same, nullif(n * 7 % 4000, 7) k FROM generate_series(1, 900) n")
+    database.execute("CREATE TABLE b (id INT PRIMARY KEY, n INT UNIQUE)")
+    database.execute("INSERT INTO b SELECT n, 3001 - n FROM generate_series(1, 3000) n")
+    database.execute("ANALYZE")
+    sql = f"{rest} a.id = a.same AND a.id + 1 = a.same + 1"
+    assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
+    expected = twin(database).rows(sql)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 1_000)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice._FEW_LOOKUPS", 300)
+    assert database.rows(f"{sql} LIMIT 600") == expected[:600]
+    assert database.run(Transaction(database.view), sql).rows == expected
+    assert not decodings
+    assert database.rows(sql) == expected
+    assert sum(decodings) == 3000
 
 
 @pytest.fixture

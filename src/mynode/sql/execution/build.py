@@ -64,7 +64,7 @@ from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
 from mynode.sql.execution.sort import SortPass, sorted_rows
 from mynode.sql.execution.variants import staked
-from mynode.sql.execution.vectors.choice import chosen_parts, if_large, is_large, picked_columns
+from mynode.sql.execution.vectors.choice import chosen_parts, if_large, is_large, picked_columns, until_many
 from mynode.sql.execution.with_changes import Step, as_before, checking_unique, merged, with_changes
 from mynode.sql.execution.with_queries import shared
 from mynode.sql.functions.function import Aggregate
@@ -83,7 +83,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     is_volatile,
 )
-from mynode.sql.plan.parts import inputs, is_volatile_plan, looked_up, outer_columns, scans_read_whole
+from mynode.sql.plan.parts import inputs, is_volatile_plan, looked_up, nodes_read_whole, outer_columns
 from mynode.sql.syntax.ast.windows import FrameMode
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
@@ -138,7 +138,7 @@ class Builder:
         self._chosen: dict[int, list[plan.Scan]] = {}
         """The nodes that may run on vectors, by `id()`, with their large scans."""
         self._read_whole: set[int] = set()
-        """The scans of a query that will run to their end, by `id()`."""
+        """The nodes of a query that will run to their end, by `id()`."""
         self._among_changes = self._in_merge = False
         self._is_deep = False
         self._keeps_rows = False
@@ -164,7 +164,7 @@ class Builder:
         if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
             return self._row_by_row(node)
         if isinstance(node, plan.Select | plan.Update | plan.Delete):
-            self._read_whole.update(map(id, scans_read_whole(node.input)))
+            self._read_whole.update(map(id, nodes_read_whole(node.input)))
         match node:
             case plan.Select():
                 at_once = self._at_once(node.input)
@@ -503,13 +503,7 @@ class Builder:
             case plan.Join():
                 return self._join(node)
             case plan.LookupJoin():
-                return lookup_joined(
-                    self.query(node.left),
-                    self.query(node.right),
-                    [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns)],
-                    len(node.right.columns),
-                    node.kind,
-                )
+                return self._lookup_join(node)
             case plan.Apply():
                 return self._apply(node)
             case plan.SetOperation():
@@ -589,6 +583,14 @@ class Builder:
             limit, offset = node.first
             first = Compiler().values((limit, offset or _NO_ROW_COUNT))
         return sorted_rows(self.query(node.input), _sort_passes(node.keys, node.input.columns), first)
+
+    def _lookup_join(self, node: plan.LookupJoin) -> Batches:
+        left, used = self.query(node.left), outer_columns(node.right)
+        bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
+        by_rows = lookup_joined(self.query(node.right), bindings, len(node.right.columns), node.kind)
+        by_vectors = cache(lambda: vectors.joining_rows(node, self._fresh()))
+        may_change = id(node) in self._read_whole and not self.uses_routines
+        return until_many(node, left, by_rows, by_vectors if may_change else None)
 
     def _join(self, node: plan.Join) -> Batches:
         if node.kind is plan.JoinKind.INNER:

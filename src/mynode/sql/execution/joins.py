@@ -328,9 +328,11 @@ def _many(found: Iterable[tuple[Row, Partners]], make: PairsFunction, context: E
     yield make(waiting, context)
 
 
-def lookup_joined(
-    left: Batches, right: Batches, bindings: Sequence[tuple[int, int]], right_width: int, kind: JoinKind
-) -> Batches:
+Joining: TypeAlias = Callable[[Iterable[list[Row]], ExecutionContext], Iterator[list[Row]]]
+"""A join that is given the batches of its left side."""
+
+
+def lookup_joined(right: Batches, bindings: Sequence[tuple[int, int]], right_width: int, kind: JoinKind) -> Joining:
     """A join that runs its right side for each row of the left side.
 
     Args:
@@ -338,14 +340,14 @@ def lookup_joined(
     """
     nulls = (None,) * right_width
 
-    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+    def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
         outer = context.outer
 
         def bind(row: Row) -> None:
             for column_id, ordinal in bindings:
                 outer[column_id] = row[ordinal]
 
-        for batch in left(context):
+        for batch in left:
             joined: list[Row] = []
             for row in batch:
                 bind(row)

@@ -120,12 +120,12 @@ def are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, boo
     return is_read_whole, is_read_whole
 
 
-def scans_read_whole(top: plan.QueryNode) -> Iterator[plan.Scan]:
-    """The scans of which all rows are read, if those of `top` are."""
+def nodes_read_whole(top: plan.QueryNode) -> Iterator[plan.QueryNode]:
+    """The nodes of which all rows are read, if those of `top` are."""
     waiting = [(top, True)]
     while waiting:
         node, is_read_whole = waiting.pop()
-        if is_read_whole and isinstance(node, plan.Scan):
+        if is_read_whole:
             yield node
         waiting += zip(inputs(node), are_read_whole(node, is_read_whole), strict=False)
 

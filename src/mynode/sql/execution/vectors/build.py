@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from functools import cache
 from itertools import repeat
@@ -17,7 +17,7 @@ from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.analyze import B, Source
 from mynode.sql.execution.context import Batches, ExecutionContext
-from mynode.sql.execution.joins import lookup_joined
+from mynode.sql.execution.joins import Joining, lookup_joined
 from mynode.sql.execution.operators import behind
 from mynode.sql.execution.scan import Limits
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
@@ -27,7 +27,6 @@ from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
 from mynode.sql.execution.vectors.scan import ColumnScan
-from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.plan.expressions import (
     AggregateCall,
     ColumnValue,
@@ -66,6 +65,12 @@ def as_rows(node: plan.QueryNode, builder: RowBuilder) -> Batches:
     """An operator on rows for a node with a vector form. Columns that nothing uses are NULL."""
     source = _Builder(builder).operator(node, _used(node))
     return lambda context: _rows(source(context), node.columns)
+
+
+def joining_rows(node: plan.LookupJoin, builder: RowBuilder) -> Joining:
+    """Like `as_rows`, for a join whose left side has already begun to return rows."""
+    join, columns = _Builder(builder).lookup_join(node, _used(node))
+    return lambda left, context: _rows(join(_from_rows(left, node.left.columns, columns), context), node.columns)
 
 
 def _used(node: plan.QueryNode) -> set[PlanColumn]:
@@ -145,7 +150,9 @@ class _Builder:
                 left, right = self._input(node.left, needed), self._input(node.right, needed)
                 return lambda context: join.run(_later(left, context), right(context), context)
             case plan.LookupJoin():
-                return self._lookup_join(node, wanted)
+                look_up, needed = self.lookup_join(node, wanted)
+                left = self._input(node.left, needed)
+                return lambda context: look_up(_later(left, context), context)
             case plan.SetOperation():
                 sides = [self._renamed(side, node.columns, wanted) for side in (node.left, node.right)]
                 return lambda context: (batch for side in sides for batch in side(context))
@@ -207,7 +214,10 @@ class _Builder:
         values = {column.id: (key.type, evaluator(key)) for column, key in keys.items()}
         return Aggregation(source, values, calls, _ids(used))
 
-    def _lookup_join(self, node: plan.LookupJoin, wanted: Set[PlanColumn]) -> Vectors:
+    def lookup_join(
+        self, node: plan.LookupJoin, wanted: Set[PlanColumn]
+    ) -> tuple[Callable[[Iterable[Batch], ExecutionContext], Iterator[Batch]], set[PlanColumn]]:
+        """The join, and the columns that it needs from the left side."""
         lookup, own = lookup_of(node) or unreachable("the join has a vector form"), set(node.left.columns)
 
         def of_pairs(expression: Expression) -> Expression:
@@ -221,15 +231,14 @@ class _Builder:
         join, needed = _hash_join(node, keys, condition, lookup.scan.table_columns, wanted)
         columns = [column for column in node.left.columns if column in needed | outer_columns(node.right)]
         right, bindings = self._rows.query(node.right), [(column.id, at) for at, column in enumerate(columns)]
+        by_rows = lookup_joined(right, bindings, len(node.right.columns), node.kind)
         result = columns if node.kind in plan.ONE_SIDED else [*columns, *node.right.columns]
 
         def look_up(batch: Batch, context: ExecutionContext) -> Iterator[Batch]:
-            rows = lookup_joined(lambda _: _rows([batch], columns), right, bindings, len(node.right.columns), node.kind)
-            return _from_rows(rows(context), result, wanted)
+            return _from_rows(by_rows(_rows([batch], columns), context), result, wanted)
 
         scan = self._scan(lookup.scan, needed, by_path=False)
-        left = self._input(node.left, set(columns))
-        return scanned_or_looked_up(left, join, scan, lookup.scan.table_rows, estimated_rows(lookup.scan), look_up)
+        return scanned_or_looked_up(join, scan, lookup, look_up), set(columns)
 
 
 def _call(call: AggregateCall, result: PlanColumn) -> Call:

@@ -6,12 +6,17 @@ A part reaches down as far as `has_vector_form`. It is chosen if
 - it filters, joins or groups them, or needs only a third of their columns: turning vectors into rows takes time,
 - all its rows will be read, because a batch is much more than a LIMIT may need,
 - it does not depend on an outer row, and calls nothing whose order of calls could matter.
+
+The estimates for joins are often far too low. So a join by look-ups also changes to vectors once it has met many rows.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import cache
+from itertools import chain
+from math import inf
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -19,6 +24,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.paths import KeyLimits, access_paths
 from mynode.sql import plan
 from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.scan import Limits
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.optimizer.estimate import estimated_rows
@@ -32,6 +38,14 @@ _ESTIMATE_ERROR: Final = 10
 """A range that is estimated to be this much too small is not worth checking in each execution."""
 _DEEPEST: Final = 100
 """Deeper plans stay with the operators for rows, which need less of Python's stack."""
+
+_LOOKUP_US: Final = 30.0
+_FOUND_ROW_US: Final = 4.0
+KEPT_ROW_US: Final = 0.01
+"""The approximate cost of a look-up, of each row that it finds, and of scanning a row that is in the cache."""
+_ROW_US: Final = 0.5
+"""That of a row in the operators for rows."""
+_FEW_LOOKUPS: Final = 32
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply)
 _EXACT_SUMS: Final = (*INTEGERS, NUMERIC)
@@ -95,6 +109,38 @@ def if_large(ranges: Sequence[Limits], by_vectors: Callable[[], Batches], by_row
         return (by_vectors() if has_many else by_rows)(context)
 
     return run
+
+
+def until_many(
+    node: plan.LookupJoin, left: Batches, by_rows: Joining, by_vectors: Callable[[], Joining] | None
+) -> Batches:
+    """A join that gives the rest of its left side to vectors once a scan can pay off.
+
+    Args:
+        by_vectors: None if the join may not read ahead, as below a LIMIT.
+    """
+    most_rows = cache(lambda: _most_lookups(node))
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        batches, count = left(context), 0
+        for batch in batches:
+            count += len(batch)
+            are_many = count > _FEW_LOOKUPS and count > most_rows()
+            if are_many and by_vectors and not context.transaction.for_search().record_reads:
+                yield from by_vectors()(chain([batch], batches), context)
+                return
+            yield from by_rows([batch], context)
+
+    return run
+
+
+def _most_lookups(node: plan.LookupJoin) -> float:
+    lookup = lookup_of(node)
+    if lookup is None or outer_columns(node) or is_volatile_plan(node):
+        return inf
+    if lookup.scan.table_rows <= LARGE_ROWS:
+        return LARGE_ROWS
+    return (LARGE_ROWS * _ROW_US + lookup.scan.table_rows * KEPT_ROW_US) / lookup.cost_us()
 
 
 def is_large(transaction: Transaction, limits: KeyLimits) -> bool:
@@ -183,6 +229,10 @@ class Lookup(Frozen):
     scan: plan.Scan
     keys: list[tuple[Expression, ColumnValue]]
     conditions: list[Expression]
+
+    def cost_us(self) -> float:
+        """About how long it takes for one outer row."""
+        return _LOOKUP_US + estimated_rows(self.scan) * _FOUND_ROW_US
 
 
 def lookup_of(join: plan.LookupJoin) -> Lookup | None:

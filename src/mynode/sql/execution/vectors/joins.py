@@ -12,12 +12,12 @@ import numpy as np
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.vectors.choice import KEPT_ROW_US, Lookup
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
     Mask,
     Ordinals,
-    Vectors,
     enlarged,
     joined,
     only_nulls,
@@ -32,11 +32,8 @@ from mynode.values.types import SqlType
 _FIRST_KEY: Final = -2
 """The values of the keys are columns with the ids -2, -3 and so on."""
 
-_LOOKUP_US: Final = 30.0
-_FOUND_ROW_US: Final = 4.0
-_KEPT_ROW_US: Final = 0.01
 _DECODED_ROW_US: Final = 0.8
-"""The approximate cost of a look-up, of each row that it finds, and of scanning a row with and without the cache."""
+"""The approximate cost of scanning a row that is not in the cache."""
 
 
 class Side(Frozen):
@@ -224,28 +221,23 @@ _NO_ROWS: Final = np.zeros(0, np.intp)
 
 
 def scanned_or_looked_up(
-    left: Vectors,
     join: HashJoin,
     right: ColumnScan,
-    table_rows: float,
-    found_rows: float,
+    lookup: Lookup,
     look_up: Callable[[Batch, ExecutionContext], Iterator[Batch]],
-) -> Vectors:
+) -> Callable[[Iterable[Batch], ExecutionContext], Iterator[Batch]]:
     """A join that the plan does by looking up the partners of each row. One scan of their table can cost much less.
 
     If the table's columns are not in the cache, it is scanned once look-ups have wasted as much time as decoding them
     takes. So the time is at most twice that of the better choice, whatever follows.
 
     A transaction that records its searches always looks up, because a scan would conflict with any write to the table.
-
-    Args:
-        found_rows: about how many rows a look-up finds.
     """
-    wasted_us = 0.0
+    wasted_us, lookup_us, table_rows = 0.0, lookup.cost_us(), lookup.scan.table_rows
 
     def is_worth_a_scan(rows: int, context: ExecutionContext) -> bool:
         nonlocal wasted_us
-        saved_us = rows * (_LOOKUP_US + found_rows * _FOUND_ROW_US) - table_rows * _KEPT_ROW_US
+        saved_us = rows * lookup_us - table_rows * KEPT_ROW_US
         if saved_us <= 0 or context.transaction.for_search().record_reads:
             return False
         wasted_us += saved_us
@@ -254,8 +246,8 @@ def scanned_or_looked_up(
         wasted_us = 0
         return True
 
-    def run(context: ExecutionContext) -> Iterator[Batch]:
-        for batch in enlarged(left(context), rows=4 * BATCH_ROWS):
+    def run(left: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
+        for batch in enlarged(left, rows=4 * BATCH_ROWS):
             if is_worth_a_scan(len(batch), context):
                 yield from join.run(
                     [batch], join.narrowed(batch, right.batches(right.whole, context), context), context
