@@ -238,6 +238,20 @@ def test_the_cache_is_bounded_and_follows_the_tree(long, decodings, monkeypatch)
     assert COLUMN_CACHE.kept_bytes == 0
 
 
+@pytest.mark.parametrize("limit_bytes", [0, 12_000])
+def test_columns_without_room_are_decoded_only_for_rows_that_pass(long, decodings, monkeypatch, limit_bytes):
+    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
+    monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", limit_bytes)
+    long.execute("ALTER TABLE t ADD k INT, ADD note TEXT DEFAULT 'none'")
+    long.execute("UPDATE t SET k = id % 100 WHERE id > 150")
+    sql = "SELECT * FROM t WHERE k = 7"
+    for _ in range(2):
+        decodings.clear()
+        assert long.rows(sql) == [(n, 1, 7, "none") for n in (207, 307, 407)]
+        assert 1 in decodings
+    assert "Rows Removed by Filter: 497" in str(long.rows(f"EXPLAIN ANALYZE {sql}"))
+
+
 def test_a_transaction_sees_its_writes_and_a_statement_does_not(long):
     long.rows("SELECT sum(v) FROM t")
     transaction = Transaction(long.view)

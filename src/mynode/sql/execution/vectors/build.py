@@ -26,7 +26,8 @@ from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, Objects, Ve
 from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
-from mynode.sql.execution.vectors.scan import ColumnScan
+from mynode.sql.execution.vectors.scan import ColumnScan, Sieve
+from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.plan.expressions import (
     AggregateCall,
     ColumnValue,
@@ -44,6 +45,8 @@ from mynode.values.types import Row
 _DISTINCT_VALUE: Final = -1_000_000
 """The id of the column with the values of aggregates with DISTINCT."""
 _CONVERTED_BYTES: Final = 2 * 2**20
+_FEW: Final = 0.25
+"""A filter that keeps a smaller share of the rows is worth testing twice, as a `Sieve`."""
 
 
 class RowBuilder(Protocol):
@@ -120,6 +123,7 @@ class _Builder:
 
     def __init__(self, rows: RowBuilder) -> None:
         self._rows = rows
+        self._sieves: dict[int, Sieve] = {}
 
     def _input(self, node: plan.QueryNode, needed: Set[PlanColumn]) -> Vectors:
         wanted = needed & set(node.columns)
@@ -133,12 +137,12 @@ class _Builder:
         match node:
             case plan.Scan():
                 scan, limits = self._scan(node, wanted), self._rows.limits(node)
-                return lambda context: scan.batches(limits(context), context)
+                sieve = self._sieves.get(id(node))
+                return lambda context: scan.batches(limits(context), context, sieve)
             case plan.Barrier():
                 return behind(node, self._input(node.input, wanted))
             case plan.Filter():
-                source, test = self._input(node.input, wanted | columns_of([node.condition])), tester(node.condition)
-                return lambda context: filter(None, (batch.where(test(batch, context)) for batch in source(context)))
+                return self._filter(node, wanted)
             case plan.Project():
                 return self._project(node)
             case plan.Distinct():
@@ -159,6 +163,15 @@ class _Builder:
             case plan.Apply():
                 return self._with_result(node, wanted)
         unreachable("the node has a vector form")
+
+    def _filter(self, node: plan.Filter, wanted: Set[PlanColumn]) -> Vectors:
+        test, tested, scan = tester(node.condition), columns_of([node.condition]), node.input
+        needed = wanted | tested
+        is_wide = isinstance(scan, plan.Scan) and len(needed) > 2 * len(tested)
+        if is_wide and estimated_rows(node) < _FEW * estimated_rows(scan):
+            self._sieves[id(scan)] = Sieve(test, sorted(_ids(tested)), id(scan))
+        source = self._input(scan, needed)
+        return lambda context: filter(None, (batch.where(test(batch, context)) for batch in source(context)))
 
     def _scan(self, node: plan.Scan, wanted: Set[PlanColumn], *, by_path: bool = True) -> ColumnScan:
         table = self._rows.tables[node.table.key]

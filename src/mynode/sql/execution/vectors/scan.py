@@ -1,9 +1,14 @@
-"""Reads the columns of a table, a stretch at a time: from the cache, or else from its records."""
+"""Reads the columns of a table, a stretch at a time: from the cache, or else from its records.
+
+Once the cache has refused some columns, further ones would be decoded for a single use. So a scan with a `Sieve` then
+decodes only the rows that pass it. In `SELECT * FROM wide WHERE rare`, that saves most of the work.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import compress
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -15,6 +20,7 @@ from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.columns import BATCH_ROWS, Batch, joined
 from mynode.sql.execution.vectors.decoding import decoded
+from mynode.sql.execution.vectors.expressions import Test
 from mynode.values.compare import exact
 
 _RUN: Final = ROWS_PER_BATCH
@@ -30,6 +36,19 @@ class _Length(Frozen):
 
     rows: int
     size_bytes: int = 2_000
+
+
+class Sieve(Frozen):
+    """A condition that few rows of a scan pass. The scan may leave out the other rows.
+
+    Attributes:
+        columns: the ids of the condition's columns.
+        measure: the scan's key in `ExecutionContext.measures`. EXPLAIN ANALYZE counts the rows that are left out, too.
+    """
+
+    test: Test
+    columns: Sequence[int]
+    measure: int
 
 
 class ColumnScan:
@@ -50,30 +69,49 @@ class ColumnScan:
         }
         """What a vector depends on besides the records."""
 
-    def batches(self, limits: KeyLimits, context: ExecutionContext) -> Iterator[Batch]:
+    def batches(self, limits: KeyLimits, context: ExecutionContext, sieve: Sieve | None = None) -> Iterator[Batch]:
         """The rows in the range. Each stretch enters the read set before its rows are returned."""
         transaction, began = context.transaction.for_scan(), COLUMN_CACHE.now()
+        has_room = True
         for stretch in stretches(transaction, *limits) if limits[0] < limits[1] else ():
             pause_if_due()
             if transaction.record_reads:
                 transaction.reads.add_range(stretch.low, stretch.high)
             is_cut = any(edge in limits and edge not in self.whole for edge in (stretch.low, stretch.high))
-            found = self._read(replace(stretch, twigs=()) if is_cut else stretch, began)
-            yield from filter(None, found)
+            part = replace(stretch, twigs=()) if is_cut else stretch
+            if sieve is None or self._is_kept(part) or (has_room and part.twigs):
+                has_room &= yield from self._read(part, began)
+            else:
+                passed = (self._passing(records, sieve, context) for records in _records(part))
+                yield from (self._decoded(records, list(self._names)) for records in _regrouped(passed))
 
     def missing_share(self, context: ExecutionContext) -> float:
         """The share of the table's stretches that would have to be decoded."""
-        names = [_Length, *self._names.values()]
-        kept = [COLUMN_CACHE.find(stretch) for stretch in stretches(context.transaction, *self.whole)]
-        return sum([not all(name in items for name in names) for items in kept]) / len(kept)
+        are_kept = list(map(self._is_kept, stretches(context.transaction, *self.whole)))
+        return are_kept.count(False) / len(are_kept)
 
-    def _read(self, stretch: Stretch, began: int) -> Iterator[Batch]:
+    def _is_kept(self, stretch: Stretch) -> bool:
+        items = COLUMN_CACHE.find(stretch)
+        return _Length in items and all(name in items for name in self._names.values())
+
+    def _decoded(self, records: Sequence[bytes], ids: Sequence[int]) -> Batch:
+        vectors = decoded(records, self._table, [self._ordinals[id_] for id_ in ids])
+        return Batch(len(records), dict(zip(ids, vectors, strict=True)))
+
+    def _passing(self, records: Sequence[bytes], sieve: Sieve, context: ExecutionContext) -> list[bytes]:
+        passed = list(compress(records, sieve.test(self._decoded(records, sieve.columns), context).tolist()))
+        if sieve.measure in context.measures:
+            context.measures[sieve.measure].rows += len(records) - len(passed)
+        return passed
+
+    def _read(self, stretch: Stretch, began: int) -> Generator[Batch, None, bool]:
+        """All rows of the stretch. Returns whether the cache has them afterwards."""
         kept = COLUMN_CACHE.find(stretch)
         known = {id_: kept[name] for id_, name in self._names.items() if name in kept}
         missing = [id_ for id_ in self._names if id_ not in known]
         if not missing and _Length in kept:
-            yield Batch(kept[_Length].rows, known)
-            return
+            yield from filter(None, [Batch(kept[_Length].rows, known)])
+            return True
         parts: list[Batch] = []
         returned = length = size_bytes = 0
 
@@ -86,21 +124,26 @@ class ColumnScan:
             if size_bytes > _STRETCH_BYTES or length > BATCH_ROWS:
                 yield gathered()
                 parts, returned, length, size_bytes = [], returned + length, 0, 0
-            vectors = decoded(records, self._table, [self._ordinals[id_] for id_ in missing])
-            parts.append(Batch(len(records), dict(zip(missing, vectors, strict=True))))
+            parts.append(self._decoded(records, missing))
             length += len(records)
             size_bytes += parts[-1].size_bytes
         batch = gathered()
         if not returned:
             items: dict[Hashable, Sized] = {self._names[id_]: each for id_, each in batch.vectors(missing).items()}
             COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(length)}, began)
-        yield batch
+        yield from filter(None, [batch])
+        return self._is_kept(stretch)
 
 
 def _records(stretch: Stretch) -> Iterator[Sequence[bytes]]:
+    runs = stretch.reader.scan_runs(stretch.low, stretch.high, first=_RUN, longest=_RUN)
+    return _regrouped(values for _, values in runs)
+
+
+def _regrouped(runs: Iterable[Sequence[bytes]]) -> Iterator[Sequence[bytes]]:
     records: list[bytes] = []
     size_bytes = 0
-    for _, values in stretch.reader.scan_runs(stretch.low, stretch.high, first=_RUN, longest=_RUN):
+    for values in runs:
         pause_if_due()
         records += values
         size_bytes += sum(map(len, values))
