@@ -139,6 +139,16 @@ def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
             assert not disk.open_files
 
 
+def test_nans_inside_arrays_are_equal(decodings):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, f FLOAT[])")
+    database.execute("INSERT INTO t VALUES (0, NULL), (1, '{NaN, 1}'), (2, '{NaN, 1}'), (3, '{NaN, 2}')")
+    with vectors_everywhere():
+        assert database.rows("SELECT min(id), count(*) FROM t GROUP BY f") == [(0, 1), (1, 2), (3, 1)]
+        assert database.rows("SELECT count(*) FROM t a JOIN t b USING (f)") == [(5,)]
+    assert decodings
+
+
 def test_a_merge_holds_few_wide_rows():
     def result(first):
         texts = Objects.of([f"{number:020000}" for number in range(first, 100, 2)])

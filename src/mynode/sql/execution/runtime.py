@@ -18,7 +18,8 @@ from mynode.values.numeric import NAN
 from mynode.values.records import Record
 from mynode.values.types import Row, Value
 
-_NESTED: Final = frozenset((tuple, list, Record))
+NESTED: Final = frozenset((tuple, list, Record))
+"""The types whose values equal themselves even if they contain NaN, but not their copies."""
 
 
 class Context(Protocol):
@@ -139,7 +140,7 @@ def reached(value: Value | Deferred) -> Value:
 
 def canonical(value: Value) -> Value:
     """The value, with every NaN replaced by one shared object, which dicts and sets then find by identity."""
-    if type(value) in _NESTED:
+    if type(value) in NESTED:
         return _canonical_parts(value) if has_nan(value) else value
     return value if value == value else NAN if isinstance(value, Decimal) else math.nan
 
@@ -153,11 +154,11 @@ def _canonical_parts(value: Any) -> Value:
 
 def has_nan(value: Any) -> bool:
     """Whether the value is NaN, or has it as an element or a field."""
-    if type(value) not in _NESTED:
+    if type(value) not in NESTED:
         return bool(value != value)
     parts = value.values if type(value) is Record else value
     pause_if_due()
-    if _NESTED.isdisjoint(map(type, parts)):
+    if NESTED.isdisjoint(map(type, parts)):
         return any(map(ne, parts, parts))
     return any(map(has_nan, with_pauses(parts)))
 

@@ -13,7 +13,7 @@ from typing import Any, Final
 import numpy as np
 
 from mynode.base.pausing import pause_if_due
-from mynode.sql.execution.runtime import canonical
+from mynode.sql.execution.runtime import NESTED, canonical
 from mynode.sql.execution.vectors.columns import (
     Array,
     Kind,
@@ -33,6 +33,8 @@ _GOLDEN: Final = np.int64(0x9E3779B97F4A7C15 - 2**64)
 
 
 def _hashable(values: list[Any]) -> list[Any]:
+    if type(next((value for value in values if value is not None), None)) in NESTED:
+        return list(map(canonical, values))
     return [value if value == value else canonical(value) for value in values]
 
 
