@@ -56,6 +56,9 @@ class ZonedTime(time):
     def __eq__(self, other: object) -> bool:
         return isinstance(other, ZonedTime) and self._order() == other._order()
 
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
     def __hash__(self) -> int:
         return hash(self._order())
 
