@@ -72,6 +72,7 @@ def _run_script(script: str, run: _Run) -> str:
 
 def _with_output(block: str, run: _Run) -> str:
     if block.startswith("#"):
+        invariant(all(line.startswith("#") for line in block.splitlines()), f"an empty line must follow: {block}")
         return block
     before, *given = _VALUES.split(block)
     output = _outputs(before, (), run)

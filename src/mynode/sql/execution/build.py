@@ -376,6 +376,8 @@ class Builder:
         if isinstance(node, plan.Project):
             source, compute = self._one_by_one(node.input), _computed(node)
             return lambda context: (compute(batch, context) for batch in source(context))
+        if isinstance(node, plan.InitPlan):
+            return subqueries.on_demand(node, self._one_by_one(node.input), self.query(node.result))
         found = self._found(node)
         return lambda context: ([row] for batch in found(context) for row in batch)
 
@@ -506,6 +508,8 @@ class Builder:
                 return self._lookup_join(node)
             case plan.Apply():
                 return self._apply(node)
+            case plan.InitPlan():
+                return subqueries.on_demand(node, self.query(node.input), self.query(node.result))
             case plan.SetOperation():
                 return self._set_operation(node)
             case plan.Recursion():

@@ -12,12 +12,16 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, nullcontext
 from functools import reduce
 from itertools import chain
+from operator import is_
 from typing import Any, Final, TypeAlias
+
+from msgspec.structs import replace
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import KEPT_DIGESTS, KEPT_DIGESTS_BYTES
 from mynode.base.pausing import empty, with_pauses
 from mynode.base.sql_errors import CardinalityError, SqlError
+from mynode.sql import plan
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, Memory, PerRow, in_batches
 from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, entered
@@ -365,6 +369,26 @@ def _first_rows(subquery: Batches, most: int, context: ExecutionContext) -> list
         if len(found) >= most:
             break
     return found
+
+
+def on_demand(node: plan.InitPlan, source: Batches, result: Batches) -> Batches:
+    """The rows of the source, which can call the node's function. That runs `result` when its arguments change."""
+    ids = [column.id for column in node.outer]
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        last: tuple[Row, Value] | None = None
+
+        def value(caller: ExecutionContext, arguments: Row) -> Value:
+            nonlocal last
+            if last is None or (arguments and not all(map(is_, arguments, last[0]))):
+                own = replace(caller, outer=dict(zip(ids, arguments, strict=True)))
+                last = arguments, _first_rows(result, 1, own)[0][0]
+            return last[1]
+
+        context.kept[node.function] = value
+        return source(context)
+
+    return run
 
 
 def found_for_each(query: Batches, columns: Sequence[PlanColumn]) -> PerRow:

@@ -33,6 +33,7 @@ class Function:
             values of the only column, or tuples.
         routine: the definition of a user-defined function.
         extension: the extension to which it belongs.
+        is_query: it stands for the sub-query of an `InitPlan`, and can be called only below that node.
     """
 
     name: str
@@ -50,6 +51,7 @@ class Function:
     rows: Callable[..., Iterable[Value]] | None = None
     routine: Routine | None = None
     extension: str | None = None
+    is_query: bool = False
 
     def parameters_for(self, count: int) -> tuple[SqlType, ...]:
         """The types of the parameters for a call with `count` arguments; fewer if it does not accept that many."""

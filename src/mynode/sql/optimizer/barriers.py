@@ -28,7 +28,7 @@ from mynode.sql.plan.expressions import (
     is_steady,
     walk,
 )
-from mynode.sql.plan.parts import expressions, nodes
+from mynode.sql.plan.parts import expressions, nodes, queries_in
 
 _PLAIN: Final = (ColumnValue, Constant, ParameterValue, OuterValue)
 
@@ -56,11 +56,12 @@ def guards_among(conditions: Sequence[Expression]) -> tuple[Expression, ...]:
 
 
 def with_guards(node: plan.QueryNode) -> plan.QueryNode:
-    """A filter, behind a barrier if it has guards. Otherwise its scans would compute their keys before it runs."""
+    """A filter, behind a barrier if its guards must precede the keys of its scans, or a sub-query decides them."""
     if not isinstance(node, plan.Filter) or node.kept or not (guards := guards_among(conjuncts(node.condition))):
         return node
     keys = (value for below in nodes(node.input) if isinstance(below, plan.Scan) for value in expressions(below))
-    return node if all(isinstance(value, _PLAIN) for value in keys) else plan.Barrier(node, guards=guards)
+    is_needed = not all(isinstance(value, _PLAIN) for value in keys) or any(any(queries_in(each)) for each in guards)
+    return plan.Barrier(node, guards=guards) if is_needed else node
 
 
 def _may_run_code(part: Expression) -> bool:

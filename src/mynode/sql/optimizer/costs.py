@@ -66,6 +66,8 @@ def cost_of(node: plan.QueryNode) -> float:
         case plan.Apply():
             runs = estimated_rows(node.input) if outer_columns(node.subquery) else 1
             return cost_of(node.input) + runs * cost_of(node.subquery)
+        case plan.InitPlan():
+            return cost_of(node.input) + cost_of(node.result)
         case plan.Limit():
             total = cost_of(node.input)
             first = _cost_of_first_row(node.input, total)

@@ -72,7 +72,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
             most = node.limit.value if isinstance(node.limit, Constant) else PAGE_ROWS
             share = most / max(1, _groups(node.keys, node.input, 1)) if isinstance(most, int) else 1
             return estimated_rows(node.input) * min(1, max(0, share))
-        case plan.Project() | plan.TiedLimit() | plan.Apply():
+        case plan.Project() | plan.TiedLimit() | plan.Apply() | plan.InitPlan():
             return estimated_rows(node.input)
         case plan.Sort(first=(Constant(value=int() as most), None)) | plan.Limit(limit=Constant(value=int() as most)):
             return min(estimated_rows(node.input), max(most, 0))

@@ -77,7 +77,7 @@ def _joined(node: plan.QueryNode, conditions: list[Expression], used_above: set[
 def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
     outer = frozenset(node.input.columns)
     is_correlated = bool(outer_columns(node.subquery) & outer)
-    if node.column.deferred or (is_volatile_plan(node.subquery) and (is_correlated or not _only_locks(node.subquery))):
+    if node.column.deferred or (is_volatile_plan(node.subquery) and (is_correlated or not only_locks(node.subquery))):
         return None
     tests: tuple[Expression, ...] = ()
     source = _only_existence(node.subquery)
@@ -100,7 +100,7 @@ def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
     return plan.Join(kind, node.input, right, conjunction((*tests, *conditions)))
 
 
-def _only_locks(node: plan.QueryNode) -> bool:
+def only_locks(node: plan.QueryNode) -> bool:
     """Whether nothing in the sub-query is volatile but its FOR UPDATE, which returns the same rows in each run."""
     calls = (each for part in nodes(node) for top in expressions(part) for each in walk(top) if isinstance(each, Call))
     return all(call.function is LOCK_ROW or not call.function.volatile for call in calls) and not any(

@@ -14,6 +14,7 @@ from mynode.sql.optimizer.barriers import with_guards
 from mynode.sql.optimizer.choose_joins import choose_joins
 from mynode.sql.optimizer.drop_empty import drop_empty
 from mynode.sql.optimizer.fold_constants import fold_constants
+from mynode.sql.optimizer.init_plans import init_plans
 from mynode.sql.optimizer.inner_first import inner_first
 from mynode.sql.optimizer.join_aggregates import join_aggregates
 from mynode.sql.optimizer.join_arrays import join_arrays
@@ -34,7 +35,6 @@ from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
 from mynode.sql.optimizer.skip_index import skip_index
 from mynode.sql.optimizer.sort_by_index import sort_by_index
-from mynode.sql.optimizer.subqueries_first import subqueries_first
 from mynode.sql.optimizer.top_n import top_n
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.usable_paths import note_computed_paths
@@ -46,7 +46,6 @@ RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
     or_to_in,
     outer_to_inner,
-    subqueries_first,
     join_subqueries,  # before push_down_filters moves the conditions away from their sub-queries
     push_down_filters,
     join_arrays,  # where a filter is right above its table
@@ -72,8 +71,8 @@ RULES: Final[tuple[Rule, ...]] = (
 )
 
 
-ALL_RULES: Final = (*RULES, prune_columns)
-"""`prune_columns` looks at whole plans, not at single nodes. Leaving out a rule never changes a result."""
+ALL_RULES: Final = (init_plans, *RULES, prune_columns)
+"""The first and the last look at whole plans, not at single nodes. Leaving out a rule never changes a result."""
 
 
 def with_computed_paths(node: plan.Plan) -> plan.Plan:
@@ -82,13 +81,14 @@ def with_computed_paths(node: plan.Plan) -> plan.Plan:
 
 
 def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None) -> plan.Plan:
-    """The plan after all rules: each visits every node once, from the bottom up; `prune_columns` takes the whole plan.
+    """The plan after all rules: each of `RULES` visits every node once, from the bottom up.
 
     Args:
         knowledge: the row counts and statistics of the plan's tables.
         without: a rule to leave out, for tests.
     """
     node = rewrite_plan(node, note_knowledge(knowledge))
+    node = node if without is init_plans else change_top(node, init_plans)
     for rule in RULES:
         if rule is not without:
             node = rewrite_plan(node, rule)

@@ -115,6 +115,10 @@ def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
             changed, subquery = change(node.input), change(node.subquery)
             is_same = changed is node.input and subquery is node.subquery
             return node if is_same else replace(node, input=changed, subquery=subquery)
+        case plan.InitPlan():
+            changed, result = change(node.input), change(node.result)
+            is_same = changed is node.input and result is node.result
+            return node if is_same else replace(node, input=changed, result=result)
         case plan.Filter() | plan.Project() | plan.Sort() | plan.Limit() | plan.TiedLimit() | plan.Aggregation():
             changed = change(node.input)
             return node if changed is node.input else replace(node, input=changed)
@@ -155,7 +159,7 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
             return replace(node, condition=node.condition and change(node.condition), keys=keys)
         case plan.Apply(question=plan.AnyMatch() as question):
             return replace(node, question=replace(question, operands=tuple(map(change, question.operands))))
-        case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.Apply():
+        case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.Apply() | plan.InitPlan():
             return node
         case plan.Windowed() | plan.SetOperation() | plan.Recursion() | plan.Shared() | plan.Barrier():
             return node

@@ -76,7 +76,8 @@ class KnownColumn(Frozen):
 def are_known_at_start(values: Sequence[Expression]) -> bool:
     """Whether the values can be computed before the statement runs, quickly and without an effect."""
     calls = (part for value in values for part in walk(value) if isinstance(part, Call))
-    return len(values) <= _MOST_VALUES and all(map(is_steady, values)) and not any(c.function.routine for c in calls)
+    is_costly = any(call.function.routine or call.function.is_query for call in calls)
+    return len(values) <= _MOST_VALUES and all(map(is_steady, values)) and not is_costly
 
 
 def origin(value: Expression, nodes: Iterable[plan.QueryNode]) -> tuple[plan.Scan, int] | None:

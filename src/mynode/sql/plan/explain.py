@@ -347,12 +347,15 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
             below = _shown(node.input, measures)
             subquery = replace(_shown(node.subquery, measures), label=node.column.source)
             return replace(below, inputs=(*below.inputs, subquery))
+        case plan.InitPlan():
+            return _with_init_plans(node, measures)
         case plan.SetOperation():
             return _Shown(node.operator.value, inputs=tuple(_shown(side, measures) for side in _sides(node)))
         case plan.Recursion():
             return _Shown("Recursive Union", inputs=(_shown(node.left, measures), _shown(node.right, measures)))
         case plan.Barrier():
-            return _Shown("Subquery Scan", inputs=(_shown(node.input, measures),))
+            guards = tuple(f"One-Time Filter: {describe(guard)}" for guard in node.guards)
+            return _Shown("Subquery Scan", guards, (_shown(node.input, measures),))
         case plan.Shared():
             return _Shown("Materialize", inputs=(_shown(node.input, measures),))
         case plan.Distinct():
@@ -360,6 +363,15 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
         case plan.FirstOfEach():
             return _Shown("First of Each", (f"Key: {describe_list(node.keys)}",), (_shown(node.input, measures),))
     assert_never(node)
+
+
+def _with_init_plans(node: plan.QueryNode, measures: Measures) -> _Shown:
+    subqueries: list[_Shown] = []
+    while isinstance(node, plan.InitPlan):
+        subqueries += _shown(node.result, measures).inputs
+        node = node.input
+    below = _shown(node, measures)
+    return replace(below, inputs=(*below.inputs, *subqueries))
 
 
 def _aggregated(node: plan.Aggregation) -> Iterator[str]:

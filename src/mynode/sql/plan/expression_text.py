@@ -144,6 +144,8 @@ def _window_call(call: WindowCall) -> str:
 
 def _call(call: Call) -> str:
     name, arguments = call.function.name, call.arguments
+    if call.function.is_query:
+        return name
     if name.startswith(CAST_SYMBOL):
         return f"({describe(arguments[0])}){name}"
     if name in ("like", "ilike"):

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import assert_never
 
 from mynode.sql import plan
+from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import (
     Call,
     Expression,
@@ -30,6 +31,8 @@ def inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
             return node.left, node.right
         case plan.Apply():
             return node.input, node.subquery
+        case plan.InitPlan():
+            return node.input, node.result
         case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.Barrier() | plan.FirstOfEach() | plan.TiedLimit():
             return (node.input,)
     assert_never(node)
@@ -76,7 +79,7 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
             yield from operands
         case plan.CatalogRows() | plan.Apply() | plan.LookupJoin() | plan.SetOperation() | plan.Distinct():
             return
-        case plan.Recursion() | plan.Shared() | plan.Barrier():
+        case plan.Recursion() | plan.Shared() | plan.Barrier() | plan.InitPlan():
             return
 
 
@@ -115,6 +118,8 @@ def are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, boo
             return is_read_whole, True
         case plan.Apply():
             return is_read_whole, not isinstance(node.question, plan.AnyRow)
+        case plan.InitPlan():
+            return is_read_whole, True
         case plan.LookupJoin():
             return is_read_whole, False
     return is_read_whole, is_read_whole
@@ -186,11 +191,16 @@ def _new_columns(node: plan.QueryNode) -> tuple[PlanColumn, ...]:
             return node.results
         case plan.Recursion():
             return (*node.columns, node.last)
-        case plan.Join() | plan.LookupJoin() | plan.Filter() | plan.Sort() | plan.Distinct():
+        case plan.Join() | plan.LookupJoin() | plan.Filter() | plan.Sort() | plan.Distinct() | plan.InitPlan():
             return ()
         case plan.Limit() | plan.TiedLimit() | plan.FirstOfEach() | plan.Shared() | plan.Barrier():
             return ()
     return node.columns
+
+
+def queries_in(expression: Expression) -> Iterator[Function]:
+    """The functions of the `InitPlan`s that the expression calls."""
+    return (part.function for part in walk(expression) if isinstance(part, Call) and part.function.is_query)
 
 
 def is_volatile_plan(node: plan.QueryNode) -> bool:

@@ -461,6 +461,19 @@ class Apply:
         object.__setattr__(self, "columns", (*self.input.columns, self.column))
 
 
+class InitPlan(_SameColumns):
+    """The rows of its input, whose conditions get the value of a sub-query by calling `function`.
+
+    Attributes:
+        result: returns one row with that value.
+        outer: the columns that `result` needs from an outer row. Their values are the arguments of the call.
+    """
+
+    result: QueryNode
+    function: Function
+    outer: tuple[PlanColumn, ...]
+
+
 def _of_both(kind: JoinKind, left: QueryNode, right: QueryNode) -> tuple[PlanColumn, ...]:
     """The columns of a join. Each join stores them, because collecting them along a chain of joins would be slow."""
     if kind in ONE_SIDED:
@@ -541,6 +554,7 @@ QueryNode: TypeAlias = (
     | Join
     | LookupJoin
     | Apply
+    | InitPlan
     | SetOperation
     | Recursion
 )
