@@ -22,7 +22,18 @@ from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.optimizer.rewriting import change_expressions
-from mynode.sql.plan.expressions import And, Call, ColumnValue, Constant, Expression, IsNull, Not, Or, rewrite
+from mynode.sql.plan.expressions import (
+    And,
+    Call,
+    ColumnValue,
+    Constant,
+    Expression,
+    IsNull,
+    Not,
+    Or,
+    conjuncts,
+    rewrite,
+)
 from mynode.values.types import BOOLEAN, TEXT, VARCHAR
 
 _TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
@@ -32,9 +43,12 @@ _LONGEST: Final = 100
 
 def fold_constants(node: plan.QueryNode) -> plan.QueryNode:
     changed = change_expressions(node, folded)
-    if isinstance(changed, plan.Filter) and isinstance(changed.condition, Constant):
-        return changed.input if changed.condition.value is True else plan.ValueRows((), changed.columns)
-    return changed
+    if not isinstance(changed, plan.Filter):
+        return changed
+    if changed.condition == Constant(True, BOOLEAN):
+        return changed.input
+    never_passes = any(isinstance(part, Constant) and not part.value for part in conjuncts(changed.condition))
+    return plan.ValueRows((), changed.columns) if never_passes else changed
 
 
 def folded(expression: Expression) -> Expression:
