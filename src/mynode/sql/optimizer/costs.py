@@ -37,6 +37,8 @@ SORTED: Final = 0.5
 UNEVEN: Final = 2
 """The rows that pass a filter are seldom spread evenly, so the first ones take this much longer to find."""
 
+_ASKED: Final = 1.5
+"""Giving one row the result of a sub-query, which need not run again."""
 _READ_BLINDLY: Final = 2.5
 """Reading one row of a whole table without statistics. It is high, because the shares that are guessed for such a table
 are often far too great, and an index is the safer choice."""
@@ -65,7 +67,7 @@ def cost_of(node: plan.QueryNode) -> float:
             return cost_of(node.left) + cost_of(node.right) + matching_cost(*rows, hashed=bool(node.keys))
         case plan.Apply():
             runs = estimated_rows(node.input) if outer_columns(node.subquery) else 1
-            return cost_of(node.input) + runs * cost_of(node.subquery)
+            return cost_of(node.input) + estimated_rows(node.input) * _ASKED + runs * cost_of(node.subquery)
         case plan.InitPlan():
             return cost_of(node.input) + cost_of(node.result)
         case plan.Limit():

@@ -30,6 +30,7 @@ from mynode.sql.optimizer.comparisons import comparisons, equated
 from mynode.sql.optimizer.costs import PAIRED, RUN, cost_of, matching_cost, row_cost
 from mynode.sql.optimizer.estimate import estimated_rows, least_share, matching_share, rows_with_value, values_in_table
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_in, conjuncts, is_volatile
+from mynode.sql.plan.parts import partition_columns
 
 _LARGEST_FAMILY: Final = 6
 """No equalities are derived among more columns than this."""
@@ -154,9 +155,12 @@ def _lookups(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[tuple[flo
         pairs = zip(scan.columns, scan.values, strict=True)
         copied = {value.column for column, value in pairs if column in given and isinstance(value, ColumnValue)}
         yield from _lookups(scan.input, copied)
-    if isinstance(scan, plan.Barrier | plan.Apply):
+    if isinstance(scan, plan.Barrier | plan.Apply | plan.Sort):
         yield from _lookups(scan.input, given)
-    if isinstance(scan, plan.Join) and scan.kind in (plan.JoinKind.LEFT, *plan.ONE_SIDED):
+    if isinstance(scan, plan.Windowed | plan.FirstOfEach):
+        yield from _lookups(scan.input, given & partition_columns(scan))
+    is_one_sided = isinstance(scan, plan.Join) and scan.kind in (plan.JoinKind.LEFT, *plan.ONE_SIDED)
+    if isinstance(scan, plan.Join | plan.LookupJoin) and (is_one_sided or isinstance(scan, plan.LookupJoin)):
         yield from _lookups(scan.left, given)
     if isinstance(scan, plan.CatalogRows):
         yield from ((rows_with_value(column), PAIRED) for column in scan.columns if column in given)

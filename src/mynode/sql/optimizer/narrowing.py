@@ -17,6 +17,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
 from mynode.sql.optimizer.barriers import admitted
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_in, is_volatile, substitute
+from mynode.sql.plan.parts import partition_columns
 
 
 class Narrowing(Frozen):
@@ -51,7 +52,9 @@ class Narrowing(Frozen):
                 node, conditions = admitted(node, conditions)
             case plan.Project() if not any(map(is_volatile, node.values)):
                 conditions = _below(conditions, node.columns, node.values)
-            case plan.Filter() | plan.Apply():
+            case plan.Windowed() | plan.FirstOfEach():
+                conditions = [part for part in conditions if columns_in(part) <= partition_columns(node)]
+            case plan.Filter() | plan.Apply() | plan.Distinct() | plan.Sort(first=None):
                 pass
             case _:
                 return None

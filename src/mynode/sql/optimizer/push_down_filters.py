@@ -43,6 +43,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     substitute,
 )
+from mynode.sql.plan.parts import partition_columns
 from mynode.values.compare import has_equal_forms
 
 
@@ -91,9 +92,8 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
             return _filtered_below(node, values, moving, staying)
         case plan.Aggregation() if node.keys and not node.more_keys:
             return _filtered_below(node, dict(zip(node.columns, node.keys, strict=False)), moving, staying)
-        case plan.Windowed() | plan.FirstOfEach():  # a condition on the partition keeps or rejects all its rows
-            partition = node.calls[0].window.partition if isinstance(node, plan.Windowed) else node.keys
-            same = {value.column: value for value in partition if isinstance(value, ColumnValue)}
+        case plan.Windowed() | plan.FirstOfEach():
+            same = {column: ColumnValue(column) for column in partition_columns(node)}
             return _filtered_below(node, same, moving, staying)
     return _filter_above(node, conditions)
 

@@ -24,6 +24,7 @@ from mynode.sql import plan
 from mynode.sql.optimizer.choose_joins import equated_sides
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import column_for
+from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.use_index import first_columns
 from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, substitute
 from mynode.sql.plan.parts import nodes, outer_columns
@@ -51,6 +52,8 @@ def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
     """Whether the right side has few rows, and an index of a table on the left side begins with a compared column."""
     if estimated_rows(node.right) > _FEW * estimated_rows(node.left):
         return False
+    copied = filter(None, (origin(key, (node.left,)) for key in keys))
+    keys = keys | {ColumnValue(scan.table_columns[ordinal]) for scan, ordinal in copied}
     scans = (below for below in nodes(node.left) if isinstance(below, plan.Scan))
     return any(ColumnValue(column) in keys for scan in scans for column in first_columns(scan))
 

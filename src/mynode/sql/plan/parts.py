@@ -9,6 +9,7 @@ from mynode.sql import plan
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import (
     Call,
+    ColumnValue,
     Expression,
     OuterValue,
     PlanColumn,
@@ -133,6 +134,12 @@ def nodes_read_whole(top: plan.QueryNode) -> Iterator[plan.QueryNode]:
         if is_read_whole:
             yield node
         waiting += zip(inputs(node), are_read_whole(node, is_read_whole), strict=False)
+
+
+def partition_columns(node: plan.Windowed | plan.FirstOfEach) -> set[PlanColumn]:
+    """A condition on these columns keeps or rejects whole partitions, so it can as well be tested below the node."""
+    keys = node.calls[0].window.partition if isinstance(node, plan.Windowed) else node.keys
+    return {key.column for key in keys if isinstance(key, ColumnValue)}
 
 
 def looked_up(condition: Expression) -> tuple[tuple[tuple[Expression, Expression], ...], Expression | None]:
