@@ -30,6 +30,7 @@ from mynode.sql.optimizer.prune_columns import prune_columns
 from mynode.sql.optimizer.push_down_filters import push_down_filters
 from mynode.sql.optimizer.push_down_limits import push_down_limits
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
+from mynode.sql.optimizer.push_down_subqueries import push_down_subqueries
 from mynode.sql.optimizer.reduce_groups import reduce_groups
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
@@ -45,9 +46,10 @@ from mynode.sql.plan.knowledge import Knowledge
 RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
     or_to_in,
-    outer_to_inner,
     join_subqueries,  # before push_down_filters moves the conditions away from their sub-queries
+    outer_to_inner,
     push_down_filters,
+    push_down_subqueries,
     join_arrays,  # where a filter is right above its table
     drop_empty,
     inner_first,  # after push_down_filters, which gives joins their conditions

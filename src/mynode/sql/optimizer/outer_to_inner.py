@@ -5,12 +5,14 @@
 
 For a row of `t` without a partner, `u.b` is NULL, and `NULL > 5` is not TRUE. In the same way, a full join becomes a
 left join. Inner joins are better because they can be reordered, and conditions can move to both of their sides.
+The condition of a later join, an IN, or a WHERE outside a view has the same effect.
 """
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Sequence, Set
 from dataclasses import replace
+from functools import partial
 
 from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import change_inputs
@@ -27,37 +29,53 @@ from mynode.sql.plan.expressions import (
     Or,
     PlanColumn,
     conjuncts,
+    is_volatile,
+    substitute,
 )
+from mynode.sql.plan.parts import nodes
 
 
 def outer_to_inner(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Filter):
+    if not isinstance(node, plan.Filter | plan.Join) or node.condition is None:
         return node
-    below = _with_stricter_joins(node.input, conjuncts(node.condition))
+    stricter = partial(_with_stricter_joins, conditions=conjuncts(node.condition))
+    if isinstance(node, plan.Filter) or node.kind in (plan.JoinKind.INNER, plan.JoinKind.SEMI):
+        return change_inputs(node, stricter)
+    right = node.right if node.kind is plan.JoinKind.FULL else stricter(node.right)
+    return node if right is node.right else replace(node, right=right)
+
+
+def _with_stricter_joins(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
+    """Make the joins in the node as strict as possible, given that only rows that pass these conditions count."""
+    match node:
+        case plan.Join(kind=plan.JoinKind.FULL) if _reject_nulls(conditions, node.left):
+            return _with_stricter_joins(outer_to_inner(replace(node, kind=plan.JoinKind.LEFT)), conditions)
+        case plan.Join(kind=plan.JoinKind.FULL) if _reject_nulls(conditions, node.right):
+            return _with_stricter_joins(replace(node, left=node.right, right=node.left), conditions)
+        case plan.Join(kind=plan.JoinKind.LEFT) if _reject_nulls(conditions, node.right):
+            return _with_stricter_joins(outer_to_inner(replace(node, kind=plan.JoinKind.INNER)), conditions)
+        case plan.Join(kind=plan.JoinKind.INNER):
+            return change_inputs(node, lambda side: _with_stricter_joins(side, conditions))
+        case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
+            left = _with_stricter_joins(node.left, conditions)
+            return node if left is node.left else replace(node, left=left)
+        case plan.Project() if _has_outer_join(node.input) and not any(map(is_volatile, node.values)):
+            pairs = zip(map(ColumnValue, node.columns), node.values, strict=True)
+            copies: dict[Expression, Expression] = {new: old for new, old in pairs if isinstance(old, ColumnValue)}
+            below = _with_stricter_joins(node.input, [substitute(part, copies.get) for part in conditions])
+        case plan.Apply() | plan.Filter() | plan.Sort():
+            below = _with_stricter_joins(node.input, conditions)
+        case _:
+            return node
     return node if below is node.input else replace(node, input=below)
 
 
-def _with_stricter_joins(node: plan.QueryNode, conditions: tuple[Expression, ...]) -> plan.QueryNode:
-    """Make the joins in the node as strict as possible, given that a filter above it tests these conditions."""
-    match node:
-        case plan.Join(kind=plan.JoinKind.FULL) if _reject_nulls(conditions, node.left):
-            return _with_stricter_joins(replace(node, kind=plan.JoinKind.LEFT), conditions)
-        case plan.Join(kind=plan.JoinKind.LEFT) if _reject_nulls(conditions, node.right):
-            return _with_stricter_joins(replace(node, kind=plan.JoinKind.INNER), conditions)
-        case plan.Join(kind=plan.JoinKind.INNER):
-            if node.condition is not None:
-                conditions = (*conditions, *conjuncts(node.condition))
-            return change_inputs(node, lambda side: _with_stricter_joins(side, conditions))
-        case plan.Join(kind=plan.JoinKind.LEFT | plan.JoinKind.SEMI | plan.JoinKind.ANTI):
-            left = _with_stricter_joins(node.left, conditions)
-            return node if left is node.left else replace(node, left=left)
-        case plan.Apply():
-            source = _with_stricter_joins(node.input, conditions)
-            return node if source is node.input else replace(node, input=source)
-    return node
+def _has_outer_join(node: plan.QueryNode) -> bool:
+    outer = (plan.JoinKind.LEFT, plan.JoinKind.FULL)
+    return any(isinstance(below, plan.Join) and below.kind in outer for below in nodes(node))
 
 
-def _reject_nulls(conditions: tuple[Expression, ...], side: plan.QueryNode) -> bool:
+def _reject_nulls(conditions: Sequence[Expression], side: plan.QueryNode) -> bool:
     """Whether the conditions reject every row in which all columns of this side are NULL."""
     columns = frozenset(side.columns)
     return any(_never_true(condition, columns) for condition in conditions)
@@ -71,6 +89,8 @@ def _never_true(condition: Expression, columns: Set[PlanColumn]) -> bool:
         case Or(operands):
             return all(_never_true(operand, columns) for operand in operands)
         case IsTruth(operand):
+            return _is_null(operand, columns)
+        case Call(function, (operand, _)) if function.name == "= ANY" and not function.takes_context:
             return _is_null(operand, columns)
         case Not(IsNull(operand)):
             return _is_null(operand, columns)

@@ -56,7 +56,8 @@ def describe(expression: Expression) -> str:
             return "row_key" if expression.column.name == ROW_KEY else expression.column.name
         case OuterValue():
             source, name = expression.column.source, expression.column.name
-            return name if source is None else f"{source}.{name}"
+            is_result = name.endswith(f"({source})")  # of a sub-query
+            return name if source is None or is_result else f"{source}.{name}"
         case ParameterValue():
             return f"${expression.number}"
         case Call():
