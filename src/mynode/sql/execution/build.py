@@ -635,6 +635,8 @@ class Builder:
                 asking = subqueries.only_row()
             case plan.AnyRow():
                 asking = subqueries.any_row()
+            case plan.Membership():
+                asking = subqueries.membership()
             case plan.AnyMatch(operands, compare):
                 self._keeps_rows = True
                 operands_of = Compiler(node.input.columns).rows(None, operands)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, nullcontext
-from functools import reduce
+from functools import partial, reduce
 from itertools import chain
 from operator import is_
 from typing import Any, Final, TypeAlias
@@ -88,20 +88,26 @@ class _Values(Frozen):
 
 def member(operand: RowsFunction) -> Asking:
     """Whether the operand equals any value."""
+    return Asking(None, _set_of, _contains, operand, is_set=True)
 
-    def digest(rows: Sequence[Row]) -> _Values:
-        known = {canonical(row[0]) for row in with_pauses(rows)}
-        has_null = None in known
-        known.discard(None)
-        return _Values(known, has_null)
 
-    def conclude(values: _Values, operands: Row) -> bool | None:
-        (operand,) = operands
-        if operand is None:
-            return None if values.known or values.has_null else False
-        return canonical(operand) in values.known or (None if values.has_null else False)
+def membership() -> Asking:
+    """Like `member`, but the result is a function of the operands. The values never spill."""
+    return Asking(None, _set_of, lambda values, _: partial(_contains, values))
 
-    return Asking(None, digest, conclude, operand, is_set=True)
+
+def _set_of(rows: Sequence[Row]) -> _Values:
+    known = {canonical(row[0]) for row in with_pauses(rows)}
+    has_null = None in known
+    known.discard(None)
+    return _Values(known, has_null)
+
+
+def _contains(values: _Values, operands: Row) -> bool | None:
+    (operand,) = operands
+    if operand is None:
+        return None if values.known or values.has_null else False
+    return canonical(operand) in values.known or (None if values.has_null else False)
 
 
 def member_row(operands: RowsFunction) -> Asking:
@@ -372,18 +378,20 @@ def _first_rows(subquery: Batches, most: int, context: ExecutionContext) -> list
 
 
 def on_demand(node: plan.InitPlan, source: Batches, result: Batches) -> Batches:
-    """The rows of the source, which can call the node's function. That runs `result` when its arguments change."""
+    """The rows of the source, which can call the node's function. That runs `result` if the outer row is new."""
     ids = [column.id for column in node.outer]
+    has_operand = len(node.function.parameters) > len(ids)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        last: tuple[Row, Value] | None = None
+        last: tuple[Row, Any] | None = None
 
-        def value(caller: ExecutionContext, arguments: Row) -> Value:
+        def value(caller: ExecutionContext, arguments: Row) -> Any:
             nonlocal last
-            if last is None or (arguments and not all(map(is_, arguments, last[0]))):
-                own = replace(caller, outer=dict(zip(ids, arguments, strict=True)))
-                last = arguments, _first_rows(result, 1, own)[0][0]
-            return last[1]
+            if last is None or (ids and not all(map(is_, arguments, last[0]))):
+                own = replace(caller, outer=dict(zip(ids, arguments, strict=False)))
+                found: Any = _first_rows(result, 1, own)[0][0]
+                last = arguments, found
+            return last[1](arguments) if has_operand else last[1]
 
         context.kept[node.function] = value
         return source(context)

@@ -11,21 +11,37 @@
 
 The sub-query moves to an `InitPlan` at the top, and the condition calls it like a STABLE function. So the other rules
 can move the condition, and use it for an index. The sub-query runs when its value is first needed. If it uses the row
-of a query farther out, these columns are the arguments of the call.
+of a query farther out, these columns are the arguments of the call. An IN that has not become a join, as in
+`a = 1 OR b IN (SELECT ...)`, is called with `b`.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, Final
 
 from mynode.sql import plan
 from mynode.sql.functions.function import Function
+from mynode.sql.optimizer.estimate import table_rows
 from mynode.sql.optimizer.join_subqueries import only_locks
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_query
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, OuterValue, PlanColumn, substitute, walk
+from mynode.sql.optimizer.selectivity import origin
+from mynode.sql.plan.expressions import (
+    Call,
+    ColumnValue,
+    Expression,
+    OuterValue,
+    PlanColumn,
+    is_volatile,
+    substitute,
+    walk,
+)
 from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
-from mynode.values.types import Value
+from mynode.values.types import SHORT_TYPES, Value
+
+_MOST_VALUES: Final = 100_000
+_ONE_ROW: Final = plan.ValueRows(((),), ())
 
 
 def init_plans(top: plan.QueryNode) -> plan.QueryNode:
@@ -43,10 +59,13 @@ def init_plans(top: plan.QueryNode) -> plan.QueryNode:
             return node
         if ColumnValue(node.column) not in calls:
             outer = tuple(sorted(outer_columns(node.subquery), key=lambda column: column.id))
-            function = _function(node.column, outer)
-            calls[ColumnValue(node.column)] = Call(function, tuple(map(OuterValue, outer)))
-            result = plan.Apply(plan.ValueRows(((),), ()), node.subquery, node.question, _raising(node.column))
-            results.append((result, function, outer))
+            question, arguments = node.question, tuple[Expression, ...](map(OuterValue, outer))
+            if isinstance(node.question, plan.AnyMatch):
+                question, arguments = plan.Membership(), node.question.operands
+            call = calls[ColumnValue(node.column)] = Call(_function(node.column, arguments), arguments)
+            # No error need be deferred, because the sub-query runs only if its value is used.
+            result = plan.Apply(_ONE_ROW, node.subquery, question, replace(node.column, deferred=False))
+            results.append((result, call.function, outer))
         return node.input
 
     top = rewrite_query(top, detach)
@@ -68,30 +87,29 @@ def _only_in_conditions(top: plan.QueryNode) -> set[PlanColumn]:
 
 def _is_same_for_all_rows(node: plan.Apply) -> bool:
     outer = outer_columns(node.subquery)
-    if isinstance(node.question, plan.AnyMatch) or not outer.isdisjoint(node.input.columns):
+    if isinstance(node.question, plan.AnyMatch):
+        return not outer and _is_small_set(node.subquery, node.question)
+    is_repeatable = not outer or not is_volatile_plan(node.subquery) or only_locks(node.subquery)
+    return is_repeatable and outer.isdisjoint(node.input.columns)
+
+
+def _is_small_set(subquery: plan.QueryNode, question: plan.AnyMatch) -> bool:
+    """Whether this is an IN whose values fit into memory, however wrong the estimates are."""
+    if [compare.name for compare in question.compare] != ["="] or is_volatile(question.operands[0]):
         return False
-    return not outer or not is_volatile_plan(node.subquery) or only_locks(node.subquery)
+    found = origin(ColumnValue(subquery.columns[0]), (subquery,))
+    if found is None or found[0].table.partitioning is not None:
+        return False
+    return subquery.columns[0].type in SHORT_TYPES and table_rows(found[0]) <= _MOST_VALUES
 
 
-def _raising(column: PlanColumn) -> PlanColumn:
-    """An error need not be deferred, because the sub-query runs only if its value is used."""
-    return replace(column, deferred=False)
-
-
-def _function(result: PlanColumn, outer: tuple[PlanColumn, ...]) -> Function:
+def _function(result: PlanColumn, arguments: Sequence[Expression]) -> Function:
     def value(context: Any, *arguments: Value) -> Value:
         found: Value = context.kept[function](context, arguments)
         return found
 
-    types = tuple(column.type for column in outer)
+    types, nullable = tuple(argument.type for argument in arguments), result.nullable
     function = Function(
-        result.name,
-        types,
-        result.type,
-        value,
-        strict=False,
-        nullable=result.nullable,
-        takes_context=True,
-        is_query=True,
+        result.name, types, result.type, value, strict=False, nullable=nullable, takes_context=True, is_query=True
     )
     return function

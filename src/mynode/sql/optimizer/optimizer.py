@@ -47,6 +47,7 @@ RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
     or_to_in,
     join_subqueries,  # before push_down_filters moves the conditions away from their sub-queries
+    init_plans,  # where no join has replaced the sub-query
     outer_to_inner,
     push_down_filters,
     push_down_subqueries,
@@ -73,8 +74,8 @@ RULES: Final[tuple[Rule, ...]] = (
 )
 
 
-ALL_RULES: Final = (init_plans, *RULES, prune_columns)
-"""The first and the last look at whole plans, not at single nodes. Leaving out a rule never changes a result."""
+ALL_RULES: Final = (*RULES, prune_columns)
+"""`init_plans` and `prune_columns` look at whole plans. Leaving out a rule never changes a result."""
 
 
 def with_computed_paths(node: plan.Plan) -> plan.Plan:
@@ -83,16 +84,15 @@ def with_computed_paths(node: plan.Plan) -> plan.Plan:
 
 
 def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None) -> plan.Plan:
-    """The plan after all rules: each of `RULES` visits every node once, from the bottom up.
+    """The plan after all rules: each visits every node once, from the bottom up, or takes the whole plan.
 
     Args:
         knowledge: the row counts and statistics of the plan's tables.
         without: a rule to leave out, for tests.
     """
     node = rewrite_plan(node, note_knowledge(knowledge))
-    node = node if without is init_plans else change_top(node, init_plans)
     for rule in RULES:
         if rule is not without:
-            node = rewrite_plan(node, rule)
+            node = change_top(node, rule) if rule is init_plans else rewrite_plan(node, rule)
     node = rewrite_plan(node, with_guards)
     return node if without is prune_columns else change_top(node, prune_columns)

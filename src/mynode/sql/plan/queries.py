@@ -440,7 +440,11 @@ class AnyMatch(Frozen):
     compare: tuple[Function, ...]
 
 
-Question: TypeAlias = OnlyValue | OnlyRow | AnyRow | AnyMatch
+class Membership(Frozen):
+    """For an `InitPlan`: a Python function that answers `x IN (SELECT ...)` for any `x`."""
+
+
+Question: TypeAlias = OnlyValue | OnlyRow | AnyRow | AnyMatch | Membership
 """How the rows of a sub-query become one value."""
 
 
@@ -467,6 +471,7 @@ class InitPlan(_SameColumns):
     Attributes:
         result: returns one row with that value.
         outer: the columns that `result` needs from an outer row. Their values are the arguments of the call.
+            For a `Membership` there are none, and the argument is the value to look for.
     """
 
     result: QueryNode
