@@ -134,6 +134,8 @@ class _Expression:
 
     def all(self, text: str, start: int = 0) -> Iterator[Match]:
         """All matches from `start` on, which do not overlap."""
+        if start > len(text):
+            return
         fitting = self._fitting(text)
         found = fitting.finditer(text, start)
         if len(text) * fitting.programsize > _FEW_STEPS:
