@@ -9,7 +9,7 @@ from typing import Final
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
 from mynode.values.casts import check_bigint
-from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, JSONB, NUMERIC, REAL, SMALLINT, TEXT
+from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, NUMERIC, REAL, SMALLINT, TEXT
 
 _NUMBERS: Final = {SMALLINT: "int2", INTEGER: "int4", BIGINT: "int8", REAL: "float4", FLOAT: "float8"}
 _COMPARISONS: Final = {"=": "eq", "<>": "ne", "<": "lt", "<=": "le", ">": "gt", ">=": "ge"}
@@ -25,7 +25,6 @@ _NAMES: Final = {
     ("=", TEXT): "texteq",
     ("<>", TEXT): "textne",
     ("||", TEXT): "textcat",
-    ("||", JSONB): "jsonb_concat",
 }
 
 
