@@ -75,8 +75,12 @@ def _parse_part(cursor: Cursor) -> _Set:
         cursor.advance()
         cursor.advance()
         return ()
+    is_in_parentheses = cursor.symbol == "("
     expression = parse_expression(cursor)
-    return expression.entries if isinstance(expression, ast.RowValue) else (expression,)
+    if not isinstance(expression, ast.RowValue):
+        return (expression,)
+    has_number = any(isinstance(entry, ast.IntegerLiteral) for entry in expression.entries)  # no position in `ROW(…)`
+    return expression.entries if is_in_parentheses or not has_number else (expression,)
 
 
 def _rolled_up(parts: list[_Set]) -> list[_Set]:
