@@ -17,7 +17,7 @@ from mynode.sql.functions.numeric import add, divide
 from mynode.sql.functions.regression import REGRESSION
 from mynode.sql.functions.statistics import STATISTICS, merged_sums
 from mynode.values.casts import check_bigint
-from mynode.values.compare import order_key
+from mynode.values.compare import order_key, order_key_for
 from mynode.values.portions import too_long
 from mynode.values.reals import exact, to_real
 from mynode.values.types import (
@@ -184,9 +184,10 @@ _greatest: Final = partial(max, key=order_key)
 
 
 @lru_cache(1_024)
-def extreme_of_enum(name: str, type_: SqlType) -> Aggregate:
-    """`min` or `max` for an enumerated type. Labels sort in their declared order."""
-    step = partial(_best, choose=partial(min if name == "min" else max, key=type_.labels.index))
+def extreme_of(name: str, type_: SqlType) -> Aggregate:
+    """`min` or `max` for an enumerated type, or for an array that `AGGREGATES` lacks."""
+    key: Callable[[Any], Any] = type_.labels.index if type_.labels else order_key_for(type_)
+    step = partial(_best, choose=partial(min if name == "min" else max, key=key))
     return Aggregate(name, type_, type_, None, step, _same, nullable=True, merge=_merging(step))
 
 

@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Final
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import AmbiguousFunctionError, IndeterminateCollationError, UndefinedFunctionError
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
-from mynode.sql.functions.aggregates import extreme_of_enum
+from mynode.sql.functions.aggregates import extreme_of
 from mynode.sql.functions.arithmetic import ARITHMETIC
 from mynode.sql.functions.arrays import ARRAY_AGGREGATES, ARRAY_FUNCTIONS, array_agg_of, functions_for
 from mynode.sql.functions.backends import BACKENDS
@@ -91,6 +91,7 @@ from mynode.values.types import (
     SqlType,
     array_of,
     has_rows,
+    is_comparable,
     is_late_type,
     range_within,
 )
@@ -240,8 +241,8 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
             return ranges.aggregate_of(name, given, single)
         if name == "array_agg" and given.element is None:
             return array_agg_of(given)
-    if name in ("min", "max") and given is not None and given.labels:
-        return extreme_of_enum(name, given)
+    if name in ("min", "max") and given is not None and (given.labels or _is_own_array(given)):
+        return extreme_of(name, given)
     if name in ("min", "max") and given is not None and (given is CITEXT or (given.collation and not given.element)):
         return replace(resolve_aggregate(name, (UUID,), position), parameter=given, result=given)
     for wanted in (given, TEXT if given in (UNKNOWN, CITEXT, *SAME_AS_TEXT) or (given and given.collation) else None):
@@ -250,6 +251,12 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
                 return aggregate
     call = f"{name}({', '.join(map(str, arguments)) or '*'})"
     raise UndefinedFunctionError(f"function {call} does not exist", position=position, hint=_hint(name))
+
+
+def _is_own_array(type_: SqlType) -> bool:
+    element = type_.element
+    is_own = element is not None and (element is CITEXT or bool(element.labels or element.fields))
+    return is_own and is_comparable(type_)
 
 
 def _takes(aggregate: Aggregate, arguments: Sequence[SqlType]) -> bool:
