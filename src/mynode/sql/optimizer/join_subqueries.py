@@ -22,6 +22,8 @@ These sub-queries stay as they are:
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
+from itertools import takewhile
 
 from mynode.sql import plan
 from mynode.sql.functions.row_locks import LOCK_ROW
@@ -43,6 +45,8 @@ from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_co
 
 
 def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
+    if isinstance(node, plan.Apply) and isinstance(node.question, plan.AnyRow):
+        return _unsorted(node)
     if not isinstance(node, plan.Filter) or not isinstance(node.input, plan.Apply):
         return node
     conditions: list[Expression] = []
@@ -116,6 +120,15 @@ def _equalities(question: plan.AnyMatch, values: Sequence[Expression], *, negate
     )
     is_plain = all(test.function.name == "=" for test in tests) and not (negated and any(map(is_nullable, tests)))
     return tests if is_plain else None
+
+
+def _unsorted(node: plan.Apply) -> plan.Apply:
+    """An EXISTS that can stop at its first row, even if it does not become a join."""
+    source = _only_existence(node.subquery)
+    dropped = takewhile(lambda below: below is not source, nodes(node.subquery))
+    if not any(isinstance(below, plan.Sort) for below in dropped) or is_volatile_plan(node.subquery):
+        return node
+    return replace(node, subquery=plan.Project(source, (), ()))
 
 
 def _only_existence(node: plan.QueryNode) -> plan.QueryNode:
