@@ -13,6 +13,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.implied_conditions import compared
+from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -28,7 +29,7 @@ from mynode.sql.plan.expressions import (
     is_steady,
     walk,
 )
-from mynode.sql.plan.parts import expressions, nodes, queries_in
+from mynode.sql.plan.parts import expressions, nodes, outer_columns, queries_in
 
 _PLAIN: Final = (ColumnValue, Constant, ParameterValue, OuterValue)
 
@@ -56,12 +57,37 @@ def guards_among(conditions: Sequence[Expression]) -> tuple[Expression, ...]:
 
 
 def with_guards(node: plan.QueryNode) -> plan.QueryNode:
-    """A filter, behind a barrier if its guards must precede the keys of its scans, or a sub-query decides them."""
-    if not isinstance(node, plan.Filter) or node.kept or not (guards := guards_among(conjuncts(node.condition))):
-        return node
-    keys = (value for below in nodes(node.input) if isinstance(below, plan.Scan) for value in expressions(below))
-    is_needed = not all(isinstance(value, _PLAIN) for value in keys) or any(any(queries_in(each)) for each in guards)
-    return plan.Barrier(node, guards=guards) if is_needed else node
+    """A filter, behind a barrier if its guards must precede the keys of its scans, or if they ask a sub-query.
+
+    The latter also move above the nodes that return no rows without them, so that no other table is read in vain.
+    """
+    guards: list[Expression] = []
+
+    def unguarded(below: plan.QueryNode) -> plan.QueryNode:
+        if not isinstance(below, plan.Barrier) or below.first or not _ask_query(below.guards):
+            return below
+        guards.extend(below.guards)
+        return below.input
+
+    match node:
+        case plan.Join(kind=plan.JoinKind.INNER | plan.JoinKind.SEMI) | plan.Project() | plan.Filter(kept=False):
+            node = change_inputs(node, unguarded)
+        case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
+            left = unguarded(node.left)
+            node = replace(node, left=left) if guards else node
+    if isinstance(node, plan.Filter) and not node.kept and (own := guards_among(conjuncts(node.condition))):
+        guards += own if computes_keys(node.input) or (_ask_query(own) and not outer_columns(node)) else ()
+    return plan.Barrier(node, guards=tuple(dict.fromkeys(guards))) if guards else node
+
+
+def _ask_query(guards: Sequence[Expression]) -> bool:
+    return any(any(queries_in(guard)) for guard in guards)
+
+
+def computes_keys(node: plan.QueryNode) -> bool:
+    """Whether a scan in the plan has keys that could fail."""
+    keys = (value for below in nodes(node) if isinstance(below, plan.Scan) for value in expressions(below))
+    return not all(isinstance(value, _PLAIN) for value in keys)
 
 
 def _may_run_code(part: Expression) -> bool:

@@ -36,11 +36,13 @@ from mynode.sql.plan.expressions import (
     Or,
     PlanColumn,
     columns_in,
+    is_fixed,
     is_steady,
     rewrite,
     walk,
 )
 from mynode.sql.plan.knowledge import Knowledge, ValueTest
+from mynode.sql.plan.parts import queries_in
 from mynode.values.types import BOOLEAN, Value
 
 FILTERED: Final = 0.25
@@ -136,6 +138,8 @@ def passing_share(conditions: Iterable[Expression], *nodes: plan.QueryNode) -> f
 
 
 def _share_of_other(condition: Expression, nodes: Sequence[plan.QueryNode]) -> float:
+    if is_fixed(condition) and any(queries_in(condition)):
+        return 1  # It keeps all rows or none, and then any plan is quick.
     columns = columns_in(condition)
     found = [column for each in columns if (column := known(ColumnValue(each), nodes)) is not None]
     if not found:

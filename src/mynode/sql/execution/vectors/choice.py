@@ -27,6 +27,7 @@ from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.scan import Limits
 from mynode.sql.functions.aggregates import AGGREGATES
+from mynode.sql.optimizer.barriers import computes_keys
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression
 from mynode.sql.plan.parts import are_read_whole, inputs, is_volatile_plan, nodes, outer_columns
@@ -190,8 +191,8 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return not node.kept
         case plan.Project():
             return True
-        case plan.Barrier():
-            return not node.guards  # The keys of a scan decide whether vectors are used, so they would come first.
+        case plan.Barrier():  # The keys of a scan decide whether vectors are used, so they would precede the guards.
+            return not (node.guards and computes_keys(node))
         case plan.Distinct():
             return bool(node.columns)
         case plan.Join():
