@@ -16,7 +16,7 @@ from typing import Final, TypeAlias, assert_never
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, is_volatile
-from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns, queries_in
+from mynode.sql.plan.parts import expressions, is_volatile_plan, outer_columns
 from mynode.values.types import SHORT_TYPES
 
 Wanted: TypeAlias = Set[PlanColumn]
@@ -81,7 +81,7 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
         case plan.Apply():
             return _apply(node, wanted)
         case plan.InitPlan():
-            return _init_plan(node, wanted)
+            return replace(node, input=_pruned(node.input, wanted), result=prune_columns(node.result))
     assert_never(node)
 
 
@@ -126,12 +126,6 @@ def _apply(node: plan.Apply, wanted: Wanted) -> plan.QueryNode:
     of_subquery = frozenset(() if isinstance(node.question, plan.AnyRow) else node.subquery.columns)
     source = _pruned(node.input, needed & frozenset(node.input.columns))
     return replace(node, input=source, subquery=_pruned(node.subquery, of_subquery))
-
-
-def _init_plan(node: plan.InitPlan, wanted: Wanted) -> plan.QueryNode:
-    source = _pruned(node.input, wanted)
-    is_called = any(node.function in queries_in(each) for below in nodes(source) for each in expressions(below))
-    return replace(node, input=source, result=prune_columns(node.result)) if is_called else source
 
 
 def _narrowed(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
