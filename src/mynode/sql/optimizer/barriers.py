@@ -29,7 +29,7 @@ from mynode.sql.plan.expressions import (
     is_steady,
     walk,
 )
-from mynode.sql.plan.parts import expressions, nodes, outer_columns, queries_in
+from mynode.sql.plan.parts import calls_query, expressions, nodes, outer_columns
 
 _PLAIN: Final = (ColumnValue, Constant, ParameterValue, OuterValue)
 
@@ -64,7 +64,7 @@ def with_guards(node: plan.QueryNode) -> plan.QueryNode:
     guards: list[Expression] = []
 
     def unguarded(below: plan.QueryNode) -> plan.QueryNode:
-        if not isinstance(below, plan.Barrier) or below.first or not _ask_query(below.guards):
+        if not isinstance(below, plan.Barrier) or below.first or not calls_query(*below.guards):
             return below
         guards.extend(below.guards)
         return below.input
@@ -76,12 +76,8 @@ def with_guards(node: plan.QueryNode) -> plan.QueryNode:
             left = unguarded(node.left)
             node = replace(node, left=left) if guards else node
     if isinstance(node, plan.Filter) and not node.kept and (own := guards_among(conjuncts(node.condition))):
-        guards += own if computes_keys(node.input) or (_ask_query(own) and not outer_columns(node)) else ()
+        guards += own if computes_keys(node.input) or (calls_query(*own) and not outer_columns(node)) else ()
     return plan.Barrier(node, guards=tuple(dict.fromkeys(guards))) if guards else node
-
-
-def _ask_query(guards: Sequence[Expression]) -> bool:
-    return any(any(queries_in(guard)) for guard in guards)
 
 
 def computes_keys(node: plan.QueryNode) -> bool:

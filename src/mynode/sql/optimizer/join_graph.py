@@ -34,6 +34,7 @@ from mynode.sql.plan.parts import partition_columns
 
 _LARGEST_FAMILY: Final = 6
 """No equalities are derived among more columns than this."""
+_LEFT_FIRST: Final = (plan.JoinKind.LEFT, *plan.ONE_SIDED)
 
 
 class JoinCondition(Frozen):
@@ -159,8 +160,7 @@ def _lookups(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[tuple[flo
         yield from _lookups(scan.input, given)
     if isinstance(scan, plan.Windowed | plan.FirstOfEach):
         yield from _lookups(scan.input, given & partition_columns(scan))
-    is_one_sided = isinstance(scan, plan.Join) and scan.kind in (plan.JoinKind.LEFT, *plan.ONE_SIDED)
-    if isinstance(scan, plan.Join | plan.LookupJoin) and (is_one_sided or isinstance(scan, plan.LookupJoin)):
+    if isinstance(scan, plan.LookupJoin) or (isinstance(scan, plan.Join) and scan.kind in _LEFT_FIRST):
         yield from _lookups(scan.left, given)
     if isinstance(scan, plan.CatalogRows):
         yield from ((rows_with_value(column), PAIRED) for column in scan.columns if column in given)

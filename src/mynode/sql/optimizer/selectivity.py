@@ -42,7 +42,7 @@ from mynode.sql.plan.expressions import (
     walk,
 )
 from mynode.sql.plan.knowledge import Knowledge, ValueTest
-from mynode.sql.plan.parts import queries_in
+from mynode.sql.plan.parts import calls_query
 from mynode.values.types import BOOLEAN, Value
 
 FILTERED: Final = 0.25
@@ -138,7 +138,7 @@ def passing_share(conditions: Iterable[Expression], *nodes: plan.QueryNode) -> f
 
 
 def _share_of_other(condition: Expression, nodes: Sequence[plan.QueryNode]) -> float:
-    if is_fixed(condition) and any(queries_in(condition)):
+    if is_fixed(condition) and calls_query(condition):
         return 1  # It keeps all rows or none, and then any plan is quick.
     columns = columns_in(condition)
     found = [column for each in columns if (column := known(ColumnValue(each), nodes)) is not None]

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from typing import assert_never
 
 from mynode.sql import plan
-from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -205,9 +204,9 @@ def _new_columns(node: plan.QueryNode) -> tuple[PlanColumn, ...]:
     return node.columns
 
 
-def queries_in(expression: Expression) -> Iterator[Function]:
-    """The functions of the `InitPlan`s that the expression calls."""
-    return (part.function for part in walk(expression) if isinstance(part, Call) and part.function.is_query)
+def calls_query(*values: Expression) -> bool:
+    """Whether any of the expressions calls the function of an `InitPlan`."""
+    return any(isinstance(part, Call) and part.function.is_query for value in values for part in walk(value))
 
 
 def is_volatile_plan(node: plan.QueryNode) -> bool:
