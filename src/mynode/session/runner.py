@@ -13,6 +13,8 @@ from datetime import datetime
 from random import Random
 from typing import Final, TypeVar
 
+from msgspec.structs import replace as changed
+
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
@@ -72,6 +74,7 @@ T = TypeVar("T")
 _LEVELS: Final = {level.value: level for level in Level}
 _VERSION_DIGITS: Final = 20
 _IDLE: Final = TransactionStatus.IDLE
+_DESCRIBED: Final = Completion("DESCRIBE", -1)
 _STRONGEST: Final = Level.SERIALIZABLE
 
 _MOST_STORED_MEMORY_BYTES: Final = 32 * MAX_STORED_RESULT_BYTES
@@ -305,8 +308,13 @@ class Runner:
         elif isinstance(parsed.control, ast.DeclareCursor):
             source = yield from self.source()
             types, _ = self._engine.describe(query_of(parsed, parsed.control), source, declared)
-        answer = self.last_reply(request, request.floor, columns or None, completion=Completion("DESCRIBE", -1))
-        yield Emit(replace(answer, parameter_types=types))
+        yield Emit(self.description(request, types, columns))
+
+    def description(
+        self, request: StatementRequest, types: tuple[SqlType, ...], columns: tuple[ColumnInfo, ...]
+    ) -> StatementReply:
+        """The reply to a request that only describes its statement."""
+        return changed(self.last_reply(request, request.floor, columns or None, (), _DESCRIBED), parameter_types=types)
 
     # --- EXECUTE -----------------------------------------------------------------------------------------------------
 

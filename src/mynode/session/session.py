@@ -178,6 +178,11 @@ class Session:
         backend.is_running, backend.took_s, backend.progress = False, seconds, None
         statistics.add(counts or statistics.counts_of(backend.sql), seconds, rows, sqlstate)
 
+    def described(self, seconds: float) -> None:
+        """Like `ended`, for a statement that was only described. That is not a call."""
+        backend = self.data.backend
+        backend.is_running, backend.took_s = False, seconds
+
     def count_calls(self, further: int) -> None:
         """The statement that has ended stood for so many others."""
         self._registry.statistics.counts_of(self.data.backend.sql).calls += further
@@ -327,7 +332,7 @@ class Session:
             return None
         if request.portal is not None and (request.portal.name or request.portal.goes_on):
             return None
-        if request.state is not None or request.declared is not None or data.state.settings.is_tracing:
+        if request.state is not None or data.state.settings.is_tracing:
             return None
         if data.advisory.is_used:
             return None

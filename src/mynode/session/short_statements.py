@@ -8,11 +8,13 @@
 | COMMIT of a small transaction        | in the batcher                   | its entry                          |
 | BEGIN, ROLLBACK, any other COMMIT    | here                             |                                    |
 | SAVEPOINT, SET and the like          | here, by their usual steps       |                                    |
+| the description of a query or write  | here                             | its fresh view and its plan        |
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import datetime
 from functools import lru_cache, partial
 from random import Random
 from typing import Final, TypeAlias, TypeVar
@@ -21,13 +23,14 @@ from mynode.base.errors import MyNodeError
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import SHORT_PARAMETER_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
+from mynode.base.pausing import without_pause
 from mynode.base.sql_errors import DeadlockError, SqlError
 from mynode.mvcc.keyspace import NOTIFICATIONS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import changes_catalog
 from mynode.relation.counters import Numbers
-from mynode.session.api import StatementReply, StatementRequest
+from mynode.session.api import StatementReply, StatementRequest, TypeNames
 from mynode.session.batch_messages import (
     BatchAnswer,
     BatchedCommit,
@@ -46,7 +49,7 @@ from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, decode_result, open_view
 from mynode.session.transaction_block import TransactionBlock
-from mynode.sql.engine import ParsedStatement, SqlEngine
+from mynode.sql.engine import Description, ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Level, Submission
 from mynode.transactions.large_commits import needs_staging
@@ -116,6 +119,8 @@ class ShortStatements:
     def run(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         """The steps of a statement. They return its only reply, or None if it must run alone; see also `failed`."""
         block, word = self._data.block, counts.word
+        if request.declared is not None:
+            return self._describe(request, counts, request.declared)
         if block is not None:
             return self._control(request) if word in _CONTROL else self._in_block(request, counts, block)
         if self._data.needs_defaults:
@@ -153,6 +158,29 @@ class ShortStatements:
             answer = yield effect
         return effect.reply
 
+    def _describe(self, request: StatementRequest, counts: StatementCounts, declared: TypeNames) -> ShortSteps:
+        data = self._data
+        if counts.word in _CONTROL or data.needs_defaults:
+            return None
+
+        def describe(source: ReadView | Transaction) -> Description | None:
+            try:
+                if isinstance(source, ReadView):
+                    source = self._shared_read(source)[0]
+                parsed = self._engine.parse(request.sql)
+                return data.variables().run(without_pause, self._engine.describe, parsed, source, declared)
+            except MyNodeError:
+                return None
+
+        if data.block is None:
+            description, _ = yield from _on_fresh_view(describe)
+        else:
+            description = describe((yield from self._runner.source()))
+        if description is None:
+            counts.has_failed()
+            return None
+        return self._runner.description(request, *description)
+
     # --- outside a transaction ----------------------------------------------------------------------------------------
 
     def _with_defaults(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
@@ -175,17 +203,20 @@ class ShortStatements:
 
     def _query(self, request: StatementRequest, is_generalized: bool, view: ReadView) -> WriteResult | None:
         """Run a query without changing the session. Returns None if it fails, or is not short."""
-        data, reads, shortcut = self._data, self._shared.reads, self._shortcut
         try:
-            shared = reads.get(database := data.state.settings.database)
-            if shared is None or shared[0].view is not view:
-                shared = reads[database] = self._runner.transaction(view, record_reads=False), self._runner.now()
-            transaction, now = shared
-            return shortcut.run(
-                data, request, transaction, now, self._no_numbers, may_write=False, is_generalized=is_generalized
+            transaction, now = self._shared_read(view)
+            return self._shortcut.run(
+                self._data, request, transaction, now, self._no_numbers, may_write=False, is_generalized=is_generalized
             )
         except MyNodeError:
             return None
+
+    def _shared_read(self, view: ReadView) -> tuple[Transaction, datetime]:
+        reads = self._shared.reads
+        shared = reads.get(database := self._data.state.settings.database)
+        if shared is None or shared[0].view is not view:
+            shared = reads[database] = self._runner.transaction(view, record_reads=False), self._runner.now()
+        return shared
 
     def _write(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         if has_long_value((request.parameters,)):

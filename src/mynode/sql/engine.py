@@ -99,6 +99,8 @@ from mynode.values.types import JSON, TEXT, Row, SqlType, python_types, uncollat
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
 """The parameter types known before planning, by parameter number."""
+Description: TypeAlias = tuple[tuple[SqlType, ...], tuple[ColumnInfo, ...]]
+"""The types of a statement's parameters, and its columns."""
 _PlannedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, CatalogVersion, tuple[tuple[int, SqlType], ...], object]
 """The text, and everything else on which the plan depends."""
 _PreparedKey: TypeAlias = tuple[
@@ -290,8 +292,8 @@ class SqlEngine:
 
     def describe(
         self, parsed: ParsedStatement, source: ReadView | Transaction, declared: Sequence[str | None]
-    ) -> tuple[tuple[SqlType, ...], tuple[ColumnInfo, ...]]:
-        """The types of the statement's parameters, and its columns. Raises an `SqlError` if it is invalid.
+    ) -> Description:
+        """Describe the statement without running it. Raises an `SqlError` if it is invalid.
 
         Args:
             declared: the types that the client has declared for the first parameters.

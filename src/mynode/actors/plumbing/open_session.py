@@ -191,7 +191,10 @@ class OpenSession:
             sqlstate = reply.error.sqlstate
             if sqlstate == CorruptionError.sqlstate:
                 self._health.begins(Trouble.FILES_DAMAGED, f"its files are damaged: {reply.error.message}")
-        session.ended(seconds, rows, sqlstate, counts)
+        if reply is None or reply.parameter_types is None:
+            session.ended(seconds, rows, sqlstate, counts)
+        else:
+            session.described(seconds)
         if seconds >= self.timeouts.logged_s:
             text, plan = session.explained(self._access.newest_view)
             waits = {name: ms for name, ms in self.waits.items() if ms}
