@@ -235,6 +235,16 @@ async def test_what_frameworks_send_around_their_queries_is_short(short: list[st
         assert counted == [[("RELEASE SAVEPOINT $1", 1), ("SAVEPOINT $1", 2)]]
 
 
+async def test_a_description_is_not_a_call_and_needs_privileges(short: list[str], autojump_clock: MockClock) -> None:
+    async with crowd_on(1) as crowd:
+        await crowd.script(1, "CREATE ROLE guest; SET ROLE guest")
+        short.clear()
+        assert await crowd.run([replace(crowd.request(each, COUNT), declared=()) for each in (0, 1)]) == [[], "42501"]
+        assert short == [COUNT]
+        calls = f"SELECT calls FROM pg_stat_statements WHERE query = '{COUNT}'"
+        assert await crowd.script(0, calls) == [[(1,)]]  # the failure
+
+
 def test_only_repeated_failures_keep_a_statement_out_of_batchs() -> None:
     counts = StatementCounts(COUNT, "select", "select", calls=1_000, detours=0)
     for _ in range(16):  # as if a new plan had failed a whole batch

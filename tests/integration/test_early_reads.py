@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 import trio
 
@@ -68,6 +70,20 @@ async def test_an_early_answer_from_an_outdated_view_is_dropped(opening, change,
         assert len(runs) == 3
         crowd.cluster.network.heal()
         assert await crowd.answers(3) == [rows] * 3
+
+
+@anywhere
+async def test_a_description_waits_for_a_fresh_view(opening, runs, short, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await settle(crowd, opening, runs)
+        crowd.isolate()
+        await crowd.other.execute("ALTER TABLE t ADD added TEXT")
+        short.clear()
+        crowd.connection.submit([replace(crowd.request(each, "SELECT * FROM t"), declared=()) for each in SESSIONS])
+        await trio.sleep(LATENCY_S)
+        crowd.cluster.network.heal()
+        assert [reply.columns[-1].name for reply in await crowd.replies(3)] == ["added"] * 3
+        assert len(short) == 3
 
 
 @anywhere

@@ -44,6 +44,63 @@ def limited(sql: str, max_rows: int) -> bytes:
     return parse(sql) + execute(max_rows=max_rows, describes=True) + SYNC
 
 
+def prepared(sql: str, name: str = "", *oids: int, describes: bool = True, end: bytes = SYNC) -> bytes:
+    return parse(sql, name, *oids) + (message(b"D", f"S{name}\0".encode()) if describes else b"") + end
+
+
+def closed(name: str) -> bytes:
+    return message(b"C", f"S{name}\0".encode()) + SYNC
+
+
+FLUSH = message(b"H")
+CLOSE_PORTAL = message(b"C", b"P\0")
+BY_KEY = "SELECT id, v FROM p WHERE id = $1"
+PREPARED_EACH_TIME = [
+    prepared(BY_KEY),
+    bound("", b"1"),
+    prepared(BY_KEY, "s1"),
+    go_on() + SYNC,
+    bound("s1", pack("!i", 2), formats=1),
+    prepared(BY_KEY, "s2", 20),
+    bound("s2", pack("!q", 1), formats=1),
+    query("SELECT name, parameter_types FROM pg_prepared_statements WHERE name LIKE 's_' ORDER BY 1"),
+    query("SELECT 1"),
+    closed("s1") + prepared(BY_KEY, "s1", describes=False),
+    execute("1", statement="s1", describes=True) + SYNC,
+    closed("s2") + closed("s2"),
+    query("SELECT 1"),
+    query("deallocate s1") + prepared("UPDATE p SET v = $2 WHERE id = $1"),
+    bound("", b"1", b"new"),
+    prepared(BY_KEY, end=FLUSH),
+    execute("1") + CLOSE_PORTAL + SYNC,
+    execute("2") + CLOSE_PORTAL + SYNC,
+    prepared(BY_KEY, end=bound("", b"1")),
+    prepared(BY_KEY, "s4", describes=False, end=bound("s4", b"2")),
+    closed("s4"),
+]
+UNUSUAL_PREPARATIONS = [
+    go_on() + SYNC,
+    prepared("SELECT id FROM p"),
+    execute(max_rows=1) + CLOSE_PORTAL + SYNC,
+    go_on() + SYNC,
+    execute("surplus") + CLOSE_PORTAL + SYNC,
+    *(prepared(sql) for sql in ("SELECT x FROM p", "SELECT (", "", "SHOW timezone", "COMMIT", "SELECT 1; SELECT 2")),
+    prepared("SELECT 1", "s3"),
+    prepared("SELECT 2", "s3"),
+    query("DEALLOCATE s3"),
+    query("DEALLOCATE s3"),
+    bound("s3"),
+    bound(""),
+    closed("missing"),
+    prepared("SELECT x FROM p", end=bound("")),
+    prepared(BY_KEY, end=bound("", b"x")),
+    prepared(BY_KEY, end=execute("1") + execute("2") + SYNC),
+    prepared(BY_KEY, "", 123_456),
+    prepared("SELECT x FROM p", end=FLUSH),
+    bound("", b"1"),
+    prepared(BY_KEY, end=FLUSH),
+    SYNC,
+]
 LIMITED = [
     data
     for sql in (
@@ -112,12 +169,24 @@ EXCHANGES = [
     query("SELECT 1") + query("") + query("SELECT 5"),
     *(data for _ in range(3) for data in (query("BEGIN"), *LIMITED, query("ROLLBACK"))),
     *LIMITED,
+    query("CREATE TABLE p (id int PRIMARY KEY, v text); INSERT INTO p VALUES (1, 'a'), (2, 'b')"),
+    *PREPARED_EACH_TIME * 3,
+    *UNUSUAL_PREPARATIONS,
+    query("BEGIN"),
+    *PREPARED_EACH_TIME[:3],
+    *PREPARED_EACH_TIME[4:],
+    *UNUSUAL_PREPARATIONS,
+    query("ROLLBACK"),
+    prepared(BY_KEY, "old"),
+    query("ALTER TABLE p ALTER id TYPE text"),
+    bound("old", b"1"),
+    *(data for _ in range(3) for data in (prepared(BY_KEY), bound("", b"1"))),
 ]
 
 
 @asynccontextmanager
 async def connected(
-    directory: Path, *, lends: bool, tls: bool = False, buffer_bytes: int = 4_096
+    directory: Path, *, lends: bool, tls: bool = False, buffer_bytes: int = 4_096, **options: int
 ) -> AsyncIterator[tuple[PostgresServer, trio.abc.Stream]]:
     certs = directory / "certs"
     create_ca(certs)
@@ -127,7 +196,11 @@ async def connected(
         switchboard = Switchboard(transport.sessions)
         nursery.start_soon(switchboard.run)
         server = PostgresServer(
-            transport.sessions, Random(1), certificates=certificates, switchboard=switchboard if lends else None
+            transport.sessions,
+            Random(1),
+            certificates=certificates,
+            switchboard=switchboard if lends else None,
+            **options,
         )
         with socket.create_server(("127.0.0.1", 0)) as listener:
             client = await trio.open_tcp_stream(*listener.getsockname())
@@ -150,6 +223,8 @@ async def encrypted(client: trio.SocketStream, ca: Path) -> trio.SSLStream:
 
 async def answer(client: trio.abc.Stream, data: bytes) -> bytes:
     await client.send_all(data)
+    if data.endswith(FLUSH):
+        return await client.receive_some()
     received, count = b"", data.count(b"Q\0\0\0") + data.count(SYNC) or 1
     while received.count(READY) < count or not received[:-1].endswith(READY):
         received += await client.receive_some() or pytest.fail(f"the connection has ended after {received!r}")
@@ -205,6 +280,18 @@ async def test_a_reply_that_the_socket_takes_in_part_arrives_whole(tmp_path: Pat
         )
         for _ in range(3):
             assert await answer(client, query("SELECT 'whole'")) == expected
+
+
+async def test_statements_from_rounds_count_as_kept_memory(tmp_path: Path) -> None:
+    async with connected(tmp_path, lends=True, max_kept_bytes=200_000) as (_, client):
+        for _ in range(300):
+            await answer(client, prepared("SELECT 1", "s1"))
+            await answer(client, closed("s1"))
+        for number in range(300):
+            await client.send_all(prepared("SELECT 1", f"s{number}"))
+            if b"53200" in (received := await client.receive_some()):
+                break
+        assert b"53200" in received + await client.receive_some()
 
 
 async def test_a_record_of_tls_can_arrive_in_pieces(tmp_path: Path) -> None:
@@ -264,6 +351,15 @@ async def test_what_drivers_send_needs_no_task(tmp_path: Path, monkeypatch: pyte
     transaction = [
         query("BEGIN") + limited("SELECT v FROM t WHERE id = 1", 1),  # JDBC's beginning, asyncpg's fetchrow
         parse("UPDATE t SET v = $2 WHERE id = $1", "", 23, 0) + mixed + go_on() + SYNC,  # psycopg's number and text
+        prepared("SELECT v FROM t WHERE id = $1"),  # lib/pq
+        bound("", b"1"),
+        prepared("SELECT v FROM t WHERE id = $1", "pdo_stmt_1", describes=False),  # PDO
+        execute("1", statement="pdo_stmt_1", describes=True) + SYNC,
+        query("DEALLOCATE pdo_stmt_1"),
+        prepared("SELECT v FROM t WHERE id = $1", end=bound("", b"1")),  # postgres.js
+        prepared("SELECT v FROM t WHERE id = $1", "s1", end=FLUSH),  # asyncpg
+        execute("1", statement="s1") + CLOSE_PORTAL + SYNC,  # SQLx
+        closed("s1") + prepared("SELECT v FROM t WHERE id = $1"),  # tokio-postgres
         limited("COMMIT", 1),  # JDBC
     ]
     async with connected(tmp_path, lends=True) as (_, client):

@@ -34,7 +34,6 @@ from mynode.base.sql_errors import (
 )
 from mynode.postgres import copying, function_calls, replies
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.portals import Portal, Portals
@@ -59,15 +58,14 @@ from mynode.postgres.requests import (
 )
 from mynode.postgres.rounds import Rounds
 from mynode.postgres.session import PostgresSession, StatementFailed
-from mynode.postgres.statements import FORGETS, Statement, is_copy
+from mynode.postgres.statements import FORGETS, Description, Statement, is_copy
 from mynode.postgres.switchboard import Line, Switchboard
-from mynode.session.api import ColumnInfo, Completion, ErrorInfo, TransactionStatus, Value
+from mynode.session.api import Completion, ErrorInfo, TransactionStatus, Value
 from mynode.session.settings import SPELLINGS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import locate_statements
-from mynode.values.types import TEXT, UNKNOWN
 
 log = structlog.get_logger(__name__)
 
@@ -97,7 +95,7 @@ class PostgresConnection:
         self._runner = Portals(exchange, session)
         self._skips = False
         self._new_bytes = 0
-        self._rounds = Rounds(session, self._statements)
+        self._rounds = Rounds(session, self._statements, self._keep)
         self._had_rounds = False
         """Whether a round came before the last other requests. Then the next request is probably a round again."""
         self._is_ready = False
@@ -237,11 +235,11 @@ class PostgresConnection:
                 may_lend = True
             else:
                 break
-            if session.is_running:
+            if session.is_running and not session.is_describing:
                 await self._finish_round()
         self._had_rounds = rounds.statement is not None
         if (portal := rounds.take_portal()) is not None:
-            self._keep_unnamed(portal)
+            self._keep_unnamed(portal, is_closed=bool(rounds.after))
 
     async def _serve_round(self) -> bool:
         """Start the next round and answer it, unless its reply is unusual. Returns False if it is not a round."""
@@ -249,14 +247,17 @@ class PostgresConnection:
         if (request := self._rounds.request(bytes(data))) is None:
             self._exchange.put_back(data)
             return False
-        if self._rounds.rest:
-            self._exchange.put_back(self._rounds.rest)
-        self._session.connection.submit((request,))
-        reply = await self._session.unchecked_reply()
-        if (answer := self._rounds.answer(reply)) is None:
-            self._session.put_back(reply)
+        if isinstance(request, bytes):
+            self._exchange.replies += request
         else:
-            self._exchange.replies += answer
+            self._session.connection.submit((request,))
+            reply = await self._session.unchecked_reply()
+            if (answer := self._rounds.answer(reply)) is None:
+                self._session.put_back(reply)
+            else:
+                self._exchange.replies += answer
+        if unread := self._rounds.take_preparation() + self._rounds.rest:
+            self._exchange.put_back(unread)
         return True
 
     async def _lend(self, switchboard: Switchboard, line: Line) -> None:
@@ -268,8 +269,8 @@ class PostgresConnection:
             exchange.recall = None
         if line.reply is not None:
             self._session.put_back(line.reply)
-        if line.received:
-            exchange.put_back(line.received)
+        if unread := self._rounds.take_preparation() + line.received:
+            exchange.put_back(unread)
         await line.stream.flush()
 
     async def _finish_round(self) -> None:
@@ -282,14 +283,16 @@ class PostgresConnection:
                 raise
             moved = error.moved(self._rounds.offset) if isinstance(error, StatementFailed) else error
             await self._fail(moved, is_simple=True)
+            self._keep_unnamed(portal, is_closed=False)
         else:
+            self._exchange.replies += self._rounds.after
             self._ready()
-        self._keep_unnamed(portal)
+            self._keep_unnamed(portal, is_closed=bool(self._rounds.after))
 
-    def _keep_unnamed(self, portal: Portal) -> None:
+    def _keep_unnamed(self, portal: Portal, *, is_closed: bool) -> None:
         """In a transaction, the portal of a round outlasts it."""
         self._portals.clear()
-        if self._session.status is not TransactionStatus.IDLE and not self._rounds.is_simple:
+        if self._session.status is not TransactionStatus.IDLE and not (is_closed or self._rounds.is_simple):
             self._portals[""] = portal
 
     # --- the simple protocol -----------------------------------------------------------------------------------------
@@ -393,20 +396,12 @@ class PostgresConnection:
             raise InvalidCursorNameError(f'portal "{name}" does not exist')
         return found
 
-    async def _description(self, statement: Statement) -> tuple[tuple[int, ...], tuple[ColumnInfo, ...]]:
-        if statement.description is None:
-            await self._runner.settle()
-            declared_names = [type_name_of(oid) for oid in statement.declared]
-            reply = await self._session.describe(statement.sql, declared_names)
-            statement.inferred = tuple(TEXT if type_ is UNKNOWN else type_ for type_ in reply.parameter_types or ())
-            declared = statement.declared
-            oids = [
-                declared[index] if index < len(declared) and declared[index] else type_.oid
-                for index, type_ in enumerate(statement.inferred)
-            ]
-            statement.used, statement.codec = len(oids), None
-            statement.description = (*oids, *declared[len(oids) :]), tuple(reply.columns or ())
-        return statement.description
+    async def _description(self, statement: Statement) -> Description:
+        if statement.description is not None:
+            return statement.description
+        await self._runner.settle()
+        reply = await self._session.describe(statement.sql, statement.declared_types)
+        return statement.describe(reply.parameter_types or (), reply.columns or ())
 
     async def _bind(self, request: Bind) -> None:
         statement = self._statement(request.statement)

@@ -351,6 +351,14 @@ def _parse_opening(code: int, body: bytes) -> Opening:
     return StartUp(dict(zip(words[::2], words[1::2], strict=True)), code & 0xFFFF)
 
 
+def whole_requests(data: bytes) -> list[Request]:
+    """The requests in these bytes, unless the last is incomplete."""
+    reader = RequestReader()
+    reader.feed(data)
+    found = list(reader.requests())
+    return found if reader.is_between_requests else []
+
+
 def _parse(kind: int, body: bytes | bytearray) -> Request:
     fields = _Fields(body)
     try:

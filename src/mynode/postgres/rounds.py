@@ -1,123 +1,69 @@
-"""Rounds: most clients send one statement with all its messages at once, and then wait for its result.
+"""Rounds: most clients send a few messages about one statement at once, and then wait for the replies.
 
-| the client sends                                     | for example                       |
-|------------------------------------------------------|-----------------------------------|
-| Bind, Execute and Sync, perhaps with Describe        | any driver's prepared statement   |
-| the same after Parse of the unnamed statement        | a statement with parameters       |
-| Query with a single statement                        | a statement with literals         |
-| such a Query, and at once the next round             | the BEGIN of JDBC and Npgsql      |
+| the client sends                                     | for example                                  |
+|------------------------------------------------------|----------------------------------------------|
+| Bind, Execute and Sync, perhaps with Describe, Close | any driver's prepared statement              |
+| the same after Parse of the unnamed statement        | a statement with parameters                  |
+| Query with a single statement                        | a statement with literals                    |
+| such a Query, and at once the next round             | the BEGIN of JDBC and Npgsql                 |
+| Parse, perhaps Describe, and Sync or Flush           | lib/pq and PDO, before each run              |
+| the same, but Bind follows at once as the next round | postgres.js                                  |
+| Close of a statement and Sync, or DEALLOCATE         | tokio-postgres and PDO, after each run       |
 
-From one round of a statement to the next, only the values of its parameters change. So a `Codec` is made once. It
-compares the bytes around these values, instead of reading them as messages. This module never reports an error and
-never waits: it declines whatever is unusual, and `PostgresConnection` then does the work.
+This module never reports an error and never waits: it declines whatever is unusual, and `PostgresConnection` then does
+the work.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import re
+from collections.abc import Callable
 from functools import lru_cache
 from struct import Struct
 from struct import error as struct_error
 from typing import Final
 
 from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.limits import PORTION, SHORT_STATEMENT_CHARS
 from mynode.postgres import replies
-from mynode.postgres.formats import Encode, shape
-from mynode.postgres.portals import Portal, is_suspended, lacks_types
-from mynode.postgres.requests import Bind, Describe, Execute, Parse, Request, RequestReader, Sync
-from mynode.postgres.rows import data_rows
+from mynode.postgres.codec import Codec
+from mynode.postgres.formats import shape
+from mynode.postgres.portals import Portal, is_suspended
+from mynode.postgres.replies import message
+from mynode.postgres.requests import Parse, whole_requests
 from mynode.postgres.session import PostgresSession
-from mynode.postgres.statements import DECODERS_KEPT, Statement, is_ordinary
-from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, StatementRequest, TransactionStatus, Value
+from mynode.postgres.statements import Statement, is_ordinary
+from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, StatementRequest, TransactionStatus
 from mynode.sql.syntax.tokens import locate_statements
 from mynode.values.sizes import has_long_value
+from mynode.values.types import SqlType
 
-_BIND, _PARSE, _QUERY = b"BPQ"
+_BIND, _CLOSE, _PARSE, _QUERY = b"BCPQ"
 _INT32: Final = Struct("!i").unpack_from
-_DESCRIBE: Final = [Describe(True, "")]
-_LONGEST_END: Final = 22
+_SYNC: Final = message(b"S")
+_FLUSH: Final = message(b"H")
+_DEALLOCATE: Final = re.compile(r"(?i:deallocate) ([a-z_]{1,30}[0-9][a-z_0-9]{0,30})")
+"""With a name as drivers invent them. It is no keyword, and needs no folding."""
 _KEPT: Final = 256
 _DECLINED: Final = (MyNodeError, ValueError, struct_error)
 
 
-class Codec:
-    """Reads the rounds of one statement that have the same formats, and writes their replies.
+class _Preparation(Frozen):
+    """A round that only prepares a statement.
 
     Attributes:
-        head: the bytes of `Bind` between its length and its first value.
-        tail: all bytes after its last value.
-        rest_bytes: how many of these come after `Bind`.
-        formats: those of the result.
-        tells_columns: whether the client asks for the columns.
-        max_rows: its limit for the rows; 0 for none.
-        before: the replies that come before the result.
+        parse: the bytes of its `Parse` after the name.
+        tells_types, has_sync: whether it has a `Describe`, and a `Sync`.
+        data: all its bytes.
     """
 
-    __slots__ = (
-        "_columns", "_encoders", "_opening",
-        "before", "decoders", "formats", "head", "max_rows", "rest_bytes", "tail", "tells_columns", "types",
-    )  # fmt: skip
-
-    def __init__(self, before: bytes, *, tells_columns: bool) -> None:
-        self.before, self.tells_columns = before, tells_columns
-        self.head = self.tail = b""
-        self.rest_bytes = self.max_rows = 0
-        self.decoders: Sequence[Callable[[bytes], Value]] = ()
-        self.types: tuple[str | None, ...] = ()
-        self.formats: tuple[int, ...] = ()
-        self._columns: tuple[ColumnInfo, ...] | None = None
-        self._encoders: Sequence[Encode] = ()
-        self._opening = b""
-
-    @classmethod
-    def of(cls, statement: Statement, data: bytes, before: bytes) -> Codec | None:
-        """The codec for a round that begins with `Bind`; None if it is not a round."""
-        end = 1 + _INT32(data, 1)[0]
-        if len(data) - end > _LONGEST_END:
-            return None
-        match _requests(data):
-            case [Bind(portal="") as bind, *others, Execute("", max_rows), Sync()] if others in ([], _DESCRIBE):
-                codec = cls(before, tells_columns=bool(others))
-            case _:
-                return None
-        is_wide = len(bind.values) + len(bind.result_formats) > DECODERS_KEPT
-        if is_wide or not is_ordinary(statement.sql) or statement.needs_description(bind):
-            return None
-        codec.head = data[5 : data.index(0, 6) + 5 + 2 * len(bind.formats)]
-        codec.tail, codec.rest_bytes = data[end - 2 - 2 * len(bind.result_formats) :], len(data) - end
-        codec.decoders, codec.types = statement.decoders_for(bind), statement.parameter_types
-        codec.formats, codec.max_rows = bind.result_formats, max_rows
-        return codec
-
-    def values(self, data: bytes) -> Row | None:
-        """The parameters; None if the round is not like the first. Raises one of `_DECLINED` for an invalid one."""
-        if not data.startswith(self.head, 5) or _INT32(data, 1)[0] + 1 + self.rest_bytes != len(data):
-            return None
-        at = 5 + len(self.head)
-        values: list[Value] = []
-        for decode in self.decoders:
-            (length,) = _INT32(data, at)
-            at += 4
-            if length >= 0:
-                values.append(decode(data[at : at + length]))
-                at += length
-            elif length == -1:
-                values.append(None)
-            else:
-                return None
-        return tuple(values) if data[at:] == self.tail else None
-
-    def result(self, columns: tuple[ColumnInfo, ...], rows: Sequence[Row]) -> bytes | None:
-        """All replies up to the last row. Raises what the encoders raise."""
-        if columns is not self._columns:
-            if lacks_types(columns):
-                return None
-            described, self._encoders = shape(columns, self.formats)
-            if not columns:
-                described = replies.NO_ROWS if self.before else b""
-            self._columns, self._opening = columns, self.before + (described if self.tells_columns else b"")
-        return self._opening + data_rows(self._encoders, rows) if rows else self._opening
+    name: str
+    parse: bytes
+    tells_types: bool
+    has_sync: bool
+    data: bytes
 
 
 class Rounds:
@@ -125,17 +71,25 @@ class Rounds:
 
     Args:
         statements: the client's prepared statements, by name.
+        keep: counts the memory of a new one.
 
     Attributes:
-        statement: that of the last round; None before the first, and after `take_portal`.
+        statement: that of the last round that has run one; None before the first, and after `take_portal`.
         rest: the bytes after the last round.
     """
 
-    __slots__ = ("_codec", "_offset", "_outcome", "_query", "_session", "_statements", "_values", "rest", "statement")
+    __slots__ = (
+        "_codec", "_keep", "_offset", "_outcome", "_preparation", "_query", "_session", "_statements", "_values",
+        "rest", "statement",
+    )  # fmt: skip
 
-    def __init__(self, session: PostgresSession, statements: dict[str, Statement]) -> None:
+    def __init__(
+        self, session: PostgresSession, statements: dict[str, Statement], keep: Callable[[Statement], None]
+    ) -> None:
         self._session = session
         self._statements = statements
+        self._keep = keep
+        self._preparation: _Preparation | None = None
         self._codec = self._query = Codec(b"", tells_columns=True)
         self._values: Row = ()
         self._offset = 0
@@ -143,60 +97,104 @@ class Rounds:
         self.statement: Statement | None = None
         self.rest = b""
 
-    def request(self, data: bytes) -> StatementRequest | None:
-        """If the bytes begin with a round, its request, which the caller must submit. Otherwise nothing changes."""
+    def request(self, data: bytes) -> StatementRequest | bytes | None:
+        """If the bytes begin with a round, its request, which the caller must submit. Otherwise nothing changes.
+
+        A round that needs no session gets its replies instead. The one in its `rest` then needs the session.
+        """
         if not 5 < len(data) <= PORTION or self._session.has_signals:
             return None
         try:
-            if data[0] == _BIND:
-                statement = self._statements.get(data[6 : data.index(0, 6)].decode())
-                is_round = statement is not None and self._bind(statement, statement, data, replies.BOUND)
-            else:
-                is_round = (data[0] == _QUERY and self._read_query(data)) or (data[0] == _PARSE and self._parse(data))
+            kind = data[0]
+            if kind == _BIND:
+                at = data.index(0, 6) + 1
+                statement = None if data[5] else self._statements.get(data[6 : at - 1].decode())
+                if statement is None:
+                    return None
+                return self._bind(statement, statement.shared or statement, data, at, replies.BOUND)
+            if kind == _QUERY:
+                return self._read_query(data)
+            return self._parse(data) if kind == _PARSE else self._close(data) if kind == _CLOSE else None
         except _DECLINED:
             return None
-        statement, codec = self.statement, self._codec
-        if not is_round or statement is None:
-            return None
-        self._outcome = None
-        known = () if codec.tells_columns else statement.known_columns
-        return self._session.request(statement.sql, self._values, codec.types, known, codec.formats, codec.max_rows)
 
-    def _bind(self, statement: Statement, keeper: Statement, data: bytes, before: bytes) -> bool:
+    def _bind(
+        self, statement: Statement, keeper: Statement, data: bytes, at: int, before: bytes
+    ) -> StatementRequest | None:
         codec = keeper.codec
-        if codec is None or (values := codec.values(data)) is None:
+        if codec is None or (values := codec.values(data, at)) is None:
             codec = Codec.of(statement, data, before)
-            if codec is None or (values := codec.values(data)) is None:
-                return False
+            if codec is None or (values := codec.values(data, at)) is None:
+                return None
             keeper.codec = codec
-        self.statement, self._codec, self._values, self.rest = statement, codec, values[: statement.used], b""
-        return True
+        return self._run(statement, codec, values[: statement.used], b"")
 
-    def _parse(self, data: bytes) -> bool:
+    def _run(self, statement: Statement, codec: Codec, values: Row, rest: bytes) -> StatementRequest:
+        self.statement, self._codec, self._values, self.rest, self._outcome = statement, codec, values, rest, None
+        known = () if codec.tells_columns else statement.known_columns
+        return self._session.request(statement.sql, values, codec.types, known, codec.formats, codec.max_rows)
+
+    def _parse(self, data: bytes) -> StatementRequest | None:
         end = 1 + _INT32(data, 1)[0]
-        if not 5 < end <= SHORT_STATEMENT_CHARS or data[end : end + 1] != b"B" or data[end + 5 : end + 7] != b"\0\0":
-            return False
-        if (first := _unnamed(data[:end])) is None:
-            return False
-        statement = Statement(first.sql, first.declared)
-        if not self._bind(statement, first, data[end:], replies.PARSED + replies.BOUND):
-            return False
-        self._statements[""] = statement
-        return True
+        if not 5 < end <= SHORT_STATEMENT_CHARS:
+            return None
+        at = data.index(0, 5, end) + 1
+        name, parse, following = data[5:at], data[at:end], data[end:]
+        if name != b"\0" or following[:1] != b"B":
+            return self._prepare(name, parse, following, data)
+        if following[5:7] != b"\0\0" or (shared := _parsed(parse)) is None:
+            return None
+        statement = Statement(shared.sql, shared.declared)
+        request = self._bind(statement, shared, following, 7, replies.PARSED + replies.BOUND)
+        if request is not None:
+            self._statements[""] = statement
+        return request
 
-    def _read_query(self, data: bytes) -> bool:
-        if (end := _INT32(data, 1)[0]) != data.index(0, 5):
-            return False
-        located = _only_statement(data[5:end].decode())
-        if located is None or not is_ordinary(located[1]):
-            return False
-        self._offset, sql = located
+    def _prepare(self, name_bytes: bytes, parse: bytes, following: bytes, data: bytes) -> StatementRequest | None:
+        name, last = name_bytes[:-1].decode(), following.removeprefix(message(b"D", b"S" + name_bytes))
+        rest = b"" if last in (_SYNC, _FLUSH) else last
+        if not last or rest[:1] not in (b"", b"B") or (name and name in self._statements):
+            return None
+        if (shared := _parsed(parse)) is None:
+            return None
+        self._preparation = _Preparation(name, parse, last != following, last == _SYNC, data.removesuffix(rest))
+        self.rest = rest
+        return self._session.description_request(shared.sql, shared.declared_types)
+
+    def _read_query(self, data: bytes) -> StatementRequest | bytes | None:
+        if (end := _INT32(data, 1)[0]) != data.index(0, 5) or not (located := _only_statement(data[5:end].decode())):
+            return None
+        (offset, sql), rest = located, data[end + 1 :]
+        if is_ordinary(sql):
+            self._offset = offset
+            self._statements.pop("", None)
+            return self._run(Statement(sql), self._query, (), rest)
+        if (found := _DEALLOCATE.fullmatch(sql)) is None or not self._forget(found[1], rest):
+            return None
         self._statements.pop("", None)
-        self.statement, self._codec, self._values, self.rest = Statement(sql), self._query, (), data[end + 1 :]
+        self.statement, self._codec, self._outcome = Statement(sql), self._query, None
+        return _ending("DEALLOCATE", b"", self._session.status)
+
+    def _close(self, data: bytes) -> bytes | None:
+        end = data.index(0, 6) + 1
+        is_round = data.startswith(message(b"C", b"S" + data[6:end]) + _SYNC)
+        if is_round and self._forget(data[6 : end - 1].decode(), data[end + len(_SYNC) :]):
+            return replies.CLOSED + replies.ready(self._session.status)
+        return None
+
+    def _forget(self, name: str, rest: bytes) -> bool:
+        """A long statement is left to the connection, which counts its memory again."""
+        statement = self._statements.get(name)
+        if statement is None or len(statement.sql) > SHORT_STATEMENT_CHARS or rest[:1] not in (b"", b"B", b"P"):
+            return False
+        del self._statements[name]
+        self.rest = rest
         return True
 
     def answer(self, reply: StatementReply) -> bytes | None:
         """All replies to the round, given the statement's first reply. If None, the session still expects it."""
+        if self._preparation is not None:
+            return self._prepared(self._preparation, reply)
         completion, status, statement, codec = reply.completion, reply.transaction, self.statement, self._codec
         if completion is None or completion.notices or status is None or statement is None:
             return None
@@ -221,7 +219,32 @@ class Rounds:
         if codec.tells_columns:
             statement.known_columns = columns
         self._outcome = completion, columns
-        return result + _ending(tag, status)
+        return result + _ending(tag, codec.after, status)
+
+    def _prepared(self, preparation: _Preparation, reply: StatementReply) -> bytes | None:
+        types, columns, status = reply.parameter_types, reply.columns or (), reply.transaction
+        if types is None or status is None:
+            return None
+        try:
+            shared, told = _described(preparation.parse, types, columns)
+        except MyNodeError:
+            return None
+        if not self._session.accept(reply, status):
+            return None
+        known = columns if preparation.tells_types else ()
+        statement = Statement(shared.sql, shared.declared, shared.description, shared.used, shared.inferred, known)
+        statement.shared, self._statements[preparation.name], self._preparation = shared, statement, None
+        self._keep(statement)
+        answer = replies.PARSED + told if preparation.tells_types else replies.PARSED
+        return answer + replies.ready(status) if preparation.has_sync else answer
+
+    def take_preparation(self) -> bytes:
+        """The requests of the last round, if it only prepares a statement and has not been answered.
+
+        The caller must read them again. `PostgresSession.describe` then finds the session's reply.
+        """
+        preparation, self._preparation = self._preparation, None
+        return b"" if preparation is None else preparation.data
 
     @property
     def is_simple(self) -> bool:
@@ -239,6 +262,11 @@ class Rounds:
         return self._codec.before
 
     @property
+    def after(self) -> bytes:
+        """See `Codec.after`."""
+        return self._codec.after
+
+    @property
     def max_rows(self) -> int:
         """The last round's limit for the rows; 0 for none."""
         return self._codec.max_rows
@@ -254,14 +282,6 @@ class Rounds:
         return portal
 
 
-def _requests(data: bytes) -> list[Request]:
-    """The requests in these bytes, unless the last is incomplete."""
-    reader = RequestReader()
-    reader.feed(data)
-    found = list(reader.requests())
-    return found if reader.is_between_requests else []
-
-
 def _only_statement(sql: str) -> tuple[int, str] | None:
     """See `locate_statements`; None unless the text has exactly one."""
     if ";" in sql or "--" in sql or "/*" in sql:
@@ -272,14 +292,23 @@ def _only_statement(sql: str) -> tuple[int, str] | None:
 
 
 @lru_cache(_KEPT)
-def _unnamed(data: bytes) -> Statement | None:
-    """The statement of this `Parse`, if it has no name. All clients share it, only to keep its codec."""
-    match _requests(data):
-        case [Parse("", sql, declared)] if _only_statement(sql) is not None:
+def _parsed(parse: bytes) -> Statement | None:
+    """The statement for the bytes of a `Parse` after its name. All clients share it, only to keep its codec."""
+    match whole_requests(message(b"P", b"\0" + parse)):
+        case [Parse(_, sql, declared)] if _only_statement(sql) is not None:
             return Statement.prepared(sql, declared)
     return None
 
 
 @lru_cache(_KEPT)
-def _ending(tag: str | None, status: TransactionStatus) -> bytes:
-    return (replies.SUSPENDED if tag is None else replies.command_complete(tag)) + replies.ready(status)
+def _described(parse: bytes, types: tuple[SqlType, ...], columns: tuple[ColumnInfo, ...]) -> tuple[Statement, bytes]:
+    """Like `_parsed`, with a description. Also returns the replies to a `Describe` of the statement."""
+    parsed = _parsed(parse) or unreachable("a round prepares one statement")
+    shared = Statement(parsed.sql, parsed.declared)
+    oids, _ = shared.describe(types, columns)
+    return shared, replies.parameter_types(oids) + (shape(columns, ())[0] if columns else replies.NO_ROWS)
+
+
+@lru_cache(_KEPT)
+def _ending(tag: str | None, after: bytes, status: TransactionStatus) -> bytes:
+    return (replies.SUSPENDED if tag is None else replies.command_complete(tag)) + after + replies.ready(status)

@@ -102,6 +102,8 @@ class PostgresSession:
         self._status = TransactionStatus.IDLE
         self._is_implicit = False
         self._answered = 0
+        self._describing = 0
+        """The number of the last `description_request`."""
         self._settings: Mapping[str, str] = {}
         """What the session has last said about its settings."""
         self._reported: Mapping[str, str] = {}
@@ -134,6 +136,11 @@ class PostgresSession:
     def is_running(self) -> bool:
         """Whether a statement has no final reply yet."""
         return self._answered < self._sequence
+
+    @property
+    def is_describing(self) -> bool:
+        """Whether the reply to a `description_request` has not been taken."""
+        return self._answered < self._describing
 
     @property
     def status(self) -> TransactionStatus:
@@ -267,6 +274,11 @@ class PostgresSession:
             takes_records=1 not in formats,
         )
 
+    def description_request(self, sql: str, declared: TypeNames) -> StatementRequest:
+        """Like `request`, for a statement that is only described."""
+        self._sequence = self._describing = sequence = self._sequence + 1
+        return StatementRequest(self._id, sequence, sql, (), NO_TIMEOUT_MS, False, 0, declared=declared)
+
     def accept(self, reply: StatementReply, status: TransactionStatus) -> bool:
         """Take a final reply that has not come from `next_reply`, unless there is more to tell than its result."""
         settings = reply.reported or _AT_FIRST
@@ -330,8 +342,12 @@ class PostgresSession:
         return reply
 
     async def describe(self, sql: str, declared: Sequence[str | None] = ()) -> StatementReply:
-        """The statement's columns and the types of its parameters. Raises the errors of `next_reply`."""
-        self.start(sql, declared=declared)
+        """The statement's columns and the types of its parameters. Raises the errors of `next_reply`.
+
+        If the session `is_describing`, that must be this statement.
+        """
+        if not self.is_describing:
+            self.start(sql, declared=declared)
         return await self.next_reply()
 
     async def fail_transaction(self) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain, repeat
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from mynode.base.limits import MAX_STATEMENT_BYTES
 from mynode.base.sql_errors import ParameterCountError
@@ -16,10 +16,12 @@ from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.requests import Bind
 from mynode.postgres.session import first_word
 from mynode.session.api import ColumnInfo, TypeNames, Value
-from mynode.values.types import UNKNOWN, SqlType, type_of_oid
+from mynode.values.types import TEXT, UNKNOWN, SqlType, type_of_oid
 
 if TYPE_CHECKING:
-    from mynode.postgres.rounds import Codec
+    from mynode.postgres.codec import Codec
+
+Description: TypeAlias = tuple[tuple[int, ...], tuple[ColumnInfo, ...]]
 
 DECODERS_KEPT: Final = 128
 """A statement with more parameters does not remember how to read them."""
@@ -54,15 +56,17 @@ class Statement:
         inferred: the types of these, as the session has described them.
         known_columns: the columns that were last described to the client. Drivers remember them.
         codec: that of its last round. It depends on `description`.
+        shared: an equal statement of all clients, which keeps the codec instead.
     """
 
     sql: str
     declared: tuple[int, ...] = ()
-    description: tuple[tuple[int, ...], tuple[ColumnInfo, ...]] | None = None
+    description: Description | None = None
     used: int | None = None
     inferred: tuple[SqlType, ...] = ()
     known_columns: tuple[ColumnInfo, ...] = ()
     codec: Codec | None = None
+    shared: Statement | None = None
     layout: object = None
     decoders: Sequence[Callable[[bytes], Value]] = ()
     """For the parameters of the last `Bind`, and of any other with the same `layout`."""
@@ -74,6 +78,20 @@ class Statement:
             type_name_of(oid)
         # Connection pools send an empty statement, `;` or a comment to test a connection.
         return cls(sql, declared, None if sql.strip() else ((), ()))
+
+    def describe(self, types: Sequence[SqlType], columns: tuple[ColumnInfo, ...]) -> Description:
+        """Take the session's description."""
+        declared = self.declared
+        self.inferred = tuple(TEXT if type_ is UNKNOWN else type_ for type_ in types)
+        oids = [oid or type_.oid for oid, type_ in zip(chain(declared, repeat(0)), self.inferred, strict=False)]
+        self.used, self.codec = len(oids), None
+        self.description = (*oids, *declared[len(oids) :]), columns
+        return self.description
+
+    @cached_property
+    def declared_types(self) -> TypeNames:
+        """The names of the `declared` types."""
+        return tuple(map(type_name_of, self.declared))
 
     @cached_property
     def can_run_ahead(self) -> bool:

@@ -100,21 +100,26 @@ class Switchboard:
         while True:
             await trio.lowlevel.wait_readable(descriptor)
             statements: list[tuple[ClientConnection, StatementRequest]] = []
+            answers: list[tuple[Line, bytes]] = []
             ready = selector.select(0)
             while ready:
                 for key, _ in ready:
                     line: Line = key.data
                     if line.is_running or (request := self._begin(line, line.stream.receive_nowait())) is None:
                         self.recall(line)
+                    elif isinstance(request, bytes):
+                        answers.append((line, request))
                     else:
                         statements.append((line.connection, request))
                 # Reading several took long enough for more to arrive. This ends, as no line is read twice.
                 ready = selector.select(0) if len(ready) > 1 else []
             if statements:
                 self._sessions.submit_each(statements)
+            for line, answer in answers:
+                self._send(line, answer)
 
     @staticmethod
-    def _begin(line: Line, data: bytes) -> StatementRequest | None:
+    def _begin(line: Line, data: bytes) -> StatementRequest | bytes | None:
         try:
             request = line.context.run(line.rounds.request, data)
         except Exception:  # If it comes again in the task, it ends only this connection.
@@ -134,12 +139,19 @@ class Switchboard:
             data = None
         if data is None:
             line.reply = reply
+            self._give_back(line)
         else:
-            line.is_running = False
-        if data is None or not line.stream.send_nowait(data) or not line.is_polled:
+            self._send(line, data)
+
+    def _send(self, line: Line, data: bytes) -> None:
+        """End the running round with these replies, and begin the next one if it has been received."""
+        line.is_running = False
+        if not line.stream.send_nowait(data) or not line.is_polled:
             self._give_back(line)
         elif line.received:
             if (request := self._begin(line, line.received)) is None:
                 self._give_back(line)
+            elif isinstance(request, bytes):
+                self._send(line, request)
             else:
                 self._sessions.submit_each([(line.connection, request)])
