@@ -175,7 +175,7 @@ async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[st
     async with crowd_on(1) as crowd:
         sessions = range(CONNECTION_OUTBOX_REPLIES + 2)
         await crowd.open(len(sessions))
-        requests = [crowd.request(session, sql) for sql in (COUNT, "SHOW timezone") for session in sessions]
+        requests = [crowd.request(session, sql) for sql in (COUNT, "SHOW is_superuser") for session in sessions]
         crowd.connection.submit(requests)
         await trio.sleep(0.1)
         last = {reply.session_id: reply.sequence for reply in await crowd.replies(len(requests))}
@@ -225,7 +225,8 @@ async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
 async def test_what_frameworks_send_around_their_queries_is_short(short: list[str], autojump_clock: MockClock) -> None:
     script = (
         'BEGIN READ WRITE; SAVEPOINT "s1_x1"; SET LOCAL lock_timeout = 10; WITH n AS (SELECT 1) SELECT * FROM n; '
-        'RELEASE SAVEPOINT "s1_x1"; SAVEPOINT "s1_x2"; ROLLBACK; CLOSE ALL; UNLISTEN *; RESET ALL'
+        'RELEASE SAVEPOINT "s1_x1"; SAVEPOINT "s1_x2"; ROLLBACK; CLOSE ALL; UNLISTEN *; RESET ALL; '
+        "SHOW standard_conforming_strings; DISCARD ALL"
     )
     async with crowd_on(1) as crowd:
         short.clear()

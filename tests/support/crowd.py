@@ -80,7 +80,7 @@ class Crowd:
 
     async def open(self, sessions: int) -> None:
         """The first statement of a session takes longer to arrive, so it could miss its group."""
-        await self.run([self.request(session, "SHOW timezone") for session in range(sessions)])
+        await self.run([self.request(session, "SHOW is_superuser") for session in range(sessions)])
 
     async def both(self, sql: str) -> list[list[Row] | str]:
         return await self.run([self.request(0, sql), self.request(1, sql)])

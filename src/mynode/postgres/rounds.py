@@ -165,7 +165,7 @@ class Rounds:
         if (end := _INT32(data, 1)[0]) != data.index(0, 5) or not (located := _only_statement(data[5:end].decode())):
             return None
         (offset, sql), rest = located, data[end + 1 :]
-        if is_ordinary(sql):
+        if is_ordinary(sql) or (sql == "DISCARD ALL" and not any(self._statements)):  # as pools send it
             self._offset = offset
             self._statements.pop("", None)
             return self._run(Statement(sql), self._query, (), rest)

@@ -44,7 +44,7 @@ from mynode.session.batch_messages import (
 from mynode.session.effects import AwaitFreshView, Emit, OpenEarlyView, OpenView, RunInBatch, Unconfirmed
 from mynode.session.explicit import BEGUN, COMMITTED, ENCODED_COMMIT, ExplicitTransactions, lost_conflict
 from mynode.session.runner import Runner
-from mynode.session.settings import AUTHORIZATION, DATABASE, REPLICATION_ROLE, ROLE
+from mynode.session.settings import AUTHORIZATION, DATABASE, REPLICATION_ROLE, ROLE, TRACE, shows_system
 from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, decode_result, open_view
@@ -74,6 +74,8 @@ _CONTROL: Final = frozenset(
         "reset",
         "close",
         "unlisten",
+        "show",
+        "discard",
     ]
 )
 SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete"}
@@ -350,7 +352,9 @@ def _is_immediate(control: object) -> bool:
         return control.name not in _NEED_CATALOG
     if type(control) is ast.SetTransaction:
         return control.snapshot is None
-    return type(control) in (ast.Rollback, ast.Savepoint, ast.Release, ast.CloseCursor, ast.Unlisten)
+    if type(control) is ast.Show:
+        return control.name not in (TRACE, "is_superuser") and not shows_system(control)
+    return type(control) in (ast.Rollback, ast.Savepoint, ast.Release, ast.CloseCursor, ast.Unlisten, ast.Discard)
 
 
 def _on_fresh_view(query: Callable[[ReadView], T]) -> Steps[tuple[T, Version]]:
