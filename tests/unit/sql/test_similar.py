@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
+from random import Random
 
 import pytest
 
-from mynode.base.sql_errors import InvalidDatetimeError, ParameterCountError
+from mynode.base.sql_errors import InvalidDatetimeError, ParameterCountError, SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.sql import engine
 from mynode.sql.syntax.similar import general_of, opening_of, shape_of, widened
+from mynode.sql.syntax.tokens import tokenize
 from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_script import run_sql_script
@@ -77,7 +79,7 @@ def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
         ),
         ("SELECT a FROM t WHERE b = X'00' AND c = 5", ("SELECT a FROM t WHERE b = X'00' AND c = $1", (5,))),
         ("SELECT a FROM t ORDER BY 1", None),
-        ("SELECT a FROM t WHERE b = 5 -- it's here", None),
+        ("SELECT a FROM t WHERE b = 5 -- it's here", ("SELECT a FROM t WHERE b = $1  ", (5,))),
         ("SELECT a FROM t WHERE b = $$5$$ AND c = 5", None),
         ("SELECT a FROM t WHERE b = 5 FOR UPDATE", ("SELECT a FROM t WHERE b = $1 FOR UPDATE", (5,))),
         ("CREATE TABLE t (a INTEGER CHECK (a > 5))", None),
@@ -231,12 +233,37 @@ def test_texts_with_other_comments_around_them_share_a_plan(database, monkeypatc
     assert database.rows(text.format(3, statement), (3,)) == [("c",)]
 
 
+@pytest.mark.parametrize("comment", ["/* Page\\Store::load */", "-- it's 1\n", '/* " */', "/* -- */"])
+def test_a_comment_inside_does_not_keep_texts_from_sharing_a_plan(database, monkeypatch, comment) -> None:
+    text = f"SELECT {comment} name, '/* a */ -- b' FROM t {comment} WHERE id = {{}} {comment}"
+    assert [database.rows(text.format(number))[0][0] for number in (1, 2)] == ["it's", "b"]
+    monkeypatch.delattr(engine, "_parse")
+    monkeypatch.delattr(engine, "_plan")
+    assert database.rows(text.format(3)) == [("c", "/* a */ -- b")]
+
+
 def test_other_comments_leave_a_text_without_a_shape() -> None:
     for text in (
-        "SELECT 1 /* a */ + 2",
+        "SELECT 1, $$ /* a */ $$",
+        "SELECT 1, E'\\' /* a */ \\''",
         "SELECT 1 /* a /*/",
-        "SELECT 1, 'a /* ' */",
-        "SELECT 1 /* a */ */",
         "/* /* */ */ SELECT 1",
     ):
         assert shape_of(text) is None
+
+
+def test_a_shape_has_the_tokens_of_its_text() -> None:
+    def tokens(text):
+        try:
+            return [(token.symbol, token.value) for token in tokenize(text)]
+        except SqlError:
+            return None
+
+    random, compared = Random(1), 0
+    parts = ["/* a */", "/*", "*/", "--", " --", "'b'", " E'", "$$", " 1 ", *"-*/#'\"\\ \nx"]
+    for _ in range(1_000_000 if IS_SOAK else 10_000):
+        text = "".join(random.choices(parts, k=random.randrange(2, 9)))
+        if (shape := shape_of(text)) is not None and shape.had_comments and (expected := tokens(text)):
+            assert tokens("".join(shape.pieces)) == expected, text
+            compared += 1
+    assert compared > 500

@@ -38,9 +38,10 @@ T = TypeVar("T")
 
 _UNCLEAR: Final = re.compile(r"""--|/\*|\$(?!\d)|['"]""")
 """Between the pieces: comments and dollar quotes, in which a quote does not begin a string, and unpaired quotes."""
-_LAST_COMMENT: Final = re.compile(r"/\*[^*\0]*+(?<!/)\*/[\s;]*+")
-_FIRST_COMMENTS: Final = re.compile(r"(?:\s*+(?:/\*[^*\0]*+(?<!/)\*/|--[^\n\r\0]*+\n))+")
-"""Tracing libraries begin or end each statement with a different comment. It does not belong to the shape."""
+_COMMENT: Final = re.compile(r"""("[^"]*+"|'[^']*+')|/\*[^*\0]*+(?<!/)\*/|(?<!\S)--[^\n\r\0]*+""")
+"""A simple comment, or quoted text. Tracing libraries give each statement another, so it is not part of the shape."""
+_CONTINUED: Final = re.compile(r"'[^\S\r\n]*+[\r\n]\s*+'")
+"""Joins two strings, but not if a comment stands between them."""
 _PIECE: Final = re.compile(
     r"""(["'0-9-](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|"""
     r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9])"""
@@ -65,7 +66,7 @@ class Shape(NamedTuple):
     Attributes:
         key: the same for all texts that differ only in the values of their literals.
         pieces: an equivalent text. Every second piece, from the second one on, is a literal or a quoted name.
-        had_comments: whether the text had comments around it.
+        had_comments: whether the text had comments.
     """
 
     key: str
@@ -117,8 +118,9 @@ def shape_of(text: str) -> Shape | None:
     """Split a text at its literals; None if it has neither these nor comments, or if that would take a parser."""
     if len(text) > SIMILAR_CHARS:
         return None
-    may_be_unclear = "--" in text or "/*" in text or "\\" in text or "$" in text or "\0" in text  # much faster
-    bare = _without_outer_comments(text) if may_be_unclear else text
+    may_have_comments = "--" in text or "/*" in text  # These tests are much faster than the patterns.
+    may_be_unclear = may_have_comments or "\\" in text or "$" in text or "\0" in text
+    bare = _without_comments(text) if may_have_comments else text
     pieces, had_comments = _clear_pieces(bare) if may_be_unclear else _PIECE.split(text), len(bare) < len(text)
     if not pieces or (len(pieces) == 1 and not had_comments):
         return None
@@ -156,11 +158,10 @@ def _is_prefix(character: str) -> bool:
     return character.isidentifier() or character == "&"
 
 
-def _without_outer_comments(text: str) -> str:
-    if (first := _FIRST_COMMENTS.match(text)) is not None:
-        text = text[first.end() :]
-    start = text.rfind("/*")
-    return text[:start] if start >= 0 and _LAST_COMMENT.fullmatch(text, start) else text
+def _without_comments(text: str) -> str:
+    """This can misread escapes, dollar quotes and nested comments. `_clear_pieces` then finds what is left of them."""
+    bare = "".join([" " if part is None else part for part in _COMMENT.split(text)])
+    return text if _CONTINUED.search(bare) else bare
 
 
 def _clear_pieces(text: str) -> list[str]:
