@@ -13,7 +13,7 @@ from mynode.session.effects import OpenFreshView
 from mynode.session.runner import Runner
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.transaction_block import TransactionBlock
-from mynode.sql.engine import ParsedStatement
+from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, Memory
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import FetchFrom
@@ -22,9 +22,10 @@ from mynode.sql.syntax.ast import FetchFrom
 class CursorControl:
     """Runs the cursor statements of one session."""
 
-    __slots__ = ("_cursors", "_data", "_runner")
+    __slots__ = ("_cursors", "_data", "_engine", "_runner")
 
-    def __init__(self, runner: Runner) -> None:
+    def __init__(self, runner: Runner, engine: SqlEngine) -> None:
+        self._engine = engine
         self._runner = runner
         self._data = runner.data
         self._cursors = runner.data.cursors
@@ -52,7 +53,7 @@ class CursorControl:
 
     def _declare(self, request: StatementRequest, parsed: ParsedStatement, control: ast.DeclareCursor) -> Steps[None]:
         self._cursors.check_free(control.name)
-        query, block = query_of(parsed, control), self._data.block
+        query, block = query_of(parsed, control, self._engine), self._data.block
         if block is not None:
             with_keys = isinstance(control.query.body, ast.Select) and bool(control.query.locking)
             if with_keys:  # The text is the plan's key, and Describe plans the query without them.

@@ -27,7 +27,7 @@ from mynode.base.sql_errors import (
     PrerequisiteStateError,
 )
 from mynode.session.api import ColumnInfo, Row
-from mynode.sql.engine import ParsedStatement
+from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, Memory
 from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.sequences import calls_sequence
@@ -301,11 +301,13 @@ class Cursors:
             cursor.end(why)
 
 
-def query_of(parsed: ParsedStatement, control: DeclareCursor) -> ParsedStatement:
-    """The query of a DECLARE, with the text of the whole statement as its key in the plan cache.
+def query_of(parsed: ParsedStatement, control: DeclareCursor, engine: SqlEngine) -> ParsedStatement:
+    """The query of a DECLARE. A plain one shares its plan with similar ones, whatever their cursors are called.
 
     Raises `FeatureNotSupportedError` if the query changes a sequence, because cursors only read.
     """
     if calls_sequence(parsed.text, control.query):
         raise FeatureNotSupportedError("cursors over nextval and setval are not supported")
-    return replace(parsed, ast=control.query, is_read_only=True, control=None)
+    start = control.query_position - 1
+    query = engine.parse(" " * start + parsed.text[start:])  # The spaces keep the positions of errors.
+    return query if query.is_read_only else replace(parsed, ast=control.query, is_read_only=True, control=None)

@@ -307,7 +307,7 @@ class Runner:
             columns = self.data.cursors.find(parsed.control.cursor).columns
         elif isinstance(parsed.control, ast.DeclareCursor):
             source = yield from self.source()
-            types, _ = self._engine.describe(query_of(parsed, parsed.control), source, declared)
+            types, _ = self._engine.describe(query_of(parsed, parsed.control, self._engine), source, declared)
         yield Emit(self.description(request, types, columns))
 
     def description(

@@ -92,7 +92,7 @@ class Session:
         self._runner = runner
         self._autocommit = Autocommit(runner, random)
         self._explicit = ExplicitTransactions(runner)
-        self._cursors = CursorControl(runner)
+        self._cursors = CursorControl(runner, engine)
         self._short = ShortStatements(runner, self._explicit, self._run, engine, registry.shared, random)
         self.data.locks.session = session_id
         self._state_control = StateControl(runner, self._autocommit, engine)

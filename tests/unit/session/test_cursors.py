@@ -40,6 +40,22 @@ def fails(session: LocalSession, sql: str, error: type[MyNodeError]) -> None:
         session.execute(sql)
 
 
+def test_cursors_for_similar_queries_share_a_plan(session: LocalSession, monkeypatch) -> None:
+    session.execute("BEGIN")
+    for number in range(1, 5):
+        if number == 3:
+            monkeypatch.delattr("mynode.sql.engine._plan")
+        session.execute(f'DECLARE "cursor_{number}" NO SCROLL CURSOR FOR SELECT a FROM t WHERE a = {number}')
+    assert [numbers(session, f"FETCH ALL cursor_{number}") for number in range(1, 5)] == [[1], [2], [3], [4]]
+
+
+def test_an_error_has_its_position_in_the_declaration(session: LocalSession) -> None:
+    text = "DECLARE c CURSOR WITH HOLD FOR SELECT missing FROM t"
+    with pytest.raises(MyNodeError) as raised:
+        session.execute(text)
+    assert raised.value.position == text.index("missing") + 1
+
+
 def test_a_cursor_sees_what_was_there_when_it_was_declared(session: LocalSession) -> None:
     session.execute("BEGIN")
     session.execute("INSERT INTO t VALUES (6)")

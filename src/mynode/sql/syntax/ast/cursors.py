@@ -19,6 +19,7 @@ class DeclareCursor(Located):
     scrolls: bool | None
     holds: bool
     query: Query
+    query_position: int
     position: int
 
 

@@ -51,7 +51,8 @@ def parse_declare(cursor: Cursor) -> ast.DeclareCursor:
     cursor.expect("FOR")
     if cursor.symbol not in QUERY_STARTS:
         raise cursor.error("SELECT", "VALUES", "WITH")
-    return ast.DeclareCursor(name, scrolls, holds, parse_query(cursor), position)
+    query_position = cursor.token.position
+    return ast.DeclareCursor(name, scrolls, holds, parse_query(cursor), query_position, position)
 
 
 def parse_fetch(cursor: Cursor) -> ast.Fetch:
