@@ -32,7 +32,7 @@ from mynode.sql.optimizer.push_down_limits import push_down_limits
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
 from mynode.sql.optimizer.push_down_subqueries import push_down_subqueries
 from mynode.sql.optimizer.reduce_groups import reduce_groups
-from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan
+from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
 from mynode.sql.optimizer.skip_index import skip_index
 from mynode.sql.optimizer.sort_by_index import sort_by_index
@@ -43,11 +43,14 @@ from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.knowledge import Knowledge
 
-RULES: Final[tuple[Rule, ...]] = (
+FIRST_RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
     or_to_in,
     join_subqueries,  # before push_down_filters moves the conditions away from their sub-queries
-    init_plans,  # where no join has replaced the sub-query
+)
+"""Then `init_plans` takes the sub-queries that no join has replaced."""
+
+RULES: Final[tuple[Rule, ...]] = (
     outer_to_inner,
     push_down_filters,
     push_down_subqueries,
@@ -74,7 +77,7 @@ RULES: Final[tuple[Rule, ...]] = (
 )
 
 
-ALL_RULES: Final = (*RULES, prune_columns)
+ALL_RULES: Final = (*FIRST_RULES, init_plans, *RULES, prune_columns)
 """`init_plans` and `prune_columns` look at whole plans. Leaving out a rule never changes a result."""
 
 
@@ -90,9 +93,13 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
         knowledge: the row counts and statistics of the plan's tables.
         without: a rule to leave out, for tests.
     """
-    node = rewrite_plan(node, note_knowledge(knowledge))
-    for rule in RULES:
-        if rule is not without:
-            node = change_top(node, rule) if rule is init_plans else rewrite_plan(node, rule)
-    node = rewrite_plan(node, with_guards)
-    return node if without is prune_columns else change_top(node, prune_columns)
+
+    def wanted(*rules: Rule) -> list[Rule]:
+        return [rule for rule in rules if rule is not without]
+
+    def optimized(top: plan.QueryNode) -> plan.QueryNode:
+        top = rewrite_query(top, note_knowledge(knowledge), *wanted(*FIRST_RULES))
+        top = rewrite_query(top if without is init_plans else init_plans(top), *wanted(*RULES), with_guards)
+        return top if without is prune_columns else prune_columns(top)
+
+    return change_top(node, optimized)

@@ -39,8 +39,6 @@ def rewrite_plan(node: plan.Plan, rule: Rule) -> plan.Plan:
 def change_top(node: plan.Plan, change: Rule) -> plan.Plan:
     """Apply the change to the top query node of the plan, and of each query that runs for a changed row."""
     match node:
-        case plan.Select():  # first, because this runs for each rule
-            return _change_data_plan(node, change)
         case plan.Explain():
             return replace(node, plan=_change_plan(node.plan, change))
         case (
@@ -91,15 +89,25 @@ def _change_per_row(per_row: plan.PerRow, change: Rule) -> plan.PerRow:
     return per_row if per_row.query is None else replace(per_row, query=change(per_row.query))
 
 
-def rewrite_query(node: plan.QueryNode, rule: Rule) -> plan.QueryNode:
-    """The query with the rule applied to every node, from the bottom up."""
+def rewrite_query(node: plan.QueryNode, *rules: Rule) -> plan.QueryNode:
+    """The query with one rule after another applied to every node, from the bottom up."""
     changed: dict[int, plan.QueryNode] = {}
-    for old in reversed(list(nodes(node))):  # without recursion: a chain of joins can be hundreds deep
-        pause_if_due()
-        new = rule(change_inputs(old, lambda below: changed.get(id(below), below)) if changed else old)
-        if new is not old:
-            changed[id(old)] = new
-    return changed.get(id(node), node)
+    upwards: list[plan.QueryNode] = []  # without recursion: a chain of joins can be hundreds deep
+
+    def newest(old: plan.QueryNode) -> plan.QueryNode:
+        return changed.get(id(old), old)
+
+    for rule in rules:
+        if changed or not upwards:
+            node = newest(node)
+            upwards = list(nodes(node))[::-1]
+            changed.clear()
+        for old in upwards:
+            pause_if_due()
+            new = rule(change_inputs(old, newest) if changed else old)
+            if new is not old:
+                changed[id(old)] = new
+    return newest(node)
 
 
 def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:

@@ -12,7 +12,5 @@ from mynode.sql.optimizer.semi_to_inner import semi_to_inner
 
 def final_cost(node: plan.QueryNode) -> float:
     """The cost that the node will have after the rules for joins."""
-    top: plan.QueryNode = plan.Barrier(node)  # `order_joins` needs a node above the joins
-    for rule in (semi_to_inner, order_joins, choose_joins):
-        top = rewrite_query(top, rule)
-    return cost_of(top)
+    top = plan.Barrier(node)  # `order_joins` needs a node above the joins
+    return cost_of(rewrite_query(top, semi_to_inner, order_joins, choose_joins))

@@ -135,6 +135,9 @@ def compared_columns(condition: Expression) -> set[PlanColumn]:
 def _uses(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[Use]:
     implied = list(loose_bounds(scan, usable.keys, parts))
     conditions = [*comparisons(parts), *implied]
+    uses_first_key = any(test.operand == usable.keys[0] for test in with_pauses(conditions))
+    if not (uses_first_key or usable.is_partial or any(isinstance(part, Or) for part in parts)):
+        return
     ranges, in_ranges = _ranges(usable.keys, parts, conditions)
     path_of_ranges, longer = usable.path, with_primary_key(scan, usable)
     if longer is not None:
@@ -249,10 +252,10 @@ def _ranges_of_or(
 
     The whole OR is still tested for each row. An OR of equalities is left to `_points_of_or`.
     """
-    known = _depth(_range_or_prefix(keys, outside))
-    for part in parts:
-        alternatives = _alternatives(part) if isinstance(part, Or) else None
-        found = [_range_or_prefix(keys, [*comparisons(each), *outside]) for each in alternatives or ()]
+    ors = [part for part in parts if isinstance(part, Or)]
+    known = _depth(_range_or_prefix(keys, outside)) if ors else 0
+    for part in ors:
+        found = [_range_or_prefix(keys, [*comparisons(each), *outside]) for each in _alternatives(part) or ()]
         ranges = tuple(dict.fromkeys(each for each in found if each is not None))
         is_deeper = None not in found and any(_depth(each) > known for each in ranges)
         if is_deeper and any(each.low != each.high for each in ranges):
