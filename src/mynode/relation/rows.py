@@ -20,6 +20,7 @@ from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.locks import FOR_KEY_SHARE
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import encode_table
 from mynode.relation.indexes import IndexEntries, duplicate_key, entries_of
 from mynode.relation.keys import ABOVE, ROW_ID, ROW_ID_STATEMENT, ROW_PREFIX_BYTES, row_prefix, table_record_key
@@ -254,3 +255,11 @@ def _values_at(ordinals: Sequence[int]) -> Callable[[Row], Row]:
     if len(ordinals) > 1:
         return itemgetter(*ordinals)
     return itemgetter(slice(ordinals[0], ordinals[0] + 1) if ordinals else slice(0))
+
+
+def rows_in(catalog: Catalog, table: Table) -> TableRows:
+    """The rows of a table, through an object that is made only once for this catalog."""
+    found: TableRows | None = catalog.derived.get((TableRows, table.id))
+    if found is None or found.table is not table:
+        found = catalog.derived[TableRows, table.id] = TableRows(table)
+    return found

@@ -52,7 +52,7 @@ from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
 from mynode.relation.known_catalog import KnownCatalog
 from mynode.relation.roles import FIRST_IDENTITY, identity, viewer
 from mynode.relation.routines import Routine
-from mynode.relation.rows import TableRows
+from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import View
 from mynode.sql import plan
 from mynode.sql.binding.late import CALLED, collations, extensions, held_queries, partitions, routines
@@ -508,7 +508,7 @@ def _plan(
         node = _optimized(bound, tables, knowledge, without_rule)
         new_builder = partial(
             Builder,
-            tuple(tables.used.values()),
+            [rows_in(catalog, table) for table in tables.used.values()],
             [routine for routine, _ in calls],
             catalog if catalog.has_partitions else None,
         )

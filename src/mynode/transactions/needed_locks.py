@@ -60,7 +60,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import decode_relation
 from mynode.relation.keys import ABOVE, RecordKind, index_prefix_of_table, record_kind, row_prefix, table_record_key
 from mynode.relation.names import INTERNAL, is_temporary
-from mynode.relation.rows import TableRows
+from mynode.relation.rows import rows_in
 from mynode.relation.schema import Table, View
 from mynode.transactions.guards import Guard
 from mynode.transactions.schema_locks import schema_locks_of
@@ -321,11 +321,10 @@ def _seen_by_queries(table: Table) -> object:
 def keys_of_rows(rows: Iterable[bytes], statement: Transaction, committed: Catalog) -> set[bytes]:
     """The keys of these rows and of their index entries."""
     known, found = shared_tables(committed), set(rows)
-    access: dict[bytes, TableRows] = {}
     for key in list(found):
         table, record = key[:TABLE_BYTES], statement.view.get(key)
         if record is not None and table in known and known[table][0].indexes:
-            each = access.get(table) or access.setdefault(table, TableRows(known[table][0]))
+            each = rows_in(committed, known[table][0])
             row = each.decode(record)
             found.update(entry for index in each.indexes for entry in index.keys(row, key))
     return found

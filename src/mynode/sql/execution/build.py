@@ -130,10 +130,12 @@ class Builder:
         "uses_routines",
     )  # fmt: skip
 
-    def __init__(self, tables: Iterable[Table], called: Sequence[Routine] = (), catalog: Catalog | None = None) -> None:
+    def __init__(
+        self, tables: Iterable[TableRows], called: Sequence[Routine] = (), catalog: Catalog | None = None
+    ) -> None:
         self.uses_routines = bool(called)
         self._calls_writers = any(routine.volatility == "v" for routine in called)
-        self.tables = {table.key: TableRows(table) for table in tables}
+        self.tables = {rows.table.key: rows for rows in tables}
         self._built: dict[int, Batches] = {}
         self._chosen: dict[int, list[plan.Scan]] = {}
         """The nodes that may run on vectors, by `id()`, with their large scans."""
@@ -532,7 +534,7 @@ class Builder:
         return recursive(left, right, node.last.id, row_key)
 
     def _of_partition(self, node: plan.QueryNode, table: Table) -> Batches:
-        builder = Builder((table,))
+        builder = Builder((TableRows(table),))
         builder._measures = self._measures
         return builder.query(node)
 

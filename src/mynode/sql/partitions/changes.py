@@ -21,6 +21,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ROW_PREFIX_BYTES, row_prefix
 from mynode.relation.references import Reference, unique_ordinals
+from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import shown_keys
@@ -82,7 +83,7 @@ class _Leaf:
             keys = None if only_inserts else references.of_update(table, range(len(table.columns)), tables, ids)
             keys = keys or references.of_insert(table, tables, ids)
             rules = row_rules(replace(table, partition=None), ids)
-            self.target = Builder(tables.used.values(), (), catalog).target(rules, keys)
+            self.target = Builder(map(TableRows, tables.used.values()), (), catalog).target(rules, keys)
         finally:
             CALLED.reset(token)
         self.node = node
