@@ -226,9 +226,11 @@ async def test_what_frameworks_send_around_their_queries_is_short(short: list[st
     script = (
         'BEGIN READ WRITE; SAVEPOINT "s1_x1"; SET LOCAL lock_timeout = 10; WITH n AS (SELECT 1) SELECT * FROM n; '
         'RELEASE SAVEPOINT "s1_x1"; SAVEPOINT "s1_x2"; ROLLBACK; CLOSE ALL; UNLISTEN *; RESET ALL; '
-        "SHOW standard_conforming_strings; DISCARD ALL"
+        "SHOW standard_conforming_strings; SELECT pg_advisory_unlock_all(); "
+        "INSERT INTO t VALUES (nextval('s')); SELECT lastval(); DISCARD ALL"
     )
     async with crowd_on(1) as crowd:
+        await crowd.script(0, "SELECT nextval('s')")
         short.clear()
         await crowd.script(0, script)
         assert short == script.split("; ")

@@ -180,6 +180,11 @@ EXCHANGES = [
     *(data for name in ("", "", "s5") for data in (prepared(BY_KEY, name), query("DISCARD ALL"), bound(name, b"1"))),
     *(query(sql) for sql in ("SET timezone = 'Asia/Tokyo'", "SHOW timezone", "DISCARD ALL", "SHOW timezone", "SHOW x")),
     *(query(sql) for sql in ("BEGIN", "DISCARD ALL", "SHOW timezone", "ROLLBACK")),
+    query("BEGIN"),
+    *(data for ping in ("", ";", "-- ping") for data in (limited("SELECT 1", 1), query(ping))),
+    go_on() + SYNC,
+    query(";"),
+    query("ROLLBACK"),
     prepared(BY_KEY, "old"),
     query("ALTER TABLE p ALTER id TYPE text"),
     bound("old", b"1"),
@@ -352,6 +357,7 @@ async def test_a_row_limit_works_as_in_postgresql(tmp_path: Path, begin, max_row
 async def test_what_drivers_send_needs_no_task(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     mixed = message(b"B", b"\0\0", pack("!hhhhiii", 2, 1, 0, 2, 4, 1, 1), b"a", pack("!h", 0))
     transaction = [
+        query(";"),  # Rails' pool
         query("DISCARD ALL") + unnamed("SHOW timezone"),  # Npgsql's pool
         query("BEGIN") + limited("SELECT v FROM t WHERE id = 1", 1),  # JDBC's beginning, asyncpg's fetchrow
         parse("UPDATE t SET v = $2 WHERE id = $1", "", 23, 0) + mixed + go_on() + SYNC,  # psycopg's number and text
@@ -370,7 +376,7 @@ async def test_what_drivers_send_needs_no_task(tmp_path: Path, monkeypatch: pyte
         await answer(client, query("CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'a')"))
         for _ in range(2):
             expected = [await answer(client, data) for data in transaction]
-        assert b"UPDATE 1" in expected[2]
+        assert b"UPDATE 1" in expected[3]
         monkeypatch.setattr(Switchboard, "_give_back", give_back := create_autospec(Switchboard._give_back))
         monkeypatch.setattr(RpcFrontActor, "_hand_over", hand_over := create_autospec(RpcFrontActor._hand_over))
         assert [await answer(client, data) for data in transaction] == expected

@@ -8,6 +8,7 @@
 | such a Query, and at once the next round             | the BEGIN of JDBC and Npgsql                 |
 | Parse, perhaps Describe, and Sync or Flush           | lib/pq and PDO, before each run              |
 | the same, but Bind follows at once as the next round | postgres.js                                  |
+| Query without a statement                            | a pool's test of the connection              |
 | Close of a statement and Sync, or DEALLOCATE         | tokio-postgres and PDO, after each run       |
 
 This module never reports an error and never waits: it declines whatever is unusual, and `PostgresConnection` then does
@@ -44,6 +45,7 @@ _BIND, _CLOSE, _PARSE, _QUERY = b"BCPQ"
 _INT32: Final = Struct("!i").unpack_from
 _SYNC: Final = message(b"S")
 _FLUSH: Final = message(b"H")
+_PINGS: Final = tuple(message(b"Q", text + b"\0") for text in (b"", b";", b"-- ping"))
 _DEALLOCATE: Final = re.compile(r"(?i:deallocate) ([a-z_]{1,30}[0-9][a-z_0-9]{0,30})")
 """With a name as drivers invent them. It is no keyword, and needs no folding."""
 _KEPT: Final = 256
@@ -162,8 +164,10 @@ class Rounds:
         return self._session.description_request(shared.sql, shared.declared_types)
 
     def _read_query(self, data: bytes) -> StatementRequest | bytes | None:
-        if (end := _INT32(data, 1)[0]) != data.index(0, 5) or not (located := _only_statement(data[5:end].decode())):
+        if (end := _INT32(data, 1)[0]) != data.index(0, 5):
             return None
+        if (located := _only_statement(data[5:end].decode())) is None:
+            return self._answered_query(replies.EMPTY_QUERY) if data in _PINGS else None
         (offset, sql), rest = located, data[end + 1 :]
         if is_ordinary(sql) or (sql == "DISCARD ALL" and not any(self._statements)):  # as pools send it
             self._offset = offset
@@ -171,9 +175,13 @@ class Rounds:
             return self._run(Statement(sql), self._query, (), rest)
         if (found := _DEALLOCATE.fullmatch(sql)) is None or not self._forget(found[1], rest):
             return None
+        return self._answered_query(replies.command_complete("DEALLOCATE"), rest)
+
+    def _answered_query(self, answer: bytes, rest: bytes = b"") -> bytes:
+        """Like any `Query`, it ends the unnamed statement and portal."""
         self._statements.pop("", None)
-        self.statement, self._codec, self._outcome = Statement(sql), self._query, None
-        return _ending("DEALLOCATE", b"", self._session.status)
+        self.statement, self._codec, self._outcome, self.rest = Statement(""), self._query, None, rest
+        return answer + replies.ready(self._session.status)
 
     def _close(self, data: bytes) -> bytes | None:
         end = data.index(0, 6) + 1

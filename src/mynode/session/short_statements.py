@@ -205,13 +205,17 @@ class ShortStatements:
 
     def _query(self, request: StatementRequest, is_generalized: bool, view: ReadView) -> WriteResult | None:
         """Run a query without changing the session. Returns None if it fails, or is not short."""
+        numbers = self._with_last_numbers() if self._data.last_numbers else self._no_numbers
         try:
             transaction, now = self._shared_read(view)
             return self._shortcut.run(
-                self._data, request, transaction, now, self._no_numbers, may_write=False, is_generalized=is_generalized
+                self._data, request, transaction, now, numbers, may_write=False, is_generalized=is_generalized
             )
         except MyNodeError:
             return None
+
+    def _with_last_numbers(self) -> Numbers:
+        return Numbers(self._engine.numbers, self._data.last_numbers.copy())
 
     def _shared_read(self, view: ReadView) -> tuple[Transaction, datetime]:
         reads = self._shared.reads
@@ -307,7 +311,7 @@ class ShortStatements:
         transaction: Transaction,
     ) -> WriteResult:
         data = self._data
-        numbers = Numbers(self._engine.numbers, data.last_numbers.copy()) if may_write else self._no_numbers
+        numbers = self._with_last_numbers() if may_write or data.last_numbers else self._no_numbers
         try:
             result = self._shortcut.run(
                 data, request, transaction, block.now, numbers, may_write=may_write, is_generalized=is_generalized

@@ -28,7 +28,8 @@ def _unlock(mode: Modes, context: BackendContext, *numbers: int) -> bool:
 
 
 def _unlock_all(context: BackendContext) -> str:
-    context.backend().unlock_all()
+    if context.attempt is None:  # A session with advisory locks makes no attempts, so there is nothing to release.
+        context.backend().unlock_all()
     return ""
 
 

@@ -6,7 +6,7 @@ from collections.abc import Generator, Iterator
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
-from typing import Annotated, Any, Final, Protocol, TypeAlias
+from typing import Annotated, Any, Final, Literal, Protocol, TypeAlias
 
 from msgspec import Meta
 
@@ -103,6 +103,7 @@ class BackendContext(Protocol):
 
     transaction: Transaction
     writer: Transaction | None
+    attempt: Literal["query", "write"] | None
 
     def backend(self) -> SessionBackend:
         """The session. Raises `FeatureNotSupportedError` if there is none."""
