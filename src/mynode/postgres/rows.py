@@ -21,6 +21,7 @@ from mynode.base.process.imports import LateModule
 from mynode.postgres.formats import Encode, Padded, text_of
 from mynode.relation.records import StoredRows
 from mynode.session.api import Row
+from mynode.values.documents import Json, Jsonb
 from mynode.values.time_zones import session_zone
 
 if TYPE_CHECKING:
@@ -46,7 +47,8 @@ class _Lengths(dict[int, str]):
 
 
 _length: Final = _Lengths().__getitem__
-_PLAIN: Final = frozenset((int, str, bool, Decimal, date, datetime, UUID))
+_PLAIN: Final = frozenset((int, str, bool, Decimal, date, datetime, UUID, Json, Jsonb))
+_text_of_json: Final = attrgetter("text")
 _zone_of: Final = attrgetter("tzinfo")
 
 
@@ -117,6 +119,8 @@ def _plain(encode: Encode, values: Sequence[Any]) -> Sequence[str] | None:
         return list(map(str.ljust, values, repeat(encode.width)))
     if encode is not text_of or kind not in _PLAIN or countOf(map(type, values), kind) != len(values):
         return None
+    if kind in (Json, Jsonb):
+        kind, values = str, list(map(_text_of_json, values))
     if kind is str:
         return values if "".join(values).isascii() else None
     if kind is int:

@@ -18,7 +18,7 @@ from decimal import Decimal
 from math import prod
 from typing import Any, Final, TypeAlias
 
-from mynode.base.limits import MAX_ARRAY_ELEMENTS, MAX_ROW_BYTES
+from mynode.base.limits import MAX_ARRAY_ELEMENTS, MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
@@ -44,6 +44,7 @@ _TOKEN: Final = re.compile(
 _ESCAPED: Final = re.compile(r"\\(.)", re.DOTALL)
 _BOUNDS: Final = re.compile(r"\s*((?:\[[+-]?\d+(?::[+-]?\d+)?\])+)\s*=\s*", re.ASCII)
 _LOWER_BOUNDS: Final = re.compile(r"\[([+-]?\d+):")
+_FEW_ELEMENTS: Final = 256
 _NOT_PLAIN: Final = re.compile(r'[\s{},"\\]')
 
 
@@ -159,6 +160,16 @@ def format_array(array: Array, format_value: Callable[[Value], str]) -> str:
         return _quoted(format_value(value))
 
     return f"{{{joined(map(shown, with_pauses(array)), ',')}}}"
+
+
+def short_array_text(array: Array) -> str | None:
+    """A quick way to the text form; None unless the array has only a few integers, or a few short texts."""
+    kinds = set(map(type, array)) if type(array) is tuple and len(array) <= _FEW_ELEMENTS else None
+    if kinds == {int}:
+        return f"{{{','.join(map(str, array))}}}"
+    if kinds == {str} and sum(map(len, array)) <= PORTION:
+        return f"{{{','.join(map(_quoted, array))}}}"
+    return None
 
 
 def _quoted(text: str) -> str:

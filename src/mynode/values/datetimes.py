@@ -137,7 +137,7 @@ def from_microseconds(count: int, *, aware: bool) -> datetime:
     Args:
         aware: whether the time has a time zone, which is UTC.
     """
-    return (EPOCH_UTC if aware else EPOCH) + timedelta(0, 0, count)
+    return (EPOCH_UTC if aware else EPOCH) + MICROSECOND * count
 
 
 def rounded_to(value: datetime, digits: int) -> datetime:
@@ -174,7 +174,8 @@ def format_datetime(value: date) -> str:
         return value.isoformat()
     if value.tzinfo is None:
         return _on_the_clock(value)
-    offset = offset_at(value)
+    if not (offset := offset_at(value)):
+        return _on_the_clock(value) + "+00"
     try:
         return _on_the_clock(value + offset) + format_offset(offset)
     except OverflowError:  # In this zone, the moment is on the day after Python's last day, or before its first.

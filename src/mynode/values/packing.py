@@ -340,5 +340,7 @@ def unpack_stored(code: int, data: bytes) -> Value:
     if code in (TIMESTAMPTZ_CODE, TIMESTAMP_CODE) and not data[0]:  # from 1970 to 4253
         return from_microseconds(int.from_bytes(data), aware=code == TIMESTAMPTZ_CODE)
     if code == UUID_CODE:
-        return uuid.UUID(int=int.from_bytes(data))
+        return msgspec.convert(data, uuid.UUID)
+    if code == JSONB_CODE and len(data) <= LONG_BYTES:
+        return Jsonb(data.decode())
     return unpack_value(code, data)

@@ -10,7 +10,7 @@ from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from functools import cache, partial
 from operator import methodcaller
-from types import GenericAlias
+from types import GenericAlias, UnionType
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import msgspec
@@ -26,7 +26,7 @@ from mynode.base.sql_errors import (
     SqlError,
 )
 from mynode.values import json_paths
-from mynode.values.arrays import Vector, format_array, parse_array
+from mynode.values.arrays import Vector, format_array, parse_array, short_array_text
 from mynode.values.binary import format_bytes, parse_bytes
 from mynode.values.bit_strings import parse_bits
 from mynode.values.citext import Citext
@@ -250,34 +250,29 @@ def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
 
 def format_text(value: Value) -> str:
     """The text form of a value that is not NULL. A cast to TEXT returns the same."""
-    match value:
-        case bool():
-            return "true" if value else "false"
-        case date():  # Frequent types come first, because each test takes time.
-            return format_datetime(value)
-        case Decimal():
-            return format_numeric(value)
-        case float():
-            return format_float(value)
-        case uuid.UUID():
-            return str(value)
-        case int() | Inet() | Citext() | Json() | ObjectId():
-            return str(value)
-        case str():
-            return value
-        case bytes():
-            return format_bytes(value)
-        case time():
-            return format_time(value)
-        case Interval():
-            return format_interval(value)
-        case Record():
-            return format_record(value, format_text)
-        case Range() | Multirange():
-            return format_range(value, format_text)
-        case tuple():
-            return format_array(value, format_text)
-    unreachable(f"no text form of {type(value).__name__}")
+    kind: type = type(value)
+    return _writer(kind)(value)
+
+
+@cache
+def _writer(kind: type) -> Callable[[Any], str]:
+    writers: list[tuple[type | UnionType, Callable[[Any], str]]] = [
+        (bool, ("false", "true").__getitem__),
+        (date, format_datetime),
+        (Decimal, format_numeric),
+        (float, format_float),
+        (uuid.UUID, lambda value: msgspec.json.encode(value)[1:-1].decode()),
+        (int | Inet | Citext | Json | ObjectId, str),
+        (str, lambda text: text),
+        (bytes, format_bytes),
+        (time, format_time),
+        (Interval, format_interval),
+        (Record, lambda value: format_record(value, format_text)),
+        (Range | Multirange, lambda value: format_range(value, format_text)),
+        (tuple, lambda value: short_array_text(value) or format_array(value, format_text)),
+    ]
+    found = next((write for kinds, write in writers if issubclass(kind, kinds)), None)
+    return found or unreachable(f"no text form of {kind.__name__}")
 
 
 def formatter(type_: SqlType) -> Callable[[Any], str]:

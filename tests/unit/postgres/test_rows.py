@@ -8,6 +8,7 @@ import pytest
 
 from mynode.postgres.formats import text_of
 from mynode.postgres.rows import data_rows
+from mynode.values.documents import Json, Jsonb
 from mynode.values.time_zones import use_session_zone, zone_named
 
 
@@ -29,6 +30,8 @@ def test_many_rows_are_encoded_like_single_ones() -> None:
         [date(1, 1, 1), date.max],
         [date(2020, 1, 1), datetime(2020, 1, 1)],
         [(1, None), b"\xff"],
+        [Jsonb('{"a": 1}'), None],
+        [Json("[ ]"), Json('"é"')],
     ]
     rows = [tuple(column[number % len(column)] for column in (*columns, [b"\xff\0"])) for number in range(12)]
     encoders = [*[text_of] * len(columns), bytes]

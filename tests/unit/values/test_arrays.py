@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTextRepresentationError
-from mynode.values.arrays import Array, Vector
+from mynode.values.arrays import Array, Vector, format_array
 from mynode.values.compare import order_key
 from mynode.values.key_codec import encode_value
 from mynode.values.text import format_text, parse_text
@@ -55,3 +55,8 @@ def test_what_is_refused(text: str) -> None:
 def test_arrays_begin_with_1() -> None:
     with pytest.raises(FeatureNotSupportedError):
         parse_text("[0:1]={1,2}", INTEGERS)
+
+
+@pytest.mark.parametrize("array", [(), (1, -2), (True,), ("a", "", "null", 'b "c"'), ("a", None), Vector((1, 2))])
+def test_short_arrays_have_the_usual_text(array) -> None:
+    assert format_text(array) == format_array(array, format_text)

@@ -6,12 +6,13 @@ The functions for JSONB make the same text, and then bring it into the canonical
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 from decimal import Decimal
-from functools import partial
-from typing import Final, TypeAlias
+from functools import cache, lru_cache, partial
+from operator import add, attrgetter
+from types import NoneType, UnionType
+from typing import Any, Final, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, NullValueNotAllowedError
@@ -26,7 +27,6 @@ from mynode.values.types import ANY, ANY_ARRAY, BOOLEAN, JSON, JSONB, RECORD, TE
 
 _Make: TypeAlias = Callable[[str], Json]
 """Turns a text into a value: `Json` or, for JSONB, `Jsonb.parse`."""
-_WHOLE_OFFSET: Final = re.compile(r"[+-][0-9]{2}$")
 """Matches a zone offset in whole hours, to which JSON adds the minutes."""
 _BOTH: Final[tuple[tuple[str, SqlType, _Make], ...]] = (("json", JSON, Json), ("jsonb", JSONB, Jsonb.parse))
 """For each type: the beginning of its functions' names, the type, and how a text becomes a value."""
@@ -35,32 +35,39 @@ _BOTH: Final[tuple[tuple[str, SqlType, _Make], ...]] = (("json", JSON, Json), ("
 def written(value: Value) -> str:
     """The JSON text of a value. Whatever JSON has no form for becomes a string."""
     pause_if_due()
-    if type(value) is int:  # The most frequent type would come late below.
-        return str(value)
-    match value:
-        case None:
-            return "null"
-        case Json():
-            return value.text
-        case str():
-            return quoted(value)
-        case tuple():
-            return f"[{joined(map(written, value), ',')}]"
-        case Record():
-            return _row(value)
-        case bool() | int():
-            return format_text(value)
-        case float() | Decimal() if math.isfinite(value):
-            return format_text(value)
-        case datetime():
-            text = format_text(value).replace(" ", "T", 1)
-            return f'"{text}:00"' if _WHOLE_OFFSET.search(text) else f'"{text}"'
-    return quoted(format_text(value))
+    kind: type = type(value)
+    return _writer(kind)(value)
+
+
+@cache
+def _writer(kind: type) -> Callable[[Any], str]:
+    writers: list[tuple[type | UnionType, Callable[[Any], str]]] = [
+        (NoneType, lambda _: "null"),
+        (Json, attrgetter("text")),
+        (str, quoted),
+        (tuple, lambda array: f"[{joined(map(written, array), ',')}]"),
+        (Record, _row),
+        (int, format_text),
+        (float | Decimal, lambda number: format_text(number) if math.isfinite(number) else quoted(format_text(number))),
+        (datetime, _timestamp),
+        (object, lambda value: quoted(format_text(value))),
+    ]
+    return str if kind is int else next(write for kinds, write in writers if issubclass(kind, kinds))
+
+
+def _timestamp(value: datetime) -> str:
+    text = format_text(value).replace(" ", "T", 1)
+    return f'"{text}:00"' if text[-3] in "+-" else f'"{text}"'
 
 
 def _row(row: Record, in_lines: bool = False) -> str:
-    members = (f"{quoted(name)}:{written(value)}" for name, value in zip(row.names, row.values, strict=True))
+    members = map(add, _labels(row.names), map(written, row.values))
     return f"{{{joined(members, f',{chr(10)} ' if in_lines else ',')}}}"
+
+
+@lru_cache(64)
+def _labels(names: tuple[str, ...]) -> list[str]:
+    return [f"{quoted(name)}:" for name in names]
 
 
 def _key(value: Value) -> str:
