@@ -113,6 +113,21 @@ def without_pause(work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
         _idle.turns_left = -1
 
 
+def can_wait() -> bool:
+    """Whether the work runs under `paced`."""
+    return isinstance(getcurrent(), _Worker)
+
+
+def is_hurried() -> bool:
+    """Whether the work runs in `without_pause`."""
+    return _idle.turns_left >= 0 and not can_wait()
+
+
+def turns_passed() -> float:
+    """The time, in lengths of a turn."""
+    return _clock.now() / _clock.turn
+
+
 class Errand(Frozen):
     """The base class of effects that code below the session layer waits for. `actors.auxiliary.errands` carries them
     out.

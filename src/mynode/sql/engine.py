@@ -78,6 +78,7 @@ from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
 from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
 from mynode.sql.execution.prepared import called_with, declared_types, discreetly
+from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.execution.variants import by_answers, by_values, hedged
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
@@ -159,6 +160,7 @@ class SqlEngine:
         self._planned: RecentlyUsed[_PlannedKey, _Planned] = RecentlyUsed(plan_cache_entries)
         self._similar: RecentlyUsed[str, Shape | Opening | None] = RecentlyUsed(plan_cache_entries)
         """By the key of a shape: its first text, until a second one comes."""
+        self._planning = SingleFlight()
         self._catalogs: dict[DatabaseId, KnownCatalog] = {}
         self._changed: tuple[object, Catalog] | None = None
         self.numbers = NumberPool()
@@ -280,11 +282,18 @@ class SqlEngine:
     ) -> _Planned:
         who = catalog.has_row_security and viewer()
         key = (parsed.text, session_context(), catalog.database, catalog.version, tuple(declared.items()), who)
-        planned = self._planned.get(key)
-        if planned is None or not planned.assumptions.still_hold(source):
+
+        def find() -> _Planned | None:
+            found = self._planned.get(key)
+            return found if found is not None and found.assumptions.still_hold(source) else None
+
+        def make() -> _Planned:
             types = ParameterTypes(declared)
-            planned = _plan(parsed, catalog, types, source, self._without_rule, counts_rows=self._counts_rows)
-            self._planned.put(key, len(parsed.text), planned)
+            made = _plan(parsed, catalog, types, source, self._without_rule, counts_rows=self._counts_rows)
+            self._planned.put(key, len(parsed.text), made)
+            return made
+
+        planned = find() or self._planning.get(key, find, make)
         planned.needs.check(catalog)
         return planned
 

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
+from functools import partial
 from math import dist, log
 from typing import Final, TypeAlias
 
@@ -22,6 +23,7 @@ from mynode.base.limits import PLAN_VARIANTS
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
+from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.knowledge import Knowledge, SearchTest, Test
 from mynode.sql.plan.result import Completion
@@ -45,12 +47,15 @@ def by_values(
     """
     computed = [(test, Compiler().values(test.values)) for test in tests]
     variants: dict[_Levels, Execute] = {}
+    planning = SingleFlight()
 
     def variant_for(levels: _Levels) -> Execute:
         if len(variants) >= PLAN_VARIANTS:
             return variants[min(variants, key=lambda other: dist(levels, other))]
         shares = {test: float(_STEP) ** level for test, level in zip(tests, levels, strict=True)}
-        return variants.setdefault(levels, planned_for(shares))
+        return planning.get(
+            levels, partial(variants.get, levels), lambda: variants.setdefault(levels, planned_for(shares))
+        )
 
     def run(context: ExecutionContext) -> Execution:
         try:

@@ -1,0 +1,76 @@
+"""Statements that need the same plan at the same time make it once."""
+
+from __future__ import annotations
+
+import pytest
+
+from mynode.base.errors import QueryCanceledError
+from mynode.base.pausing import Pause, TooLongError, counted_turns, paced, pause_if_due, without_pause
+from mynode.sql.execution.single_flight import SingleFlight
+from mynode.sql.functions.sleeping import Sleep
+
+
+@pytest.fixture(autouse=True)
+def turns():
+    with counted_turns(1_000):
+        yield
+
+
+class Work:
+    def __init__(self):
+        self.flight, self.result, self.begun = SingleFlight(), None, 0
+
+    def get(self):
+        return self.flight.get("key", lambda: self.result, self.make)
+
+    def make(self):
+        self.begun += 1
+        for _ in range(5_000):
+            pause_if_due()
+        self.result = "plan"
+        return self.result
+
+    def statement(self):
+        def steps():
+            yield self.get()
+
+        return paced(steps())
+
+
+def effects(statement):
+    return [type(effect) if isinstance(effect, Pause | Sleep) else effect for effect in statement]
+
+
+def test_others_wait_for_the_first() -> None:
+    work = Work()
+    first, second = work.statement(), work.statement()
+    assert (type(next(first)), type(next(second))) == (Pause, Sleep)
+    with pytest.raises(TooLongError):
+        without_pause(work.get)
+    assert effects(first)[-1] == "plan"
+    assert effects(second) == ["plan"]
+    assert work.begun == 1
+
+
+@pytest.mark.parametrize("is_cancelled", [True, False])
+def test_they_do_not_depend_on_it(is_cancelled) -> None:
+    work = Work()
+    first, second = work.statement(), work.statement()
+    next(first)
+    next(second)
+    if is_cancelled:
+        with pytest.raises(QueryCanceledError):
+            first.throw(QueryCanceledError("cancelled"))
+    seen = effects(second)
+    first.close()
+    assert (seen[-1], Sleep in seen, work.begun) == ("plan", not is_cancelled, 2)
+
+
+def test_a_batch_gives_up_once_and_tries_again_later() -> None:
+    work = Work()
+    for calls, begun in ((0, 1), (0, 1), (100_000, 2)):
+        for _ in range(calls):
+            pause_if_due()
+        with pytest.raises(TooLongError):
+            without_pause(work.get)
+        assert work.begun == begun
