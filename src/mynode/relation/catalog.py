@@ -114,6 +114,7 @@ class Catalog:
         internal_tables: those that hold large objects, by name. They are not among `tables`.
         present: in a query of the past, the newest catalog, whose policies also apply.
         is_sandbox: it has only the copies with which an index computes its entries.
+        generation: like `version`, but it stays when temporary objects change, or the objects in other databases.
         derived: a cache for data that other modules compute from this catalog.
     """
 
@@ -132,6 +133,7 @@ class Catalog:
     internal_tables: Mapping[str, Table] = field(default_factory=dict)
     present: Catalog | None = None
     is_sandbox: bool = False
+    generation: CatalogVersion = 0
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
 
     @property
@@ -189,9 +191,9 @@ class Catalog:
             view = source
         low, high = tables_range(database)
         records: dict[bytes, bytes | None] = dict(view.scan(low, high))
-        version = view.newest_in(CATALOG, CATALOG_END)
+        version, generation = view.newest_in(CATALOG, CATALOG_END), _generation(view, database)
         if isinstance(source, Transaction) and changes_catalog(source):
-            version = next(_uncommitted_versions)
+            version = generation = next(_uncommitted_versions)
             records.update(source.writes.in_range(low, high))
         relations = [decode_relation(record) for record in records.values() if record is not None]
         tables = {relation.key: relation for relation in relations if isinstance(relation, Table)}
@@ -212,6 +214,7 @@ class Catalog:
             additions=decode_additions(_record(source, additions_key(database))),
             has_row_security=any(table.has_row_security for table in tables.values()),
             internal_tables=internal,
+            generation=generation,
         )
 
     def relations(self) -> Iterator[Table | View | Sequence]:
@@ -265,6 +268,12 @@ class Catalog:
             found.update(new)
             known.update(new)
         return tuple(found[key] for key in sorted(found))
+
+
+def _generation(view: ReadView, database: DatabaseId) -> CatalogVersion:
+    keys = (changed_key(database), schema_record_key("", database), ACCESS_CHANGED)
+    ranges = [(DATABASES, DATABASES_END), (ROLES, ROLES_END), *((key, key + b"\0") for key in keys)]
+    return max(view.newest_in(low, high) for low, high in ranges)
 
 
 def _sequences(relations: list[Table | View | Sequence]) -> dict[RelationKey, Sequence]:

@@ -18,8 +18,9 @@
 
 Parsing and planning take longer than running a short statement, so the engine caches the results of both. A plan is
 reused for other parameter values, and for texts that differ only in their literals (`syntax.similar`). It is replaced
-if the catalog changes, or if it relies on a table that has new statistics or has become much larger or smaller. For
-rare and for common values, it can have several variants (`execution.variants`).
+if the catalog changes, or if it relies on a table that has new statistics or has become much larger or smaller. Most
+plans survive changes in other databases, and of other sessions' temporary tables. For rare and for common values, a
+plan can have several variants (`execution.variants`).
 
 This file has the same order: first the engine that drives the steps, then each step.
 """
@@ -50,6 +51,7 @@ from mynode.relation.catalog_codec import encode_view
 from mynode.relation.counters import NumberPool, Numbers
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
 from mynode.relation.known_catalog import KnownCatalog
+from mynode.relation.names import TEMPORARY, is_temporary, schema_of, search_path
 from mynode.relation.roles import FIRST_IDENTITY, identity, viewer
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows, rows_in
@@ -225,9 +227,9 @@ class SqlEngine:
         catalog = self.catalog(source)
         value_types = python_types(parameters)
         who = catalog.has_row_security and viewer()
-        key = (parsed.text, session_context(), catalog.database, catalog.version, value_types, declared, who)
+        key = (parsed.text, session_context(), catalog.database, catalog.generation, value_types, declared, who)
         prepared = self._prepared.get(key)
-        if prepared is not None and prepared.assumptions.still_hold(source):
+        if prepared is not None and _is_valid(prepared, catalog, source):
             if not prepared.needs.are_met:
                 with _errors_depend_on_catalog(source):
                     prepared.needs.check(catalog)
@@ -281,11 +283,11 @@ class SqlEngine:
         self, parsed: ParsedStatement, catalog: Catalog, declared: DeclaredTypes, source: ReadView | Transaction
     ) -> _Planned:
         who = catalog.has_row_security and viewer()
-        key = (parsed.text, session_context(), catalog.database, catalog.version, tuple(declared.items()), who)
+        key = (parsed.text, session_context(), catalog.database, catalog.generation, tuple(declared.items()), who)
 
         def find() -> _Planned | None:
             found = self._planned.get(key)
-            return found if found is not None and found.assumptions.still_hold(source) else None
+            return found if found is not None and _is_valid(found, catalog, source) else None
 
         def make() -> _Planned:
             types = ParameterTypes(declared)
@@ -374,6 +376,11 @@ class SqlEngine:
         return known.catalog
 
 
+def _is_valid(made: _Planned | PreparedStatement, catalog: Catalog, source: ReadView | Transaction) -> bool:
+    """For a plan of the catalog's generation."""
+    return made.only_for in (None, catalog.version) and made.assumptions.still_hold(source)
+
+
 def _prepare_of(parsed: ParsedStatement) -> ast.Prepare:
     if not isinstance(parsed.ast, ast.Prepare):
         raise InvariantViolation("this is not a PREPARE")
@@ -456,6 +463,7 @@ class _Planned(Frozen):
         export, insert_all, uses_routines: see `Builder`.
         writes: whether it locks rows, or calls a function that can write, perhaps through a view.
         intents: see `LockNotes`.
+        only_for: the version of the catalog for which it was made; None if it suits the whole `Catalog.generation`.
         column_types: for a statement inside a routine, the types of `columns`.
     """
 
@@ -472,6 +480,7 @@ class _Planned(Frozen):
     uses_routines: bool
     writes: bool
     intents: Locks
+    only_for: CatalogVersion | None
     column_types: tuple[SqlType, ...]
 
 
@@ -579,8 +588,17 @@ def _plan(
         uses_routines=builder.uses_routines,
         writes=writes and not only_explains,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
+        only_for=catalog.version if builder.uses_routines or _may_use_temporary(parsed, tables) else None,
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)) if parameters.variables else (),
     )
+
+
+def _may_use_temporary(parsed: ParsedStatement, tables: TableNames) -> bool:
+    """Whether a plan without routines can depend on a temporary object, or on its absence."""
+    if not isinstance(parsed.ast, ast.Query | ast.Insert | ast.Update | ast.Delete) or len(parsed.text) > LONG_BYTES:
+        return True
+    lowered, schemas = parsed.text.lower(), (*search_path(), *map(schema_of, (*tables.used, *tables.used_views)))
+    return TEMPORARY in lowered or "u&" in lowered or any(map(is_temporary, schemas))
 
 
 def _by_shares(general: Execute, bound: plan.Plan, knowledge: Knowledge, variant: _Variant) -> Execute:
@@ -709,6 +727,7 @@ class PreparedStatement:
         needs: the privileges that it needs.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
+        only_for: see `_Planned`.
         table_ids: the ids of the tables that it uses.
         uses_routines: whether it calls user-defined functions or fires triggers, which can use other tables.
     """
@@ -728,6 +747,7 @@ class PreparedStatement:
         "is_read_only",
         "needs",
         "needs_literals",
+        "only_for",
         "table_ids",
         "uses_routines",
     )
@@ -745,7 +765,7 @@ class PreparedStatement:
         self.is_read_only = is_read_only and not planned.writes
         self.uses_routines = planned.uses_routines
         self.needs = planned.needs
-        self.assumptions = planned.assumptions
+        self.assumptions, self.only_for = planned.assumptions, planned.only_for
         self.needs_literals = planned.needs_literals
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
         self._tables = planned.tables
