@@ -17,8 +17,10 @@ from collections.abc import Callable, Iterable, Sequence, Set
 from dataclasses import replace
 from functools import partial
 from itertools import chain, count
+from typing import TYPE_CHECKING
 
 from mynode.base.limits import MAX_WITH_USES
+from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
     DuplicateAliasError,
     InvalidColumnReferenceError,
@@ -62,14 +64,18 @@ from mynode.sql.planning.locking import (
     with_locks,
 )
 from mynode.sql.planning.recursion import LastRows, in_order, recursion, recursive_terms, refuse_aggregates_of_round
-from mynode.sql.planning.search_cycle import HIDDEN, with_tracks
-from mynode.sql.planning.select_list import Output, Selection, grouped_by, ordered_by, outputs_of
+from mynode.sql.planning.select_list import HIDDEN, Output, Selection, grouped_by, ordered_by, outputs_of
 from mynode.sql.planning.set_operations import set_operation
 from mynode.sql.planning.windows import window_calls, windowed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_query
 from mynode.values.casts import CastLevel
 from mynode.values.types import BIGINT, RECORD
+
+if TYPE_CHECKING:
+    from mynode.sql.planning import search_cycle
+else:
+    search_cycle = LateModule("mynode.sql.planning.search_cycle", "SEARCH and CYCLE")
 
 
 class QueryPlanner:
@@ -189,7 +195,7 @@ class QueryPlanner:
         """A query that refers to itself: `first UNION [ALL] following`."""
         if table.search or table.cycle:
             own_columns = called(self._operand(terms.operands[0]).columns, table.name, table.columns)
-            terms = with_tracks(table, terms, [column.name for column in own_columns])
+            terms = search_cycle.with_tracks(table, terms, [column.name for column in own_columns])
         first, following = terms.operands
         start = settled(self._operand(first), self._parameters, self._ids)
         last = LastRows(

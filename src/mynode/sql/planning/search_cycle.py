@@ -18,13 +18,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import DuplicateColumnError, FeatureNotSupportedError, SqlSyntaxError
+from mynode.sql.planning.select_list import HIDDEN
 from mynode.sql.syntax import ast
-
-HIDDEN: Final = "\0"
 
 
 class _Track(Frozen):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
@@ -23,10 +24,12 @@ from mynode.sql.binding.scope import Scope
 from mynode.sql.binding.subqueries import Pending, operands
 from mynode.sql.plan.expressions import ColumnValue, Expression, SortKey, columns_in
 from mynode.sql.planning.grouping import aggregate_calls
-from mynode.sql.planning.search_cycle import HIDDEN
 from mynode.sql.planning.windows import window_calls
 from mynode.sql.syntax import ast
 from mynode.values.types import SqlType
+
+HIDDEN: Final = "\0"
+"""The beginning of a column name that `*` leaves out; see `search_cycle`."""
 
 
 class Output(Frozen):
