@@ -73,7 +73,6 @@ from mynode.values.types import (
 
 Encode: TypeAlias = Callable[[Any], bytes]
 UNKNOWN_OID: Final = UNKNOWN.oid
-_KEPT_SHAPES: Final = 256
 _NOT_BOUND: Final = frozenset((RECORD.oid, RECORD.array_oid, *(type_.oid for type_ in TEXTS)))
 
 
@@ -179,7 +178,7 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
 }
 
 
-@lru_cache(_KEPT_SHAPES)
+@lru_cache(PLAN_CACHE_ENTRIES)
 def _binary(type_: SqlType) -> _Binary:
     if type_ in REGISTERED:
         return _Binary(_encode_object, binary.decode_oid)
@@ -273,7 +272,7 @@ def shape(columns: Sequence[ColumnInfo], formats: Sequence[int]) -> tuple[bytes,
     return _shape(tuple(columns), tuple(formats))
 
 
-@lru_cache(_KEPT_SHAPES)
+@lru_cache(PLAN_CACHE_ENTRIES)
 def _shape(columns: tuple[ColumnInfo, ...], formats: tuple[int, ...]) -> tuple[bytes, Sequence[Encode]]:
     described: list[WireColumn] = []
     encoders: list[Encode] = []

@@ -27,7 +27,7 @@ from typing import Final
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.limits import PORTION, SHORT_STATEMENT_CHARS
+from mynode.base.limits import PLAN_CACHE_ENTRIES, PORTION, SHORT_STATEMENT_CHARS
 from mynode.postgres import replies
 from mynode.postgres.codec import Codec
 from mynode.postgres.formats import shape
@@ -48,7 +48,7 @@ _FLUSH: Final = message(b"H")
 _PINGS: Final = tuple(message(b"Q", text + b"\0") for text in (b"", b";", b"-- ping"))
 _DEALLOCATE: Final = re.compile(r"(?i:deallocate) ([a-z_]{1,30}[0-9][a-z_0-9]{0,30})")
 """With a name as drivers invent them. It is no keyword, and needs no folding."""
-_KEPT: Final = 256
+_ENDINGS_KEPT: Final = 256
 _DECLINED: Final = (MyNodeError, ValueError, struct_error)
 
 
@@ -299,7 +299,7 @@ def _only_statement(sql: str) -> tuple[int, str] | None:
     return (len(sql) - len(text), text.rstrip()) if text[:1].isalpha() else None
 
 
-@lru_cache(_KEPT)
+@lru_cache(PLAN_CACHE_ENTRIES)
 def _parsed(parse: bytes) -> Statement | None:
     """The statement for the bytes of a `Parse` after its name. All clients share it, only to keep its codec."""
     match whole_requests(message(b"P", b"\0" + parse)):
@@ -308,7 +308,7 @@ def _parsed(parse: bytes) -> Statement | None:
     return None
 
 
-@lru_cache(_KEPT)
+@lru_cache(PLAN_CACHE_ENTRIES)
 def _described(parse: bytes, types: tuple[SqlType, ...], columns: tuple[ColumnInfo, ...]) -> tuple[Statement, bytes]:
     """Like `_parsed`, with a description. Also returns the replies to a `Describe` of the statement."""
     parsed = _parsed(parse) or unreachable("a round prepares one statement")
@@ -317,6 +317,6 @@ def _described(parse: bytes, types: tuple[SqlType, ...], columns: tuple[ColumnIn
     return shared, replies.parameter_types(oids) + (shape(columns, ())[0] if columns else replies.NO_ROWS)
 
 
-@lru_cache(_KEPT)
+@lru_cache(_ENDINGS_KEPT)
 def _ending(tag: str | None, after: bytes, status: TransactionStatus) -> bytes:
     return (replies.SUSPENDED if tag is None else replies.command_complete(tag)) + after + replies.ready(status)

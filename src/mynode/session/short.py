@@ -11,12 +11,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from random import Random
-from typing import TYPE_CHECKING, Final, NoReturn, cast
+from typing import TYPE_CHECKING, NoReturn, cast
 
 from msgspec.structs import replace
 
 from mynode.base.errors import MyNodeError
-from mynode.base.limits import SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
+from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
 from mynode.base.pausing import without_pause
 from mynode.base.sql_errors import SqlError, UndefinedSettingError
 from mynode.mvcc.transaction import Transaction
@@ -33,8 +33,6 @@ from mynode.values.types import python_types
 
 if TYPE_CHECKING:
     from mynode.session.data import SessionData
-
-_PLANS_KEPT: Final = 256
 
 
 class NeedsSessionError(MyNodeError):
@@ -239,7 +237,7 @@ class Shortcut:
             raise NeedsSessionError("the statement is neither a plain query nor a change of rows")
         prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
         check_columns(request.known_columns or prepared.columns, prepared.columns)
-        if len(self._plans) >= _PLANS_KEPT and request.sql not in self._plans:
+        if len(self._plans) >= PLAN_CACHE_ENTRIES and request.sql not in self._plans:
             del self._plans[next(iter(self._plans))]
         version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)
         plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records)
