@@ -185,6 +185,14 @@ EXCHANGES = [
     go_on() + SYNC,
     query(";"),
     query("ROLLBACK"),
+    *(
+        data
+        for label in "aab"
+        for data in (
+            query(f"DROP TYPE IF EXISTS mood; CREATE TYPE mood AS ENUM ('{label}')"),
+            *[prepared("SELECT $1::mood"), bound("", b"a", formats=1)] * 2,
+        )
+    ),
     prepared(BY_KEY, "old"),
     query("ALTER TABLE p ALTER id TYPE text"),
     bound("old", b"1"),
