@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 from decimal import Decimal
 from functools import cache, lru_cache, partial
+from itertools import starmap
 from operator import add, attrgetter
 from types import NoneType, UnionType
 from typing import Any, Final, TypeAlias
@@ -27,7 +28,6 @@ from mynode.values.types import ANY, ANY_ARRAY, BOOLEAN, JSON, JSONB, RECORD, TE
 
 _Make: TypeAlias = Callable[[str], Json]
 """Turns a text into a value: `Json` or, for JSONB, `Jsonb.parse`."""
-"""Matches a zone offset in whole hours, to which JSON adds the minutes."""
 _BOTH: Final[tuple[tuple[str, SqlType, _Make], ...]] = (("json", JSON, Json), ("jsonb", JSONB, Jsonb.parse))
 """For each type: the beginning of its functions' names, the type, and how a text becomes a value."""
 
@@ -56,12 +56,13 @@ def _writer(kind: type) -> Callable[[Any], str]:
 
 
 def _timestamp(value: datetime) -> str:
+    """JSON adds the minutes to a zone offset in whole hours."""
     text = format_text(value).replace(" ", "T", 1)
     return f'"{text}:00"' if text[-3] in "+-" else f'"{text}"'
 
 
 def _row(row: Record, in_lines: bool = False) -> str:
-    members = map(add, _labels(row.names), map(written, row.values))
+    members = starmap(add, zip(_labels(row.names), map(written, row.values), strict=True))
     return f"{{{joined(members, f',{chr(10)} ' if in_lines else ',')}}}"
 
 
