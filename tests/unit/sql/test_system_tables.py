@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from mynode.sql.catalog.system_tables import system_tables
-from mynode.sql.catalog.tables import FILLINGS
+from mynode.sql.catalog.tables import filling_of
 from mynode.sql.optimizer.choose_joins import choose_joins
 from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.optimizer.use_index import use_index
@@ -37,8 +37,8 @@ def test_columns_are_those_of_postgresql() -> None:
 
 
 def test_rows_give_only_columns_that_there_are(database: SqlDatabase) -> None:
-    for name, filling in FILLINGS.items():
-        given = filling.columns.split()
+    for name in system_tables():
+        given = filling.columns.split() if (filling := filling_of(name)) else []
         assert set(given) <= {column.name for column in system_tables()[name].columns}, name
         assert len(given) == len(set(given)), name
 

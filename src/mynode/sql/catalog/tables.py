@@ -12,10 +12,11 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 from functools import cache
 from operator import itemgetter
-from typing import Final
+from typing import TYPE_CHECKING, Final
 from zoneinfo import ZoneInfo
 
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import search_path
 from mynode.relation.roles import identity
@@ -27,8 +28,8 @@ from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.access_tables import ACCESS_TABLES
 from mynode.sql.catalog.activity import ACTIVITY_TABLES
 from mynode.sql.catalog.dependency_tables import DEPENDENCY_TABLES
+from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
-from mynode.sql.catalog.information_schema import INFORMATION_TABLES
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.progress import PROGRESS_TABLES
 from mynode.sql.catalog.relation_tables import RELATION_TABLES
@@ -41,6 +42,11 @@ from mynode.values.intervals import Interval
 from mynode.values.time_zones import zone_names
 from mynode.values.types import Row, Value
 
+if TYPE_CHECKING:
+    from mynode.sql.catalog import information_schema
+else:
+    information_schema = LateModule("mynode.sql.catalog.information_schema", "information_schema")
+
 STATEMENTS_TABLE: Final = "pg_catalog.pg_stat_statements"
 SETTINGS_TABLE: Final = "pg_catalog.pg_settings"
 CURSORS_TABLE: Final = "pg_catalog.pg_cursors"
@@ -52,8 +58,7 @@ LIVE_TABLES: Final = frozenset(
     (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, VALUES_TABLE, *CLUSTER_TABLES)
 )
 """The tables whose rows come from the running node, not from the catalog."""
-FILLINGS: Final = {
-    **INFORMATION_TABLES,
+_FILLINGS: Final = {
     **FIXED_TABLES,
     **RELATION_TABLES,
     **DEPENDENCY_TABLES,
@@ -106,6 +111,13 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
     return plan.CatalogRows(full_name, columns)
 
 
+def filling_of(name: str) -> Filling | None:
+    """The rows of a system table, apart from those that routines, partitions, policies and extensions add."""
+    if name in _FILLINGS or name.startswith(PG_CATALOG):
+        return _FILLINGS.get(name)
+    return information_schema.INFORMATION_TABLES.get(name)
+
+
 def _settings(name: str, objects: CatalogObjects) -> Hashable:
     """The session's settings, if the table has printed definitions, which depend on them."""
     if name == "pg_catalog.pg_type":
@@ -126,7 +138,7 @@ def _listed(name: str, rows: Iterable[Row], objects: CatalogObjects) -> list[Row
 
 def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObjects) -> Sequence[Row]:
     """The rows with this value in the column at `ordinal`."""
-    filling = FILLINGS.get(name)
+    filling = filling_of(name)
     if ordinal == 0 and filling is not None and filling.of_relation is not None and isinstance(value, int):
         relation = objects.relations.get(value)
         if relation is None:
@@ -165,7 +177,7 @@ def _zones(now: datetime) -> Iterator[Row]:
 
 
 def _computed(name: str, objects: CatalogObjects) -> Iterator[Row]:
-    filling = FILLINGS.get(name)
+    filling = filling_of(name)
     added = extensions.FILLINGS.get(name) if objects.catalog.additions or name.startswith(_OF_ADDITIONS) else None
     for each in (filling, routines.FILLINGS.get(name) if objects.catalog.has_routines else None, added):
         if each is not None:
