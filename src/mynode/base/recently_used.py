@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Callable
 from typing import Generic, TypeVar
 
 from mynode.base.limits import PLAN_CACHE_CHARS
@@ -35,6 +36,11 @@ class RecentlyUsed(Generic[Key, Entry]):
     def entries(self) -> list[Entry]:
         """All entries, from least to most recently used."""
         return [entry for entry, _ in self._entries.values()]
+
+    def remove(self, is_unwanted: Callable[[Key, Entry], bool]) -> None:
+        """Remove the entries for which this is true."""
+        for key in [key for key, (entry, _) in self._entries.items() if is_unwanted(key, entry)]:
+            self._chars -= self._entries.pop(key)[1]
 
     def put(self, key: Key, chars: int, entry: Entry) -> None:
         """Add or replace an entry, whose text has this length. One that would displace all others is not kept."""

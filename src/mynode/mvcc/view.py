@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import chain, starmap
 from operator import itemgetter
 from typing import Any, Final
 
@@ -36,6 +37,10 @@ class ReadView:
         """Keys with low <= key < high (None: to the end) and their values, in key order."""
         for keys, values in self.scan_leaves(low, high, reverse=reverse):
             yield from zip(keys, values, strict=True)
+
+    def records(self, low: bytes, high: bytes) -> dict[bytes, bytes]:
+        """All that `scan` returns, at once."""
+        return dict(chain.from_iterable(starmap(zip, self.scan_leaves(low, high))))
 
     def scan_leaves(
         self, low: bytes, high: bytes | None, *, reverse: bool = False

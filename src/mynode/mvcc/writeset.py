@@ -340,7 +340,12 @@ class WriteSet:
 
     def in_range(self, low: bytes, high: bytes | None) -> list[Write]:
         """The writes in memory with low <= key < high (None: to the end), in key order."""
-        return [(key, self.values[key]) for key in self._keys_in(low, high)]
+        return list(zip(*self.chunk(low, high), strict=True))
+
+    def chunk(self, low: bytes, high: bytes | None) -> WriteChunk:
+        """Like `in_range`, as a list of keys and a list of values."""
+        keys = self._keys_in(low, high)
+        return keys, list(map(self.values.__getitem__, keys))
 
     def _keys_in(self, low: bytes, high: bytes | None) -> list[bytes]:
         keys = self._sorted_keys

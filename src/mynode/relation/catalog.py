@@ -6,10 +6,11 @@ them, because ids are never used again.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Set
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from itertools import chain, count
+from itertools import compress, count, repeat
+from operator import is_
 from typing import Any, Final, TypeAlias, TypeVar
 
 import msgpack
@@ -29,11 +30,11 @@ from mynode.relation.catalog_codec import (
     encode_table,
     encode_view,
 )
+from mynode.relation.catalog_memory import CatalogMemory
 from mynode.relation.counter_records import count_record, counter_key
 from mynode.relation.defaults import Defaults, decode_defaults, mark_if_new
 from mynode.relation.extensions import NO_ADDITIONS, Additions, decode_additions, encode_additions
 from mynode.relation.keys import (
-    ABOVE,
     ACCESS_CHANGED,
     CATALOG_END,
     DATABASES,
@@ -47,6 +48,7 @@ from mynode.relation.keys import (
     changed_key,
     index_prefix,
     index_prefix_of_table,
+    record_kind,
     routine_record_key,
     routines_range,
     row_prefix,
@@ -59,7 +61,6 @@ from mynode.relation.keys import (
 from mynode.relation.names import (
     INTERNAL,
     PUBLIC,
-    TEMPORARY,
     RelationKey,
     SearchPath,
     is_temporary,
@@ -80,7 +81,7 @@ from mynode.relation.roles import (
     with_grant,
 )
 from mynode.relation.routines import Routine, decode_routine, encode_routine
-from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Partitioning, Schema, Sequence, Table, View
+from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Schema, Sequence, Table, View
 from mynode.values.types import is_comparable
 
 CatalogVersion: TypeAlias = int
@@ -95,6 +96,9 @@ _FIRST_ROLE_ID: Final = 16_384
 _uncommitted_versions = count(-1, -1)
 
 Owned = TypeVar("Owned", Table, View, Sequence, Schema, Routine)
+T = TypeVar("T", Table, View, Sequence)
+Term = TypeVar("Term", bound=Hashable)
+_NONE: Final[Mapping[Any, Any]] = {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +120,7 @@ class Catalog:
         is_sandbox: it has only the copies with which an index computes its entries.
         generation: like `version`, but it stays when temporary objects change, or the objects in other databases.
         derived: a cache for data that other modules compute from this catalog.
+        memory: like `derived`, for data that the next catalog can mostly take over.
     """
 
     version: CatalogVersion
@@ -135,13 +140,15 @@ class Catalog:
     is_sandbox: bool = False
     generation: CatalogVersion = 0
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
+    memory: CatalogMemory = field(default_factory=CatalogMemory, compare=False, repr=False)
+
+    def _has(self, feature: str) -> bool:
+        return feature in self.memory.by_term(self.tables, _features)
 
     @property
     def has_routines(self) -> bool:
         """Whether there are routines or triggers. A trigger can have a built-in function."""
-        if "triggers" not in self.derived:
-            self.derived["triggers"] = any(table.triggers for table in self.tables.values())
-        return bool(self.routines or self.derived["triggers"])
+        return bool(self.routines) or self._has("triggers")
 
     def of_kind(self, kind: str) -> list[Routine]:
         """The routines of this kind."""
@@ -163,16 +170,12 @@ class Catalog:
     @property
     def has_partitions(self) -> bool:
         """Whether any table is partitioned."""
-        if Partitioning not in self.derived:
-            self.derived[Partitioning] = any(table.partitioning for table in self.tables.values())
-        return bool(self.derived[Partitioning])
+        return self._has("partitions")
 
     @property
     def holds_queries(self) -> bool:
         """Whether any table has `Table.held_queries`."""
-        if View not in self.derived:
-            self.derived[View] = any(table.query or table.policies for table in self.tables.values())
-        return bool(self.derived[View])
+        return self._has("queries")
 
     def all_views(self) -> list[View]:
         """The views, and the queries of the materialized views, sorted by key."""
@@ -180,42 +183,51 @@ class Catalog:
         return sorted((*self.views.values(), *materialized), key=lambda view: view.key)
 
     @classmethod
-    def load(cls, source: ReadView | Transaction, database: DatabaseId = FIRST_DATABASE) -> Catalog:
+    def load(
+        cls, source: ReadView | Transaction, database: DatabaseId = FIRST_DATABASE, *, like: Catalog | None = None
+    ) -> Catalog:
         """The catalog as `source` sees it, including a transaction's own changes. This read enters no read set.
 
-        `database` applies only to a view; a transaction knows its database.
+        Args:
+            database: applies only to a view; a transaction knows its database.
+            like: another catalog of the same cluster and database. What is equal in it is not decoded again.
         """
-        if isinstance(source, Transaction):
-            view, database = source.view, source.database
-        else:
-            view = source
-        low, high = tables_range(database)
-        records: dict[bytes, bytes | None] = dict(view.scan(low, high))
-        version, generation = view.newest_in(CATALOG, CATALOG_END), _generation(view, database)
+        view, database = (source.view, source.database) if isinstance(source, Transaction) else (source, database)
+        memory = like.memory if like is not None and like.database == database else CatalogMemory()
+        committed = view.newest_in(CATALOG, CATALOG_END)
+        version, generation = committed, _generation(view, database)
         if isinstance(source, Transaction) and changes_catalog(source):
             version = generation = next(_uncommitted_versions)
-            records.update(source.writes.in_range(low, high))
-        relations = [decode_relation(record) for record in records.values() if record is not None]
-        tables = {relation.key: relation for relation in relations if isinstance(relation, Table)}
-        internal = {table.name: tables.pop(table.key) for table in list(tables.values()) if table.schema == INTERNAL}
-        views = {relation.key: relation for relation in relations if isinstance(relation, View)}
+
+        def records(low: bytes, high: bytes) -> Mapping[bytes, bytes]:
+            return _with_writes(memory.stored(view, committed, low, high), source, low, high)
+
+        relations = memory.decoded(records(*tables_range(database)), _decode_relation)
+        tables, views = relations.get(Table, _NONE), relations.get(View, _NONE)
         known = {name: _database(source, number, name) for name, number in databases(source).items()}
         return cls(
             version,
             tables,
             views,
-            _schemas(source, database),
-            _sequences(relations),
+            _schemas(memory.decoded(records(*schemas_range(database)), _decode_schema)),
+            _sequences(relations, memory.by_term(tables, _sequence_keys)),
             database,
             known,
-            roles(source),
-            defaults=decode_defaults(_records(source, DEFAULTS, DEFAULTS_END)),
-            routines=_routines(source, database),
+            _roles(memory.decoded(records(ROLES, ROLES_END), _decode_role).get(Role, _NONE).values()),
+            defaults=decode_defaults(records(DEFAULTS, DEFAULTS_END)),
+            routines=memory.decoded(records(*routines_range(database)), _decode_routine).get(Routine, _NONE),
             additions=decode_additions(_record(source, additions_key(database))),
-            has_row_security=any(table.has_row_security for table in tables.values()),
-            internal_tables=internal,
+            has_row_security="row security" in memory.by_term(tables, _features),
+            internal_tables=relations.get(INTERNAL, _NONE),
             generation=generation,
+            memory=memory,
         )
+
+    def having(self, relations: Mapping[Any, T], terms_of: Callable[[T], Iterable[Term]], *terms: Term) -> list[T]:
+        """Those of its tables, views or sequences that have one of the terms, sorted by key."""
+        found = self.memory.by_term(relations, terms_of)
+        by_key = {each.key: each for term in terms for each in found.get(term, ())}
+        return [by_key[key] for key in sorted(by_key)]
 
     def relations(self) -> Iterator[Table | View | Sequence]:
         """All tables, views and sequences."""
@@ -225,11 +237,15 @@ class Catalog:
 
     def users(self, sequence: Sequence) -> list[Table]:
         """The tables with columns that take their numbers from the sequence."""
-        return [
-            table
-            for table in self.tables.values()
-            if any(column.sequence and column.sequence.id == sequence.id for column in table.columns)
-        ]
+        return self.having(self.tables, _sequence_ids, sequence.id)
+
+    def owned_by(self, keys: Iterable[RelationKey]) -> tuple[Sequence, ...]:
+        """The sequences that belong to these tables, and are dropped with them. They are sorted by key."""
+        return tuple(self.having(self.sequences, _owner, *keys))
+
+    def with_constraint(self, name: str) -> list[Table]:
+        """The tables that have a constraint or a constraint trigger with this name."""
+        return self.having(self.tables, _constraint_names, name)
 
     def visible(self, path: SearchPath) -> SearchPath:
         """The schemas of a search path that exist."""
@@ -237,36 +253,30 @@ class Catalog:
 
     def index(self, key: RelationKey) -> tuple[Table, Index] | None:
         """The index with this key and its table, if there is one. Primary keys do not count as indexes."""
-        name = name_of(key)
-        for table in self._tables_of(key):
-            index = table.index(name)
-            if index is not None:
-                return table, index
-        return None
+        found = ((table, table.index(name_of(key))) for table in self.having(self.tables, _index_keys, key))
+        return next(((table, index) for table, index in found if index is not None), None)
 
     def primary_key(self, key: RelationKey) -> Table | None:
         """The table whose primary key has this key in the catalog."""
-        name, tables = name_of(key), self._tables_of(key)
+        name, tables = name_of(key), self.having(self.tables, _index_keys, key)
         return next((table for table in tables if table.primary_key and table.primary_key.name == name), None)
-
-    def _tables_of(self, key: RelationKey) -> Iterator[Table]:
-        """The tables in the same schema."""
-        schema = schema_of(key)
-        return (table for table in self.tables.values() if table.schema == schema)
 
     def has_relation(self, key: RelationKey) -> bool:
         """Whether the key is taken. The relations of a schema, including its primary keys, share one namespace."""
         if key in self.tables or key in self.views or key in self.sequences:
             return True
-        return self.index(key) is not None or self.primary_key(key) is not None
+        return key in self.memory.by_term(self.tables, _index_keys)
+
+    def used_by_views(self) -> Set[RelationKey]:
+        """The keys of the relations that views use."""
+        return self.memory.by_term(self.views, _used).keys()
 
     def views_on(self, keys: Iterable[RelationKey]) -> tuple[View, ...]:
         """The views that use tables or views with these keys, directly or through other views, sorted by key."""
-        known = set(keys)
         found: dict[RelationKey, View] = {}
-        while new := {key: view for key, view in self.views.items() if key not in found and view.uses_any(known)}:
+        while new := {view.key: view for view in self.having(self.views, _used, *keys) if view.key not in found}:
             found.update(new)
-            known.update(new)
+            keys = new
         return tuple(found[key] for key in sorted(found))
 
 
@@ -276,17 +286,71 @@ def _generation(view: ReadView, database: DatabaseId) -> CatalogVersion:
     return max(view.newest_in(low, high) for low, high in ranges)
 
 
-def _sequences(relations: list[Table | View | Sequence]) -> dict[RelationKey, Sequence]:
+def _features(table: Table) -> Iterable[str]:
+    has = table.triggers, table.partitioning, table.query or table.policies, table.has_row_security
+    return compress(("triggers", "partitions", "queries", "row security"), has)
+
+
+def _index_keys(table: Table) -> Iterable[RelationKey]:
+    return [relation_key(table.schema, each.name) for each in (table.primary_key, *table.indexes) if each is not None]
+
+
+def _constraint_names(table: Table) -> Iterable[str]:
+    return [*table.constraint_names(), *(trigger.name for trigger in table.triggers if trigger.is_constraint)]
+
+
+def _sequence_keys(table: Table) -> Iterable[RelationKey]:
+    return [column.sequence.key for column in table.columns if column.sequence is not None]
+
+
+def _sequence_ids(table: Table) -> Iterable[int]:
+    return [column.sequence.id for column in table.columns if column.sequence is not None]
+
+
+def _owner(sequence: Sequence) -> Iterable[RelationKey]:
+    return (sequence.belongs_to or ())[:1]
+
+
+def _used(view: View) -> Iterable[RelationKey]:
+    return [use.table for use in view.uses]
+
+
+def _decode_relation(_: bytes, record: bytes) -> tuple[Hashable, str, object]:
+    relation = decode_relation(record)
+    if isinstance(relation, Table) and relation.schema == INTERNAL:
+        return INTERNAL, relation.name, relation
+    return type(relation), relation.key, relation
+
+
+def _decode_schema(key: bytes, record: bytes) -> tuple[Hashable, str, object]:
+    """The record without a name is about the database itself."""
+    name = record_kind(key)[2].decode()
+    return (Schema, name, decode_schema(record)) if name else (Database, name, None)
+
+
+def _decode_role(key: bytes, record: bytes) -> tuple[Hashable, bytes, object]:
+    return Role, key, decode_role(record)
+
+
+def _decode_routine(_: bytes, record: bytes) -> tuple[Hashable, int, object]:
+    routine = decode_routine(record)
+    return Routine, routine.id, routine
+
+
+def _sequences(
+    relations: Mapping[Hashable, Mapping[RelationKey, Any]], users: Mapping[RelationKey, tuple[Table, ...]]
+) -> Mapping[RelationKey, Sequence]:
     """All sequences by key, including those of old columns, which have no sequence record."""
-    taken = {relation.key for relation in relations}
-    of_columns = [
-        column.sequence
-        for relation in relations
-        if isinstance(relation, Table)
-        for column in relation.columns
-        if column.sequence is not None and column.sequence.key not in taken
-    ]
-    return {sequence.key: sequence for sequence in (*of_columns, *relations) if isinstance(sequence, Sequence)}
+    own = relations.get(Sequence, _NONE)
+    old = {
+        key: column.sequence
+        for key in sorted(users.keys() - own.keys())
+        if not any(key in others for others in relations.values())
+        for table in sorted(users[key], key=lambda user: user.key)
+        for column in table.columns
+        if column.sequence is not None and column.sequence.key == key
+    }
+    return {**old, **own} if old else own
 
 
 def databases(source: ReadView | Transaction) -> dict[str, DatabaseId]:
@@ -299,35 +363,34 @@ def databases(source: ReadView | Transaction) -> dict[str, DatabaseId]:
 
 def roles(source: ReadView | Transaction) -> dict[str, Role]:
     """All roles by name. This read enters no read set."""
-    found = [decode_role(record) for record in _records(source, ROLES, ROLES_END).values() if record is not None]
-    return {role.name: role for role in (*ALWAYS, *found)}
+    view = source if isinstance(source, ReadView) else source.view
+    return _roles(map(decode_role, _with_writes(view.records(ROLES, ROLES_END), source, ROLES, ROLES_END).values()))
 
 
-def _records(source: ReadView | Transaction, low: bytes, high: bytes) -> dict[bytes, bytes | None]:
-    """The records in a range, with a transaction's own changes, where None means deleted. Enters no read set."""
-    if isinstance(source, ReadView):
-        return dict(source.scan(low, high))
-    return dict(source.view.scan(low, high)) | dict(source.writes.in_range(low, high))
+def _roles(stored: Iterable[Role]) -> dict[str, Role]:
+    return {role.name: role for role in (*ALWAYS, *stored)}
 
 
-def _schemas(source: ReadView | Transaction, database: DatabaseId) -> dict[str, Schema]:
-    """All schemas by name. This read enters no read set."""
-    low, high = schemas_range(database)
-    found = {PUBLIC: FIRST_SCHEMA}
-    for key, record in _records(source, low, high).items():
-        if key == low:
-            continue  # This record is about the database itself.
-        schema = None if record is None else decode_schema(record)
-        if schema is not None:
-            found[schema.name] = schema
-        elif record is not None:
-            del found[key[len(low) :].decode()]
+def _with_writes(
+    stored: Mapping[bytes, bytes], source: ReadView | Transaction, low: bytes, high: bytes
+) -> Mapping[bytes, bytes]:
+    """The stored records of a range with a transaction's own changes. Enters no read set."""
+    keys, values = ([], []) if isinstance(source, ReadView) else source.writes.chunk(low, high)
+    if not keys:
+        return stored
+    records: dict[bytes, Any] = {**stored}
+    records.update(zip(keys, values, strict=True))
+    for key in compress(keys, map(is_, values, repeat(None))):
+        del records[key]
+    return records
+
+
+def _schemas(decoded: Mapping[Hashable, Mapping[str, Schema | None]]) -> dict[str, Schema]:
+    """`public` needs no record, so its record can say that it was dropped."""
+    found: dict[str, Any] = {PUBLIC: FIRST_SCHEMA, **decoded.get(Schema, _NONE)}
+    if found[PUBLIC] is None:
+        del found[PUBLIC]
     return found
-
-
-def _routines(source: ReadView | Transaction, database: DatabaseId) -> dict[int, Routine]:
-    records = _records(source, *routines_range(database)).values()
-    return {routine.id: routine for routine in map(decode_routine, filter(None, records))}
 
 
 def _record(source: ReadView | Transaction, key: bytes) -> bytes | None:
@@ -388,7 +451,7 @@ def create_table(transaction: Transaction, draft: Table) -> Table:
     table = with_new_sequences(transaction, with_owner(transaction, replace(draft, id=table_id, indexes=indexes)))
     put_table(transaction, table)
     for parent in sorted({foreign_key.table for foreign_key in table.foreign_keys}):
-        link(transaction, parent)
+        link(transaction, parent, [table.key])
     return table
 
 
@@ -499,31 +562,26 @@ def discard(transaction: Transaction, before: Table, after: Table | None) -> Non
                 note_garbage(transaction, index_prefix(before.id, index.id))
 
 
-def link(transaction: Transaction, key: RelationKey) -> None:
+def link(transaction: Transaction, key: RelationKey, children: Iterable[RelationKey] = ()) -> None:
     """Update `Table.referenced_by` in the record of the table `key`, after foreign keys that refer to it changed.
 
     Nothing enters the read set: whoever else changes that list writes the same record.
+
+    Args:
+        children: the tables that may have a new foreign key.
     """
-    record = transaction.read_again(table_record_key(key, transaction.database))
-    table = None if record is None else decode_relation(record)
-    if not isinstance(table, Table):
+
+    def read(wanted: RelationKey) -> Table | None:
+        record = transaction.read_again(table_record_key(wanted, transaction.database))
+        found = None if record is None else decode_relation(record)
+        return found if isinstance(found, Table) else None
+
+    if (table := read(key)) is None:
         return
-    scans = [_records(transaction, low, high).values() for low, high in _ranges_beside(key, transaction.database)]
-    relations = [decode_relation(record) for record in chain.from_iterable(scans) if record is not None]
-    children = [relation for relation in relations if isinstance(relation, Table)]
-    referring = sorted(child.key for child in children if any(foreign.table == key for foreign in child.foreign_keys))
-    if tuple(referring) != table.referenced_by:
-        put_table(transaction, replace(table, referenced_by=tuple(referring)))
-
-
-def _ranges_beside(key: RelationKey, database: DatabaseId) -> tuple[tuple[bytes, bytes], ...]:
-    """The key ranges of the tables that can refer to this table. Temporary tables refer only to each other."""
-    if is_temporary(schema_of(key)):
-        low = table_record_key(relation_key(schema_of(key), ""), database)
-        return ((low, low + ABOVE),)
-    low, high = tables_range(database)
-    temporary = table_record_key(RelationKey(f"{TEMPORARY}_"), database)
-    return (low, temporary), (temporary + ABOVE, high)
+    found = filter(None, map(read, sorted({*table.referenced_by, *children})))
+    referring = tuple(child.key for child in found if any(foreign.table == key for foreign in child.foreign_keys))
+    if referring != table.referenced_by:
+        put_table(transaction, replace(table, referenced_by=referring))
 
 
 # --- sequences --------------------------------------------------------------------------------------------------------

@@ -231,7 +231,7 @@ def encode_sequence(sequence: Sequence) -> bytes:
 def decode_relation(record: bytes) -> Table | View | Sequence:
     """The table, view or sequence of a record.
 
-    Every catalog change rereads all records, most of them unchanged, so records of ordinary size are cached.
+    A change of the schema reads the same records several times, so those of ordinary size are cached.
     """
     return _decode_usual(record) if len(record) <= _USUAL_BYTES else _decode(record)
 

@@ -1,28 +1,58 @@
-"""The catalog that the engine keeps for each database, and how it notices that there is a newer one."""
+"""The catalogs that the engine keeps for each database, and how it notices that there is a newer one."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable
+from typing import Final
 
 from mynode.base.ids import Version
-from mynode.mvcc.keyspace import CATALOG
+from mynode.mvcc.keyspace import CATALOG, DatabaseId
+from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import CATALOG_END
 
+_KEPT: Final = 4
+"""Old transactions, and those that change the schema, each see a different catalog."""
 
-@dataclass(slots=True)
-class KnownCatalog:
-    """The last catalog of a database that a statement used.
+
+class KnownCatalogs:
+    """The last catalogs of a database that statements used.
+
+    Args:
+        forget: is called with a catalog that is no longer kept, and with those that still are.
 
     Attributes:
+        catalog: the last committed one.
         checked_at: the newest version known to have this catalog.
     """
 
-    catalog: Catalog
-    checked_at: Version
+    __slots__ = ("_forget", "_recent", "catalog", "checked_at")
 
-    def may_differ(self, view: ReadView) -> bool:
-        """Whether the view may have a different catalog. This is fast, and usually false."""
+    def __init__(
+        self, view: ReadView, database: DatabaseId, forget: Callable[[Catalog, Iterable[Catalog]], None]
+    ) -> None:
+        self.catalog = Catalog.load(view, database)
+        self.checked_at: Version = view.version
+        self._recent: list[tuple[object, Catalog]] = [(self.catalog.version, self.catalog)]
+        self._forget = forget
+
+    def check(self, view: ReadView) -> None:
+        """Make `catalog` that of the view. Usually it is the same, and then this is fast."""
         version = self.catalog.version
-        return view.version < version or view.newest_exceeds(CATALOG, CATALOG_END, version)
+        if view.version < version or view.newest_exceeds(CATALOG, CATALOG_END, version):
+            self.catalog = self._used(view.newest_in(CATALOG, CATALOG_END), view)
+        self.checked_at = view.version
+
+    def changed_by(self, transaction: Transaction, committed: Catalog) -> Catalog:
+        """The catalog of the transaction's view, with its own changes."""
+        return self._used((committed.version, transaction.writes.chunk(CATALOG, CATALOG_END)), transaction)
+
+    def _used(self, state: object, source: ReadView | Transaction) -> Catalog:
+        found = next((each for known, each in reversed(self._recent) if known == state), None)
+        found = found or Catalog.load(source, self.catalog.database, like=self.catalog)
+        recent = self._recent = [*(each for each in self._recent if each[1] is not found), (state, found)]
+        if len(recent) > _KEPT:
+            _, oldest = recent.pop(1 if recent[0][1] is self.catalog else 0)
+            self._forget(oldest, [each for _, each in recent])
+        return found

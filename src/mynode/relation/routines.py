@@ -185,7 +185,7 @@ def encode_routine(routine: Routine) -> bytes:
     return msgspec.msgpack.encode(routine)
 
 
-@lru_cache(1_024)  # Every change of the catalog reads all records again.
+@lru_cache(1_024)
 def decode_routine(record: bytes) -> Routine:
     """The routine of a record."""
     return msgspec.msgpack.decode(record, type=Routine)

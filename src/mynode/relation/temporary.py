@@ -34,9 +34,8 @@ def before_commit(transaction: Transaction, catalog: Catalog, schema: str) -> No
         elif table.on_commit is OnCommit.DROP:
             for view in catalog.views_on([table.key]):
                 drop_relation(transaction, view.key)
-            for sequence in catalog.sequences.values():
-                if sequence.belongs_to is not None and sequence.belongs_to[0] == table.key:
-                    drop_sequence(transaction, sequence)
+            for sequence in catalog.owned_by([table.key]):
+                drop_sequence(transaction, sequence)
             drop_table(transaction, table)
 
 

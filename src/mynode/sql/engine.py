@@ -50,7 +50,7 @@ from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog, re
 from mynode.relation.catalog_codec import encode_view
 from mynode.relation.counters import NumberPool, Numbers
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
-from mynode.relation.known_catalog import KnownCatalog
+from mynode.relation.known_catalog import KnownCatalogs
 from mynode.relation.names import TEMPORARY, is_temporary, schema_of, search_path
 from mynode.relation.roles import FIRST_IDENTITY, identity, viewer
 from mynode.relation.routines import Routine
@@ -73,6 +73,7 @@ from mynode.sql.binding.parameters import (
 )
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.session_context import SessionContext, session_context
+from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, Export, map_batches
@@ -163,8 +164,7 @@ class SqlEngine:
         self._similar: RecentlyUsed[str, Shape | Opening | None] = RecentlyUsed(plan_cache_entries)
         """By the key of a shape: its first text, until a second one comes."""
         self._planning = SingleFlight()
-        self._catalogs: dict[DatabaseId, KnownCatalog] = {}
-        self._changed: tuple[object, Catalog] | None = None
+        self._catalogs: dict[DatabaseId, KnownCatalogs] = {}
         self.numbers = NumberPool()
 
     # --- the steps ----------------------------------------------------------------------------------------------------
@@ -353,10 +353,8 @@ class SqlEngine:
     def catalog(self, source: ReadView | Transaction) -> Catalog:
         """The catalog as `source` sees it."""
         if isinstance(source, Transaction) and changes_catalog(source):
-            state = source.database, source.view.version, source.writes.in_range(CATALOG, CATALOG_END)
-            if self._changed is None or self._changed[0] != state:
-                self._changed = state, Catalog.load(source)
-            return self._changed[1]
+            committed = self.committed_catalog(source)
+            return self._catalogs[source.database].changed_by(source, committed)
         return self.committed_catalog(source)
 
     def committed_catalog(self, source: ReadView | Transaction) -> Catalog:
@@ -368,12 +366,21 @@ class SqlEngine:
         if known is None:
             if len(self._catalogs) == KEPT_CATALOGS:
                 del self._catalogs[next(iter(self._catalogs))]
-            known = self._catalogs[database] = KnownCatalog(Catalog.load(source, database), source.version)
+            known = self._catalogs[database] = KnownCatalogs(source, database, self._forget)
         elif not known.catalog.version <= source.version <= known.checked_at:
-            if known.may_differ(source) and source.newest_in(CATALOG, CATALOG_END) != known.catalog.version:
-                known.catalog = Catalog.load(source, database)
-            known.checked_at = source.version
+            known.check(source)
         return known.catalog
+
+    def _forget(self, old: Catalog, kept: Iterable[Catalog]) -> None:
+        """Free what only this catalog needs. Its plans and its objects can refer to it, and so keep megabytes."""
+        old.derived.pop(CatalogObjects, None)
+        is_last = all(each.generation != old.generation for each in kept)
+
+        def is_dead(key: _PlannedKey | _PreparedKey, made: _Planned | PreparedStatement) -> bool:
+            return key[3] == old.generation and key[2] == old.database and (is_last or made.only_for == old.version)
+
+        self._planned.remove(is_dead)
+        self._prepared.remove(is_dead)
 
 
 def _is_valid(made: _Planned | PreparedStatement, catalog: Catalog, source: ReadView | Transaction) -> bool:

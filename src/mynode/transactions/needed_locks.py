@@ -29,7 +29,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Set
 from dataclasses import replace
-from typing import Final
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_COPIED_LOCKS, MAX_ROW_LOCKS
@@ -59,13 +59,14 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import decode_relation
 from mynode.relation.keys import ABOVE, RecordKind, index_prefix_of_table, record_kind, row_prefix, table_record_key
-from mynode.relation.names import INTERNAL, is_temporary
+from mynode.relation.names import INTERNAL, RelationKey, is_temporary
 from mynode.relation.rows import rows_in
 from mynode.relation.schema import Table, View
 from mynode.transactions.guards import Guard
 from mynode.transactions.schema_locks import schema_locks_of
 
 _SHARED: Final = FOR_KEY_SHARE | FOR_SHARE
+_TablesByLock: TypeAlias = Mapping[bytes, tuple[Table, ...]]
 
 
 class Needs(Frozen):
@@ -104,16 +105,18 @@ class Needs(Frozen):
         return locks
 
 
-def shared_tables(catalog: Catalog) -> Mapping[bytes, tuple[Table, bytes]]:
-    """The tables that other sessions can use, each with the key of its record, by the key of its lock."""
-    found: dict[bytes, tuple[Table, bytes]] | None = catalog.derived.get(shared_tables)
+def shared_tables(catalog: Catalog) -> _TablesByLock:
+    """The tables that other sessions can use, each as the only item for the key of its lock."""
+    found: _TablesByLock | None = catalog.derived.get(shared_tables)
     if found is None:
-        found = catalog.derived[shared_tables] = {
-            row_prefix(table.id): (table, table_record_key(table.key, catalog.database))
-            for table in (*catalog.tables.values(), *catalog.internal_tables.values())
-            if not is_temporary(table.schema)
-        }
+        internal = {table.key: table for table in catalog.internal_tables.values()}
+        tables = {**catalog.tables, **internal} if internal else catalog.tables
+        found = catalog.derived[shared_tables] = catalog.memory.by_term(tables, _lock_keys)
     return found
+
+
+def _lock_keys(table: Table) -> Iterable[bytes]:
+    return () if is_temporary(table.schema) else (row_prefix(table.id),)
 
 
 def needs_of(
@@ -161,7 +164,7 @@ def needs_of(
                 tables[table] = tables.get(table, 0) | modes
     on_schema = schema_locks_of(statement.view, records.items()) if records else {}
     checked = set()  # Nobody can write these tables, and the statement has only read their rows.
-    for table, modes in _changed_tables(records, known).items() if on_schema else ():
+    for table, modes in _changed_tables(records, committed).items() if on_schema else ():
         if modes != ACCESS_SHARE and tables.get(table) != ROW_EXCLUSIVE and not notes.is_explicit:
             checked.add(table)
         tables[table] = tables.get(table, 0) | modes
@@ -188,7 +191,8 @@ def needs_of(
     tables = {table: modes for table, modes in sorted(tables.items()) if table in known}
     definitions = ReadSet(is_exact=True)
     for table, modes in tables.items():
-        definition, record = known[table]
+        (definition,) = known[table]
+        record = table_record_key(definition.key, committed.database)
         if modes & ROW_EXCLUSIVE:
             reads.add_key(record)
         else:
@@ -216,9 +220,7 @@ def rows_of_locked_tables(statement: Transaction) -> ReadSet:
     return reads
 
 
-def _only_inserted(
-    statement: Transaction, rows: Locks, tables: Locks, known: Mapping[bytes, tuple[Table, bytes]], room: int
-) -> set[bytes]:
+def _only_inserted(statement: Transaction, rows: Locks, tables: Locks, known: _TablesByLock, room: int) -> set[bytes]:
     """The tables of which the statement needs only that its new keys are free, and that a few rows stay."""
     notes = statement.notes
     if statement.records_searches or notes.intents or notes.is_explicit:
@@ -280,15 +282,17 @@ def _row_locks(
     return rows
 
 
-def _changed_tables(records: Mapping[bytes, bytes | None], known: Mapping[bytes, tuple[Table, bytes]]) -> Locks:
+def _changed_tables(records: Mapping[bytes, bytes | None], committed: Catalog) -> Locks:
     """The locks on the tables whose records have changed, and on the tables of changed views."""
     views = [decode_relation(record) for key, record in records.items() if record and _is_relation(key)]
     viewed = {use.table for view in views if isinstance(view, View) for use in view.uses}
-    return {
-        lock: _mode_of_change(table, records[key]) if key in records else ACCESS_SHARE
-        for lock, (table, key) in known.items()
-        if key in records or table.key in viewed
-    }
+    written = {RelationKey(record_kind(key)[2].decode()) for key in records if _is_relation(key)}
+    locks: Locks = {}
+    for table in (*filter(None, map(committed.tables.get, viewed | written)), *committed.internal_tables.values()):
+        key = table_record_key(table.key, committed.database)
+        for lock in _lock_keys(table) if key in records or table.key in viewed else ():
+            locks[lock] = _mode_of_change(table, records[key]) if key in records else ACCESS_SHARE
+    return locks
 
 
 def _is_relation(key: bytes) -> bool:

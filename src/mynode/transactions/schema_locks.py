@@ -42,7 +42,7 @@ from mynode.mvcc.keyspace import CATALOG, DatabaseId
 from mynode.mvcc.locks import CONFLICTS, FOR_SHARE, FOR_UPDATE, Locks
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write, WriteSet
-from mynode.relation.catalog import FIRST_OID, Catalog
+from mynode.relation.catalog import FIRST_OID
 from mynode.relation.catalog_codec import decode_database, decode_relation, decode_schema
 from mynode.relation.defaults import decode_defaults
 from mynode.relation.extensions import Additions, decode_additions
@@ -51,7 +51,7 @@ from mynode.relation.names import PUBLIC, RelationKey, is_temporary, name_of, sc
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, decode_role
 from mynode.relation.routines import Routine, decode_routine
 from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence, Table, UserType, View
-from mynode.sql.binding.dependencies import Kind, definitions, names_in
+from mynode.sql.binding.dependencies import Kind, definitions_in, names_in
 from mynode.values.types import SqlType
 
 _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
@@ -72,7 +72,7 @@ class SchemaGuard:
 
     def __init__(self, view: ReadView) -> None:
         self._version = view.version
-        self._records = dict(view.scan(CATALOG, CATALOG_END))
+        self._records = view.records(CATALOG, CATALOG_END)
 
     def locks(self, writes: WriteSet) -> Locks:
         """The locks of all changes among the writes."""
@@ -182,7 +182,7 @@ class _Reader:
                 self.provides[name] = {each}
             self._role(each.owner)
             self._user_type(each)
-        self._texts(each.text for each in definitions(Catalog(0, {}, schemas={schema.name: schema})))
+        self._texts(each.text for each in definitions_in(schema))
 
     def relation(self, relation: Table | View | Sequence) -> None:
         self._in_schema(relation)
@@ -221,7 +221,7 @@ class _Reader:
             self.uses.update(self._relation(use.table) for use in query.uses)
         for role in (role for policy in table.policies for role in policy.roles):
             self._role(role)
-        self._texts(each.text for each in definitions(Catalog(0, {table.key: table})))
+        self._texts(each.text for each in definitions_in(table))
 
     def additions(self, additions: Additions) -> None:
         self.provides.update({_object("type", each.id): set() for each in additions.collations})

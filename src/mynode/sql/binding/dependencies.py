@@ -12,16 +12,17 @@ of the program could not read it. Only the tables in a view's FROM are listed (`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from enum import Enum
 from functools import lru_cache
+from itertools import chain
 from typing import Final, NamedTuple, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
+from mynode.relation.names import RelationKey, name_of, qualified, relation_key, schema_of
 from mynode.relation.routines import Routine
 from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Table, UserType, View
 from mynode.sql.binding.names import shown
@@ -176,26 +177,42 @@ def definitions(catalog: Catalog) -> list[Definition]:
     """All definitions. Those of a domain appear once, although its columns have copies."""
     found: list[Definition] | None = catalog.derived.get(Definition)
     if found is None:
-        found = catalog.derived[Definition] = list(_definitions(catalog))
+        found = catalog.derived[Definition] = list(chain.from_iterable(map(definitions_in, _owners(catalog).values())))
     return found
 
 
-def _definitions(catalog: Catalog) -> Iterator[Definition]:
-    for schema in catalog.schemas.values():
-        for domain in schema.types:
+def named_objects(catalog: Catalog) -> set[Name]:
+    """The `Definition.names` of all definitions."""
+    sequences = map(Name.of, catalog.used_by_views() & catalog.sequences.keys())
+    return {*catalog.memory.by_term(_owners(catalog), _named_by), *sequences}
+
+
+def _owners(catalog: Catalog) -> Mapping[RelationKey, Schema | Table | View]:
+    schemas = {RelationKey(qualified(name, "")): schema for name, schema in catalog.schemas.items()}
+    return {**schemas, **catalog.tables, **catalog.views}
+
+
+def definitions_in(owner: Schema | Table | View) -> Iterator[Definition]:
+    """The definitions in one record of the catalog."""
+    pause_if_due()
+    if isinstance(owner, Schema):
+        for domain in owner.types:
             yield from (Definition(domain, None, text) for text in (domain.default,) if text)
             yield from (Definition(domain, check, check.condition) for check in domain.checks)
-    for table in catalog.tables.values():
-        pause_if_due()
-        yield from (Definition(table, each, text) for each in table.columns if (text := each.default or each.generated))
-        yield from (Definition(table, check, check.condition) for check in table.checks)
-        yield from (Definition(table, index, text) for index in table.indexes for text in index.expressions)
-        if table.partitioning is not None:
-            yield from (Definition(table, table.partitioning, text) for text in table.partitioning.keys)
-        yield from (Definition(table, policy, query.query) for policy, query in table.held_queries())
-    for view in catalog.views.values():
-        yield Definition(view, None, view.query)
-        yield from (Definition(view, each, each.default) for each in view.as_table.columns if each.default)
+    elif isinstance(owner, View):
+        yield Definition(owner, None, owner.query)
+        yield from (Definition(owner, each, each.default) for each in owner.as_table.columns if each.default)
+    else:
+        yield from (Definition(owner, each, text) for each in owner.columns if (text := each.default or each.generated))
+        yield from (Definition(owner, check, check.condition) for check in owner.checks)
+        yield from (Definition(owner, index, text) for index in owner.indexes for text in index.expressions)
+        if owner.partitioning is not None:
+            yield from (Definition(owner, owner.partitioning, text) for text in owner.partitioning.keys)
+        yield from (Definition(owner, policy, query.query) for policy, query in owner.held_queries())
+
+
+def _named_by(owner: Schema | Table | View) -> list[Name]:
+    return [name for each in definitions_in(owner) for name in names_in(each.text)]
 
 
 def changed_view(view: View, change: Change) -> View:

@@ -29,6 +29,7 @@ from mynode.relation.catalog import (
 )
 from mynode.relation.index_build import create_index
 from mynode.relation.names import RelationKey
+from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
@@ -102,7 +103,7 @@ def _put(transaction: Transaction, before: Table, table: Table, after: plan.Alte
         drop_sequence(transaction, sequence)
     parents = {foreign_key.table for foreign_key in (*before.foreign_keys, *table.foreign_keys)} | {table.key}
     for key in sorted(parents):
-        link(transaction, key)
+        link(transaction, key, [each.key for each in (table, *after.others)])
     for foreign_key in after.foreign_keys:  # Open transactions that write the parent have not checked it.
         put_table(transaction, _current(transaction, foreign_key.table))
 
@@ -169,12 +170,12 @@ def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alterati
         (check.name, Compiler(after.rules.columns).rows(IsTruth(check.condition, False), None))
         for check in after.rules.checks
     ]
-    references = []
-    for foreign_key in after.foreign_keys:
-        parent = rows if foreign_key.table == table.key else TableRows(_current(transaction, foreign_key.table))
-        references.append(reference_of(foreign_key, rows, parent, context.unrecorded_catalog()))
-    decode = rows.decoder(set() if tests or references else set(range(len(table.columns))))
+    references: list[Reference] = []
+    decode = rows.decoder(set() if tests or after.foreign_keys else set(range(len(table.columns))))
     for _, records in rows.batches(transaction, "checking rows"):
+        for foreign_key in after.foreign_keys if records and not references else ():  # A new table needs none.
+            parent = rows if foreign_key.table == table.key else TableRows(_current(transaction, foreign_key.table))
+            references.append(reference_of(foreign_key, rows, parent, context.unrecorded_catalog()))
         batch = decode(records)
         _refuse_nulls(table, batch, after.not_null)
         for name, test in tests:

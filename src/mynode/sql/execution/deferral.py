@@ -111,13 +111,14 @@ class Deferral:
         if not names:
             self.is_copying = deferred
         for name in names:
-            named = [key for table in catalog.tables.values() for key in _constraints(table) if key.name == name]
-            if not named and not any(name in table.constraint_names() for table in catalog.tables.values()):
+            tables = catalog.with_constraint(name)
+            named = [key for table in tables for key in _constraints(table) if key.name == name]
+            if not tables:
                 raise UndefinedObjectError(f'constraint "{name}" does not exist')
             if not any(key.deferrable for key in named):
                 raise WrongObjectTypeError(f'constraint "{name}" is not deferrable')
             self._named[name] = deferred
-            for table in catalog.tables.values():
+            for table in tables:
                 if table.partitioning is not None and name in table.constraint_names():
                     self._named |= dict.fromkeys(partitions.names_below(name, table, catalog), deferred)
 

@@ -42,6 +42,7 @@ from mynode.sql.binding.dependencies import (
     definitions,
     described,
     exists,
+    named_objects,
     renamed,
 )
 from mynode.sql.binding.late import held_queries
@@ -73,7 +74,7 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
     cascade = any(getattr(part, "cascade", False) for part in parts)
     has_moments = any(isinstance(part, ast.StringLiteral) and names_now(part.value) for part in parts)
     only_adds = isinstance(node, plan.CreateTable | plan.CreateView | plan.CreateIndex | plan.CreateSequence)
-    named = set() if only_adds else {name for each in definitions(before) for name in each.names(before)}
+    named = set() if only_adds else named_objects(before)
     if not named and not has_moments:
         return execute
     new_name = _renaming(node)
@@ -159,9 +160,10 @@ def _fixed(definition: Definition, now: datetime) -> str:
 def _drop_dependents(transaction: Transaction, before: Catalog, named: set[Name], *, cascade: bool) -> Iterator[str]:
     """Drop the definitions that name an object that is gone, and then their dependents. Yields their descriptions."""
     while named:
-        catalog = Catalog.load(transaction)
+        catalog = Catalog.load(transaction, like=before)
         gone = {name for name in named if not exists(name, catalog)}
-        broken = [(each, name) for each in definitions(catalog) for name in each.names(before) if name in gone]
+        suspects = definitions(catalog) if gone else ()
+        broken = [(each, name) for each in suspects for name in each.names(before) if name in gone]
         if not broken:
             return
         details = list(dict.fromkeys(f"{each} depends on {described(name, before)}" for each, name in broken))

@@ -59,7 +59,7 @@ def drop_broken(transaction: Transaction, before: Catalog, *, cascade: bool) -> 
 
     Raises `DependentObjectsError` without `cascade`, and `FeatureNotSupportedError` if a used column has another type.
     """
-    now = Catalog.load(transaction)
+    now = Catalog.load(transaction, like=before)
     broken = [
         (definition, what)
         for table in with_pauses(now.tables.values())

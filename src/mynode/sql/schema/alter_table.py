@@ -60,7 +60,6 @@ from mynode.sql.schema.renaming import rename_column
 from mynode.sql.schema.sequences import (
     changed_sequence,
     numbered,
-    owned_by,
     with_default,
     with_sequences,
     without_defaults,
@@ -282,7 +281,7 @@ class _Alteration:
             lambda key: name in key.referenced, f"column {name} of table {shown(table.key)}", cascade=action.cascade
         )
         slot = table.columns[dropped].slot
-        sequences = owned_by((table.key,), self._tables.catalog)
+        sequences = self._tables.catalog.owned_by((table.key,))
         owned = [sequence for sequence in sequences if sequence.belongs_to == (table.key, slot)]
         self._dropped_sequences += owned
         for altered in without_defaults(owned, (table.key,), self._tables, cascade=action.cascade):

@@ -36,11 +36,7 @@ def move_table(table: Table | View, action: ast.RenameTable | ast.SetSchema, tab
         return plan.Move("ALTER TABLE", (), ())
     if is_temporary(schema) or is_temporary(table.schema):
         raise FeatureNotSupportedError("cannot move objects into or out of temporary schemas")
-    own = [
-        sequence
-        for sequence in tables.catalog.sequences.values()
-        if sequence.belongs_to and sequence.belongs_to[0] == table.key
-    ]
+    own = tables.catalog.owned_by([table.key])
     for name in (
         table.name,
         *(_indexes(table) if isinstance(table, Table) else ()),
@@ -60,8 +56,23 @@ def _indexes(table: Table) -> Iterator[str]:
 
 def moved(tag: str, catalog: Catalog, keys: Mapping[RelationKey, RelationKey]) -> plan.Move:
     """The plan that gives relations new keys. `keys` maps old keys to new ones."""
-    changed = [(old, new) for old in catalog.relations() if (new := _moved(old, keys)) != old]
+    concerned = [each for each in catalog.relations() if not keys.keys().isdisjoint(_keys_in(each))]
+    changed = [(old, new) for old in concerned if (new := _moved(old, keys)) != old]
     return plan.Move(tag, tuple(old for old, _ in changed), tuple(new for _, new in changed))
+
+
+def _keys_in(relation: Table | View | Sequence) -> Iterator[RelationKey]:
+    """The keys that `_moved` updates."""
+    yield relation.key
+    if isinstance(relation, Sequence):
+        yield from (relation.belongs_to or ())[:1]
+    elif isinstance(relation, View):
+        yield from [use.table for use in relation.uses]
+    else:
+        for part in (*(column.sequence for column in relation.columns), *(q for _, q in relation.held_queries())):
+            yield from _keys_in(part) if part is not None else ()
+        yield from (*relation.referenced_by, *(foreign_key.table for foreign_key in relation.foreign_keys))
+        yield from [relation.partition.parent] if relation.partition else ()
 
 
 def _moved_sequence(sequence: Sequence, keys: Mapping[RelationKey, RelationKey]) -> Sequence:

@@ -20,7 +20,7 @@ from mynode.sql import plan
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, shown
 from mynode.sql.binding.privileges import current_role, is_member, role_named
 from mynode.sql.schema.moving import moved
-from mynode.sql.schema.sequences import owned_by, without_defaults
+from mynode.sql.schema.sequences import without_defaults
 from mynode.sql.schema.views import views_to_drop
 from mynode.sql.syntax import ast
 
@@ -75,7 +75,7 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
     dropped = {key: table for key, table in sorted(catalog.tables.items()) if table.schema in names}
     views = {key: view for key, view in sorted(catalog.views.items()) if view.schema in names}
     views |= {view.key: view for view in views_to_drop(catalog, (*dropped, *views), cascade=True)}
-    sequences = {sequence.key: sequence for sequence in owned_by(dropped, catalog)}
+    sequences = {sequence.key: sequence for sequence in catalog.owned_by(dropped)}
     sequences |= {key: sequence for key, sequence in sorted(catalog.sequences.items()) if sequence.schema in names}
     altered = without_defaults(sequences.values(), dropped, tables, cascade=True)
     contents = plan.DropTable(tuple(dropped.values()), (), tuple(views.values()), tuple(sequences.values()), altered)

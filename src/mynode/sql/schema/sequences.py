@@ -239,15 +239,6 @@ def drop_sequence(statement: ast.DropSequence, tables: TableNames) -> plan.DropS
     return plan.DropSequence(tuple(dropped), altered, tuple(missing), "DROP SEQUENCE")
 
 
-def owned_by(tables: Collection[RelationKey], catalog: Catalog) -> tuple[relation.Sequence, ...]:
-    """The sequences that are dropped with these tables."""
-    return tuple(
-        sequence
-        for _, sequence in sorted(catalog.sequences.items())
-        if sequence.belongs_to and sequence.belongs_to[0] in tables
-    )
-
-
 def without_defaults(
     dropped: Iterable[relation.Sequence], apart_from: Collection[RelationKey], tables: TableNames, *, cascade: bool
 ) -> tuple[Table, ...]:

@@ -32,7 +32,6 @@ from mynode.sql.schema.sequences import (
     alter_sequence,
     create_sequence,
     drop_sequence,
-    owned_by,
     with_sequences,
     without_defaults,
 )
@@ -251,7 +250,7 @@ class Planner:
             f"constraint {key.name} on table {shown(child.key)}" for child, key in _references(dropped, self._tables)
         ]
         self._tables.cascade([*constraints, *(f"view {shown(view.key)}" for view in views)])
-        sequences = owned_by(dropped, self._tables.catalog)
+        sequences = self._tables.catalog.owned_by(dropped)
         altered = without_defaults(sequences, dropped, self._tables, cascade=statement.cascade)
         return plan.DropTable(tuple(dropped.values()), tuple(missing), views, sequences, altered)
 

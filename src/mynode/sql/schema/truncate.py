@@ -11,7 +11,6 @@ from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.plan.result import Notice
 from mynode.sql.planning.references import referring
-from mynode.sql.schema.sequences import owned_by
 from mynode.sql.syntax import ast
 
 
@@ -49,7 +48,7 @@ def plan_truncate(statement: ast.Truncate, tables: TableNames) -> plan.Truncate:
                 )
             waiting += add(child)
             tables.notices.append(Notice(f'truncate cascades to table "{child.name}"'))
-    restarts = owned_by(truncated, tables.catalog) if statement.restart_identity else ()
+    restarts = tables.catalog.owned_by(truncated) if statement.restart_identity else ()
     return plan.Truncate(
         tuple(truncated.values()), tuple((argument, tuple(tables.catalog.users(argument))) for argument in restarts)
     )
