@@ -59,6 +59,13 @@ class ColumnIds:
             for column in table.columns
         )
 
+    def of_new_row(self, table: Table) -> tuple[PlanColumn, ...]:
+        """Like `of_table`, for a row whose NOT NULL constraints may not have been checked yet."""
+        return tuple(
+            self.column(column.name, column.type.base, nullable=True, source=table.name, declared=column.type)
+            for column in table.columns
+        )
+
 
 class Source(Frozen):
     """A table, view or sub-query in FROM.

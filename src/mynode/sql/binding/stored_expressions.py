@@ -64,7 +64,8 @@ def bind_generated(
 
 def row_rules(table: Table, ids: ColumnIds) -> plan.RowRules:
     """The generated columns and CHECK constraints of the table, bound for a plan that adds or changes rows."""
-    columns = ids.of_table(table, table.name)
+    is_computed = any(column.generated for column in table.columns)
+    columns = ids.of_new_row(table) if is_computed else ids.of_table(table, table.name)
     generated: list[tuple[int, Expression]] = []
     checks: list[plan.CheckRule] = []
     with _stored_text():

@@ -40,13 +40,13 @@ class _Expressions:
     """Implements `relation.computed.IndexExpressions`."""
 
     def compiled(self, table: Table, index: Index) -> Compute:
-        columns = ColumnIds().of_table(table, table.name)
+        columns = ColumnIds().of_new_row(table)
         bound = _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
         values = [key for key, column in zip(bound.keys, index.columns, strict=True) if column.expression is not None]
         return _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, values))
 
     def terms(self, table: Table, index: Index) -> RowTerms:
-        columns = ColumnIds().of_table(table, table.name)
+        columns = ColumnIds().of_new_row(table)
         bound = _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
         compute = _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, bound.keys))
         find = inverted.term_finder(table, index)

@@ -156,7 +156,7 @@ def guards(statement: ast.Insert | ast.Update, table: Table, tables: TableNames,
         moments += [(plan.Moment.CONFLICTING, "UPDATE"), (plan.Moment.UPDATED, "UPDATE")]
     found: list[plan.Guard] = []
     for moment, command in moments:
-        row, is_new = ids.of_table(table, table.name), moment is not plan.Moment.CONFLICTING
+        row, is_new = ids.of_new_row(table), moment is not plan.Moment.CONFLICTING
         policies, kind = _Policies(table, row, tables, ids), "" if is_new else " (USING expression)"
         checks = policies.required(command, of_new=is_new, kind=kind)
         checks += policies.required("SELECT", of_new=False, kind=kind) if read else ()
