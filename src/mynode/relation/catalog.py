@@ -65,6 +65,7 @@ from mynode.relation.names import (
     SearchPath,
     is_temporary,
     name_of,
+    qualified,
     relation_key,
     schema_of,
 )
@@ -234,6 +235,15 @@ class Catalog:
         yield from self.tables.values()
         yield from self.views.values()
         yield from self.sequences.values()
+
+    def records(self) -> Mapping[str, Schema | Table | View | Sequence]:
+        """All schemas and relations, each under a key of its own."""
+        found: dict[str, Any] | None = self.derived.get(Catalog)
+        if found is None:
+            found = self.derived[Catalog] = {qualified(name, ""): each for name, each in self.schemas.items()}
+            for relations in (self.tables, self.views, self.sequences):
+                found.update(relations.items())
+        return found
 
     def users(self, sequence: Sequence) -> list[Table]:
         """The tables with columns that take their numbers from the sequence."""

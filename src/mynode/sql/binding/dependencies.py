@@ -12,7 +12,7 @@ of the program could not read it. Only the tables in a view's FROM are listed (`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from enum import Enum
 from functools import lru_cache
@@ -22,9 +22,9 @@ from typing import Final, NamedTuple, TypeAlias
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import RelationKey, name_of, qualified, relation_key, schema_of
+from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
 from mynode.relation.routines import Routine
-from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Table, UserType, View
+from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Sequence, Table, UserType, View
 from mynode.sql.binding.names import shown
 from mynode.sql.functions.object_names import read_name
 from mynode.sql.syntax import ast
@@ -177,22 +177,17 @@ def definitions(catalog: Catalog) -> list[Definition]:
     """All definitions. Those of a domain appear once, although its columns have copies."""
     found: list[Definition] | None = catalog.derived.get(Definition)
     if found is None:
-        found = catalog.derived[Definition] = list(chain.from_iterable(map(definitions_in, _owners(catalog).values())))
+        found = catalog.derived[Definition] = list(chain.from_iterable(map(definitions_in, catalog.records().values())))
     return found
 
 
 def named_objects(catalog: Catalog) -> set[Name]:
     """The `Definition.names` of all definitions."""
     sequences = map(Name.of, catalog.used_by_views() & catalog.sequences.keys())
-    return {*catalog.memory.by_term(_owners(catalog), _named_by), *sequences}
+    return {*catalog.memory.by_term(catalog.records(), _named_by), *sequences}
 
 
-def _owners(catalog: Catalog) -> Mapping[RelationKey, Schema | Table | View]:
-    schemas = {RelationKey(qualified(name, "")): schema for name, schema in catalog.schemas.items()}
-    return {**schemas, **catalog.tables, **catalog.views}
-
-
-def definitions_in(owner: Schema | Table | View) -> Iterator[Definition]:
+def definitions_in(owner: Schema | Table | View | Sequence) -> Iterator[Definition]:
     """The definitions in one record of the catalog."""
     pause_if_due()
     if isinstance(owner, Schema):
@@ -202,7 +197,7 @@ def definitions_in(owner: Schema | Table | View) -> Iterator[Definition]:
     elif isinstance(owner, View):
         yield Definition(owner, None, owner.query)
         yield from (Definition(owner, each, each.default) for each in owner.as_table.columns if each.default)
-    else:
+    elif isinstance(owner, Table):
         yield from (Definition(owner, each, text) for each in owner.columns if (text := each.default or each.generated))
         yield from (Definition(owner, check, check.condition) for check in owner.checks)
         yield from (Definition(owner, index, text) for index in owner.indexes for text in index.expressions)
@@ -211,7 +206,7 @@ def definitions_in(owner: Schema | Table | View) -> Iterator[Definition]:
         yield from (Definition(owner, policy, query.query) for policy, query in owner.held_queries())
 
 
-def _named_by(owner: Schema | Table | View) -> list[Name]:
+def _named_by(owner: Schema | Table | View | Sequence) -> list[Name]:
     return [name for each in definitions_in(owner) for name in names_in(each.text)]
 
 

@@ -87,7 +87,7 @@ def _of_row_types(objects: CatalogObjects) -> Iterator[Row]:
 
 def _of_columns(objects: CatalogObjects) -> Iterator[Row]:
     """A column depends on its type, a default on its column, and a sequence on the column that owns it."""
-    for oid, (table, ordinal) in objects.defaults.items():
+    for oid, table, ordinal in objects.defaults():
         column = table.columns[ordinal]
         yield (
             _DEFAULT_OID,

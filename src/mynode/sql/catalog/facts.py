@@ -141,7 +141,7 @@ class CatalogFacts:
         return own, list(oids.values())
 
     def identify(self, catalog: int, oid: int, part: int) -> Row:
-        table = self._objects.relations.get(catalog)
+        table = self._objects.relation_with(catalog)
         if table is None or table.name not in _IDENTIFIED:
             raise FeatureNotSupportedError(f"objects of the catalog {catalog} cannot be identified")
         kind, prefix = _IDENTIFIED[table.name]
@@ -174,7 +174,7 @@ class CatalogFacts:
         if kind in (REGPROC, REGPROCEDURE) and (text := self.about_routine(kind.name, oid)):
             return text
         if kind is REGCLASS:
-            relation = self._objects.relations.get(oid)
+            relation = self._objects.relation_with(oid)
             if relation is None:
                 return None
             name = quoted(relation.name)
@@ -211,24 +211,24 @@ class CatalogFacts:
         return not self._objects.catalog.routines or routines.is_visible_routine(oid, self._objects.catalog)
 
     def is_visible(self, oid: int) -> bool | None:
-        relation = self._objects.relations.get(oid)
+        relation = self._objects.relation_with(oid)
         return None if relation is None else self._objects.is_visible(relation)
 
     def constraint_definition(self, oid: int, *, pretty: bool) -> str | None:
-        constraint = self._objects.constraints.get(oid)
+        constraint = self._objects.constraint_with(oid)
         if constraint is not None:
             return constraint_definition(constraint, pretty=pretty)
         found = domain_checks(self._objects).get(oid)
         return None if found is None else check_definition(found[2], found[1], pretty=pretty)
 
     def index_definition(self, oid: int, column: int, *, pretty: bool) -> str | None:
-        relation = self._objects.relations.get(oid)
+        relation = self._objects.relation_with(oid)
         if relation is None or relation.index is None or not isinstance(relation.of, Table):
             return None
         return index_definition(relation, column, pretty=pretty)
 
     def expression(self, text: str, table: int, *, pretty: bool) -> str | None:
-        relation = self._objects.relations.get(table)
+        relation = self._objects.relation_with(table)
         if text.startswith("{POLICY "):
             return policies.expression(text, self._objects, pretty=pretty)
         if text == "DEFAULT" or text.startswith("FOR VALUES "):
@@ -241,12 +241,12 @@ class CatalogFacts:
         return None if table else stored_text(text, None, pretty=pretty)
 
     def has_row_security(self, oid: int) -> bool:
-        relation, catalog = self._objects.relations.get(oid), self._objects.catalog
+        relation, catalog = self._objects.relation_with(oid), self._objects.catalog
         table = relation.of if relation is not None and relation.index is None else None
         return isinstance(table, Table) and is_restricted(catalog, current_role(catalog), table)
 
     def possible_events(self, oid: int, ordinals: tuple[int] | None, *, with_triggers: bool) -> set[str]:
-        relation, catalog = self._objects.relations.get(oid), self._objects.catalog
+        relation, catalog = self._objects.relation_with(oid), self._objects.catalog
         if relation is None or relation.kind not in ("r", "p", "v") or not isinstance(relation.of, Table | View):
             return set()
         return writable_views.possible_events(relation.of.key, catalog, with_triggers=with_triggers, ordinals=ordinals)
@@ -264,7 +264,7 @@ class CatalogFacts:
         return partitions.hashed(oid, key, self._objects)
 
     def view_definition(self, oid: int, *, pretty: bool) -> str | None:
-        relation = self._objects.relations.get(oid)
+        relation = self._objects.relation_with(oid)
         if relation is None or relation.index is not None:
             return None
         view = relation.of.as_view if isinstance(relation.of, Table) else relation.of
@@ -285,11 +285,11 @@ class CatalogFacts:
         if ordinal is None:
             raise UndefinedColumnError(f'column "{column}" of relation "{relation.name}" does not exist')
         owner = (relation.of.key, relation.of.columns[ordinal].slot)
-        owned = [sequence for sequence in self._objects.catalog.sequences.values() if sequence.belongs_to == owner]
+        owned = [sequence for sequence in self._objects.catalog.owned_by(owner[:1]) if sequence.belongs_to == owner]
         return f"{quoted(owned[0].schema)}.{quoted(owned[0].name)}" if owned else None
 
     def sequence(self, oid: int, privileges: str) -> Sequence | None:
-        relation = self._objects.relations.get(oid)
+        relation = self._objects.relation_with(oid)
         if relation is None or not isinstance(relation.of, Sequence):
             return None
         if not self.has_privilege("schema", None, relation.of.schema, "USAGE"):
@@ -309,7 +309,7 @@ class CatalogFacts:
             named = self.routine_oid(named) or 0
         if kind not in ("table", "sequence"):
             return has_any_privilege(self._objects, kind, user, named, privileges)
-        relation = self._relation(named) if isinstance(named, str) else self._objects.relations.get(named)
+        relation = self._relation(named) if isinstance(named, str) else self._objects.relation_with(named)
         if relation is None and isinstance(named, str):
             raise UndefinedTableError(f'relation "{named}" does not exist')
         return has_any_privilege(self._objects, kind, user, relation, privileges)
@@ -343,7 +343,7 @@ class CatalogFacts:
         return None
 
     def size_bytes(self, oid: int, *, with_indexes: bool) -> int | None:
-        relation = self._objects.relations.get(oid)
+        relation = self._objects.relation_with(oid)
         if relation is None:
             return None
         table = relation.of
@@ -369,7 +369,7 @@ class CatalogFacts:
 
     def row_count(self, oid: int) -> int | None:
         """The approximate number of rows in a table, or in the table of an index."""
-        relation = self._objects.relations.get(oid)
+        relation = self._objects.relation_with(oid)
         if relation is None or not isinstance(relation.of, Table):
             return None
         prefix, view = row_prefix(relation.of.id), self._transaction.view

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 from mynode.base.frozen import Frozen
-from mynode.sql.catalog.objects import CatalogObjects, Relation
-from mynode.values.types import Row
+from mynode.sql.catalog.objects import CatalogObjects
+from mynode.sql.catalog.owners import Owner, Owners
+from mynode.values.types import Row, Value
 
 
 class Filling(Frozen):
@@ -16,12 +17,23 @@ class Filling(Frozen):
         columns: the names of the columns that have meaningful values, separated by spaces. The others have their
             `filler`.
         rows: returns the values of these columns for each row.
-        of_relation: returns only the rows of one relation, if the first column is its oid and the table is large.
+        by: for the columns by which tools search, a function that finds the owners of all rows with a value. `rows` is
+            then called with a `CatalogObjects.part`.
     """
 
     columns: str
     rows: Callable[[CatalogObjects], Iterable[Row]]
-    of_relation: Callable[[Relation], Iterable[Row]] | None = None
+    by: Mapping[str, Callable[[Owners, Value], list[Owner] | None]] | None = None
+
+
+def by_oid(owners: Owners, value: Value) -> list[Owner] | None:
+    """For `Filling.by`."""
+    return owners.of_oid(value) if isinstance(value, int) else None
+
+
+def by_name(owners: Owners, value: Value) -> list[Owner] | None:
+    """For `Filling.by`."""
+    return owners.of_name(value) if isinstance(value, str) else None
 
 
 def always(*rows: Row) -> Callable[[CatalogObjects], Iterable[Row]]:

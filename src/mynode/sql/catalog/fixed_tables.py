@@ -10,8 +10,9 @@ from mynode.base.pausing import pause_if_due
 from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.index_methods import CLASSES, METHODS, OperatorClass, inverted_class
-from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
-from mynode.sql.catalog.row_types import table_type_rows
+from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects
+from mynode.sql.catalog.owners import checksum_oids
+from mynode.sql.catalog.row_types import no_row_types, table_type_rows
 from mynode.sql.catalog.system_tables import PG_CATALOG
 from mynode.sql.catalog.types import (
     COLLATIONS,
@@ -256,6 +257,7 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         "typalign typstorage typcollation typnamespace typowner typtype typisdefined typdelim typtypmod "
         "typbasetype typnotnull typdefaultbin typdefault typrelid",
         _types,
+        {"oid": no_row_types, "typname": no_row_types},
     ),
     "pg_catalog.pg_range": Filling("rngtypid rngsubtype rngmultitypid rngcollation rngsubopc", _ranges),
     "pg_catalog.pg_enum": Filling("oid enumtypid enumsortorder enumlabel", label_rows),

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, is_temporary, name_of, relation_key, schema_of
 from mynode.relation.roles import SUPERUSER_ID
-from mynode.relation.schema import Column, ForeignKey, Identity, Table, UserType
+from mynode.relation.schema import Column, ForeignKey, Identity, Table, UserType, View
 from mynode.sql.binding.late import collations, writable_views
 from mynode.sql.catalog import view_definition
 from mynode.sql.catalog.bound_views import bound_view
 from mynode.sql.catalog.definitions import check_condition_text, columns_in, default_of, stored_text, with_type
-from mynode.sql.catalog.filling import Filling
+from mynode.sql.catalog.filling import Filling, by_name
 from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, objects_of
 from mynode.sql.catalog.system_tables import PG_CATALOG
 from mynode.sql.catalog.types import COLLATIONS, facts_of
@@ -48,13 +48,10 @@ def _yes(condition: bool) -> Value:
     return "YES" if condition else "NO"
 
 
-def _listed(catalog: Catalog) -> list[RelationKey]:
+def _listed(objects: CatalogObjects) -> list[RelationKey]:
     """The tables and views. The standard has no materialized views."""
-    return sorted((*(key for key, table in catalog.tables.items() if table.query is None), *catalog.views))
-
-
-def _tables(catalog: Catalog) -> list[Table]:
-    return [catalog.tables[key] for key in sorted(catalog.tables)]
+    tables = [table.key for table in objects.listed(Table) if table.query is None]
+    return sorted((*tables, *(view.key for view in objects.listed(View))))
 
 
 # --- tables and columns ----------------------------------------------------------------------------------------------
@@ -66,8 +63,9 @@ def _schemata(catalog: Catalog) -> Iterator[Row]:
         yield (catalog.database_name, name, objects_of(catalog).role_name(owner))
 
 
-def _table_rows(catalog: Catalog) -> Iterator[Row]:
-    for name in _listed(catalog):
+def _table_rows(objects: CatalogObjects) -> Iterator[Row]:
+    catalog = objects.catalog
+    for name in _listed(objects):
         kind = "LOCAL TEMPORARY" if is_temporary(schema_of(name)) else "BASE TABLE"
         yield (
             *_of(catalog, name),
@@ -95,15 +93,17 @@ def _events(catalog: Catalog, key: RelationKey, ordinals: tuple[int] | None = No
     return writable_views.possible_events(key, catalog, with_triggers=False, ordinals=ordinals)
 
 
-def _columns(catalog: Catalog) -> Iterator[tuple[RelationKey, int, Column]]:
+def _columns(objects: CatalogObjects) -> Iterator[tuple[RelationKey, int, Column]]:
     """The columns of all tables and views, each with its number."""
-    for key in _listed(catalog):
+    catalog = objects.catalog
+    for key in _listed(objects):
         columns = catalog.views[key].as_table.columns if key in catalog.views else catalog.tables[key].columns
         yield from ((key, number, column) for number, column in enumerate(columns, 1))
 
 
-def _column_rows(catalog: Catalog) -> Iterator[Row]:
-    for key, number, column in _columns(catalog):
+def _column_rows(objects: CatalogObjects) -> Iterator[Row]:
+    catalog = objects.catalog
+    for key, number, column in _columns(objects):
         table, value = catalog.tables.get(key), default_of(column)
         value = value and stored_text(value, table)
         default, generation = (value, None) if column.generated is None else (None, value)
@@ -151,24 +151,24 @@ def _of_type(catalog: Catalog, oid: int, name: str) -> Row:
 
 
 def _column_type_rows(catalog: Catalog) -> Iterator[Row]:
-    for key, _, column in _columns(catalog):
+    for key, _, column in _columns(objects_of(catalog)):
         yield *_type_columns(catalog, column.type)[-3:], *_of(catalog, key), column.name
 
 
 def _column_domain_rows(catalog: Catalog) -> Iterator[Row]:
-    for key, _, column in _columns(catalog):
+    for key, _, column in _columns(objects_of(catalog)):
         if column.domain is not None and not column.domain.is_array:
             yield *_of_type(catalog, column.domain.oid, column.domain.name), *_of(catalog, key), column.name
 
 
 def _element_rows(catalog: Catalog) -> Iterator[Row]:
-    for key, number, column in _columns(catalog):
+    for key, number, column in _columns(objects_of(catalog)):
         if (element := column.type.element) is not None:
             yield *_of(catalog, key), "TABLE", str(number), *_type_columns(catalog, element.base), f"a{number}"
 
 
 def _generation_rows(catalog: Catalog) -> Iterator[Row]:
-    for key, _, column in _columns(catalog):
+    for key, _, column in _columns(objects_of(catalog)):
         for ordinal in () if column.generated is None else columns_in(column.generated, catalog.tables[key]):
             yield *_of(catalog, key), catalog.tables[key].columns[ordinal].name, column.name
 
@@ -290,7 +290,8 @@ class _Constraint(Frozen):
 
 def _sequence_rows(catalog: Catalog) -> Iterator[Row]:
     """The sequences, but not those of identity columns, which tools would try to drop."""
-    identities = {(key, column.slot) for key, _, column in _columns(catalog) if column.identity in _IDENTITY}
+    columns = _columns(objects_of(catalog))
+    identities = {(key, column.slot) for key, _, column in columns if column.identity in _IDENTITY}
     for key, sequence in sorted(catalog.sequences.items()):
         if sequence.belongs_to in identities:
             continue
@@ -298,8 +299,8 @@ def _sequence_rows(catalog: Catalog) -> Iterator[Row]:
         yield (*_of(catalog, key), str(sequence.type), 8 * sequence.type.length, 2, 0, *numbers, _yes(sequence.cycles))
 
 
-def _constraints(catalog: Catalog) -> Iterator[_Constraint]:
-    for table in _tables(catalog):
+def _constraints(tables: Iterable[Table]) -> Iterator[_Constraint]:
+    for table in tables:
         key = table.primary_key
         if key is not None:
             yield _key(table, key.name, "PRIMARY KEY", key.columns)
@@ -325,8 +326,9 @@ def _key(table: Table, name: str, kind: str, columns: tuple[int, ...]) -> _Const
     )
 
 
-def _table_constraint_rows(catalog: Catalog) -> Iterator[Row]:
-    for constraint in _constraints(catalog):
+def _table_constraint_rows(objects: CatalogObjects) -> Iterator[Row]:
+    catalog = objects.catalog
+    for constraint in _constraints(objects.listed(Table)):
         of = constraint.table.index(constraint.name) if constraint.kind == "UNIQUE" else constraint.foreign_key
         modes = ("NO", "NO") if of is None else (_yes(of.deferrable), _yes(of.deferred))
         yield (
@@ -340,13 +342,14 @@ def _table_constraint_rows(catalog: Catalog) -> Iterator[Row]:
 
 
 def _constraint_table_rows(catalog: Catalog) -> Iterator[Row]:
-    for constraint in _constraints(catalog):
+    for constraint in _constraints(catalog.tables.values()):
         if constraint.condition is None:
             yield *_of(catalog, constraint.used[0]), *_of(catalog, constraint.key)
 
 
-def _key_column_rows(catalog: Catalog) -> Iterator[Row]:
-    for constraint in _constraints(catalog):
+def _key_column_rows(objects: CatalogObjects) -> Iterator[Row]:
+    catalog = objects.catalog
+    for constraint in _constraints(objects.listed(Table)):
         for ordinal, column in enumerate(constraint.key_names, 1):
             referenced = None
             if constraint.foreign_key is not None:
@@ -357,14 +360,14 @@ def _key_column_rows(catalog: Catalog) -> Iterator[Row]:
 
 
 def _constraint_column_rows(catalog: Catalog) -> Iterator[Row]:
-    for constraint in _constraints(catalog):
+    for constraint in _constraints(catalog.tables.values()):
         table, columns = constraint.used
         for column in columns:
             yield (*_of(catalog, table), column, *_of(catalog, constraint.key))
 
 
 def _referential_rows(catalog: Catalog) -> Iterator[Row]:
-    for constraint in _constraints(catalog):
+    for constraint in _constraints(catalog.tables.values()):
         foreign = constraint.foreign_key
         if foreign is None:
             continue
@@ -379,13 +382,13 @@ def _referenced_key(catalog: Catalog, foreign: ForeignKey) -> _Constraint | None
     table = catalog.tables.get(foreign.table)
     if table is None:
         return None
-    keys = _constraints(Catalog(0, {table.key: table}))
+    keys = _constraints([table])
     wanted = set(foreign.referenced)
     return next((key for key in keys if key.kind in ("PRIMARY KEY", "UNIQUE") and set(key.key_names) == wanted), None)
 
 
 def _check_rows(catalog: Catalog) -> Iterator[Row]:
-    for constraint in _constraints(catalog):
+    for constraint in _constraints(catalog.tables.values()):
         if constraint.condition is not None:
             yield (*_of(catalog, constraint.key), f"({stored_text(constraint.condition, constraint.table)})")
     for names, domain in _domains(catalog):
@@ -406,19 +409,12 @@ _TYPE: Final = (
 )
 _FILLED: Final[Mapping[str, tuple[str, Callable[[Catalog], Iterator[Row]]]]] = {
     "schemata": ("catalog_name schema_name schema_owner", _schemata),
-    "tables": (f"{_TABLE} table_type is_insertable_into is_typed", _table_rows),
     "views": (
         f"{_TABLE} view_definition check_option is_updatable is_insertable_into is_trigger_updatable "
         "is_trigger_deletable is_trigger_insertable_into",
         _view_rows,
     ),
     "view_table_usage": (f"view_catalog view_schema view_name {_TABLE}", _view_use_rows),
-    "columns": (
-        f"{_TABLE} column_name ordinal_position column_default is_nullable {_TYPE} is_identity identity_generation "
-        "identity_start identity_increment identity_maximum identity_minimum identity_cycle is_generated "
-        f"generation_expression is_updatable dtd_identifier is_self_referencing {_DOMAIN} {_COLLATION}",
-        _column_rows,
-    ),
     "column_udt_usage": (f"{_UDT} {_TABLE} column_name", _column_type_rows),
     "column_domain_usage": (f"{_DOMAIN} {_TABLE} column_name", _column_domain_rows),
     "column_column_usage": (f"{_TABLE} column_name dependent_column", _generation_rows),
@@ -443,6 +439,22 @@ _FILLED: Final[Mapping[str, tuple[str, Callable[[Catalog], Iterator[Row]]]]] = {
         "numeric_scale start_value minimum_value maximum_value increment cycle_option",
         _sequence_rows,
     ),
+    "constraint_column_usage": (f"{_TABLE} column_name {_CONSTRAINT}", _constraint_column_rows),
+    "referential_constraints": (
+        f"{_CONSTRAINT} unique_constraint_catalog unique_constraint_schema unique_constraint_name match_option "
+        "update_rule delete_rule",
+        _referential_rows,
+    ),
+    "check_constraints": (f"{_CONSTRAINT} check_clause", _check_rows),
+}
+_BY_TABLE: Final = {
+    "tables": (f"{_TABLE} table_type is_insertable_into is_typed", _table_rows),
+    "columns": (
+        f"{_TABLE} column_name ordinal_position column_default is_nullable {_TYPE} is_identity identity_generation "
+        "identity_start identity_increment identity_maximum identity_minimum identity_cycle is_generated "
+        f"generation_expression is_updatable dtd_identifier is_self_referencing {_DOMAIN} {_COLLATION}",
+        _column_rows,
+    ),
     "table_constraints": (
         f"{_CONSTRAINT} {_TABLE} constraint_type is_deferrable initially_deferred enforced nulls_distinct",
         _table_constraint_rows,
@@ -451,13 +463,6 @@ _FILLED: Final[Mapping[str, tuple[str, Callable[[Catalog], Iterator[Row]]]]] = {
         f"{_CONSTRAINT} {_TABLE} column_name ordinal_position position_in_unique_constraint",
         _key_column_rows,
     ),
-    "constraint_column_usage": (f"{_TABLE} column_name {_CONSTRAINT}", _constraint_column_rows),
-    "referential_constraints": (
-        f"{_CONSTRAINT} unique_constraint_catalog unique_constraint_schema unique_constraint_name match_option "
-        "update_rule delete_rule",
-        _referential_rows,
-    ),
-    "check_constraints": (f"{_CONSTRAINT} check_clause", _check_rows),
 }
 
 
@@ -467,4 +472,4 @@ def _of_catalog(rows: Callable[[Catalog], Iterator[Row]]) -> Callable[[CatalogOb
 
 INFORMATION_TABLES: Final[Mapping[str, Filling]] = {
     f"information_schema.{name}": Filling(columns, _of_catalog(rows)) for name, (columns, rows) in _FILLED.items()
-}
+} | {f"information_schema.{name}": Filling(*each, {"table_name": by_name}) for name, each in _BY_TABLE.items()}

@@ -14,31 +14,32 @@ If two checksums collide, the object that sorts first keeps the number, and the 
 from __future__ import annotations
 
 from collections import abc
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from functools import cached_property
+from itertools import chain
 from typing import Any, Final, TypeVar
-from zlib import crc32
 
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.names import RelationKey, name_of, real_schema, relation_key, schema_of, search_path
 from mynode.relation.schema import (
     Check,
-    Column,
     ForeignKey,
-    Identity,
     Index,
     KeyColumn,
     PrimaryKey,
+    Schema,
     Sequence,
     Table,
-    UserType,
     View,
 )
+from mynode.sql.catalog.owners import Owner, Owners, checksum_oids, has_default, keys_in, with_defaults
 from mynode.sql.catalog.system_tables import INFORMATION_SCHEMA, PG_CATALOG, SystemTable, system_tables
 
 FIRST_ID: Final = FIRST_OID
-_FIRST_CHECKSUM: Final = 2**30
+_MOST_PARTS: Final = 32
 
 _PUBLIC_OID: Final = 2_200
 FIRST_DATABASE_OID: Final = 5
@@ -84,34 +85,79 @@ class Constraint(Frozen):
 
 
 class CatalogObjects:
-    """The objects of one catalog, and what has been computed from them.
+    """The objects of one catalog, and what has been computed from them. They are computed at their first use.
+
+    Args:
+        owners: if given, this is a *part*. It lists only their objects, but still finds all by name.
 
     Attributes:
         schemas: their oids, by name.
-        relations: by their oids.
-        constraints: by their oids.
-        defaults: for each column with a default, its table and ordinal, by the default's oid.
     """
 
-    __slots__ = ("_by_name", "_checksums", "_kept", "catalog", "constraints", "defaults", "relations", "schemas")
-
-    def __init__(self, catalog: Catalog) -> None:
+    def __init__(
+        self, catalog: Catalog, schemas: Mapping[str, int] | None = None, owners: list[Owner] | None = None
+    ) -> None:
         self.catalog = catalog
-        self.schemas = SYSTEM_SCHEMAS | {
+        self.schemas: Mapping[str, int] = schemas or SYSTEM_SCHEMAS | {
             name: FIRST_ID + schema.id if schema.id else _PUBLIC_OID for name, schema in sorted(catalog.schemas.items())
         }
-        self._checksums = checksum_oids(_without_ids(catalog))
+        self._owners = owners
         self._kept: dict[Hashable, Any] = {}
-        found = [*_system_relations(), *self._found_relations()]
-        self.relations = {relation.oid: relation for relation in found}
-        self._by_name = {(relation.schema, relation.name): relation for relation in reversed(found)}
-        self.constraints = {constraint.oid: constraint for constraint in self._found_constraints()}
-        self.defaults = {
-            self._checksums["default", table.key, column.name]: (table, ordinal)
-            for table in _with_defaults(catalog)
-            for ordinal, column in enumerate(table.columns)
-            if has_default(column)
-        }
+        self._parts: dict[tuple[int, ...], CatalogObjects] = {}
+
+    def part(self, find: Callable[[Owners], list[Owner] | None]) -> CatalogObjects:
+        """A part that has at least the owners that are found. After many searches, the whole is cheaper."""
+        if len(self._parts) > _MOST_PARTS + len(self.catalog.tables) // 8:
+            return self
+        owners = find(self.kept(Owners, lambda: Owners(self.catalog)))
+        if owners is None:
+            return self
+        return self._parts.setdefault(tuple(map(id, owners)), CatalogObjects(self.catalog, self.schemas, owners))
+
+    def listed(self, kind: type[T]) -> list[T]:
+        """Its tables, views, sequences or schemas."""
+        return [each for each in self._listed if isinstance(each, kind)]
+
+    @cached_property
+    def _listed(self) -> list[Owner]:
+        return [*system_tables().values(), *self.catalog.records().values()] if self._owners is None else self._owners
+
+    @property
+    def relations(self) -> Mapping[int, Relation]:
+        """The relations by their oids."""
+        return self.kept(Relation, lambda: {relation.oid: relation for relation in self._found_relations()})
+
+    @property
+    def constraints(self) -> Mapping[int, Constraint]:
+        """The constraints by their oids."""
+        return self.kept(Constraint, lambda: {constraint.oid: constraint for constraint in self._found_constraints()})
+
+    def defaults(self) -> Iterator[tuple[int, Table, int]]:
+        """For each column with a default: the default's oid, the table and the column's ordinal."""
+        for table in filter(None, map(with_defaults, self._listed)):
+            for ordinal, column in enumerate(table.columns):
+                if has_default(column):
+                    yield self._checksum("default", table.key, column.name), table, ordinal
+
+    def _checksum(self, *key: str) -> int:
+        return self.kept(checksum_oids, lambda: checksum_oids(chain.from_iterable(map(keys_in, self._listed))))[key]
+
+    def relation_with(self, oid: int) -> Relation | None:
+        """The relation with this oid."""
+        return (self if Relation in self._kept else self.part(lambda owners: owners.of_oid(oid))).relations.get(oid)
+
+    def constraint_with(self, oid: int) -> Constraint | None:
+        """The constraint with this oid."""
+        return self.part(lambda owners: owners.of_oid(oid)).constraints.get(oid)
+
+    def _named(self, schema: str, name: str) -> Relation | None:
+        whole = self if self._owners is None else objects_of(self.catalog)
+        part = whole if Relation in whole._kept else whole.part(lambda owners: owners.of_name(name, schema))
+        return part._by_name.get((schema, name))
+
+    @cached_property
+    def _by_name(self) -> Mapping[tuple[str, str], Relation]:
+        return {(each.schema, each.name): each for each in reversed(list(self.relations.values()))}
 
     def kept(self, key: Hashable, make: Callable[[], T], valid_for: Hashable = None) -> T:
         """The result of `make`, which is called only once for each key, and again if `valid_for` changes."""
@@ -121,6 +167,10 @@ class CatalogObjects:
         found: T = known[1]
         return found
 
+    def has_kept(self, key: Hashable) -> bool:
+        """Whether `kept` has a result for the key."""
+        return key in self._kept
+
     def role_name(self, oid: int) -> str:
         """The name of a role, or PostgreSQL's placeholder for an unknown oid."""
         names = self.kept("roles", lambda: {role.id: role.name for role in self.catalog.roles.values()})
@@ -129,41 +179,44 @@ class CatalogObjects:
     def relation(self, schema: str | None, name: str) -> Relation | None:
         """The relation with this name. Without a schema, it is looked up on the session's search path."""
         schemas = (PG_CATALOG, *search_path()) if schema is None else (real_schema(schema),)
-        return next((found for searched in schemas if (found := self._by_name.get((searched, name)))), None)
+        return next((found for searched in schemas if (found := self._named(searched, name))), None)
 
     def is_visible(self, relation: Relation) -> bool:
         """Whether the relation's unqualified name resolves to this relation."""
-        return self.relation(None, relation.name) is relation
+        found = self.relation(None, relation.name)
+        return found is not None and found.oid == relation.oid
 
     def oid_of(self, key: RelationKey) -> int:
         """The oid of an existing table, view or index."""
-        return self._by_name[schema_of(key), name_of(key)].oid
+        return (self._named(schema_of(key), name_of(key)) or unreachable("the relation exists")).oid
 
     def rule_oid(self, view: View) -> int:
         """The oid of the rule that holds a view's query in PostgreSQL."""
-        return self._checksums["rule", view.key]
+        return self._checksum("rule", view.key)
 
     def _found_relations(self) -> Iterator[Relation]:
-        for table in self.catalog.tables.values():
+        yield from (Relation(each.oid, each.kind, each.schema, each.name, each) for each in self.listed(SystemTable))
+        for table in self.listed(Table):
             pause_if_due()
             schema = table.schema
             yield Relation(FIRST_ID + table.id, "r" if table.query is None else "m", schema, table.name, table)
             if table.primary_key is not None:
                 name = table.primary_key.name
-                oid = self._checksums["key", relation_key(schema, name)]
+                oid = self._checksum("key", relation_key(schema, name))
                 yield Relation(oid, "i", schema, name, table, table.primary_key)
             for index in table.indexes:
                 yield Relation(FIRST_ID + index.id, "i", schema, index.name, table, index)
-        for view in self.catalog.views.values():
-            yield Relation(self._checksums["view", view.key], "v", view.schema, view.name, view)
-        for home, type_ in _composites(self.catalog):  # Its relation is described like a view.
+        for view in self.listed(View):
+            yield Relation(self._checksum("view", view.key), "v", view.schema, view.name, view)
+        composites = [(own.name, type_) for own in self.listed(Schema) for type_ in own.types if type_.attributes]
+        for home, type_ in composites:  # Its relation is described like a view.
             attributes = View(type_.name, type_.attributes, "", (), schema=home, owner=type_.owner)
-            yield Relation(self._checksums["type", str(type_.oid)], "c", home, type_.name, attributes, type=type_.oid)
-        for sequence in self.catalog.sequences.values():
+            yield Relation(self._checksum("type", str(type_.oid)), "c", home, type_.name, attributes, type=type_.oid)
+        for sequence in self.listed(Sequence):
             yield Relation(FIRST_ID + sequence.id, "S", sequence.schema, sequence.name, sequence)
 
     def _found_constraints(self) -> Iterator[Constraint]:
-        for table in self.catalog.tables.values():
+        for table in self.listed(Table):
             pause_if_due()
             if table.primary_key is not None:
                 key = table.primary_key
@@ -192,7 +245,7 @@ class CatalogObjects:
 
     def constraint_oid(self, table: Table, name: str) -> int:
         """The oid of a table's constraint."""
-        return self._checksums["constraint", table.key, name]
+        return self._checksum("constraint", table.key, name)
 
     def _unique_index(self, foreign: ForeignKey) -> int:
         """The oid of the index that makes the referenced columns unique."""
@@ -214,56 +267,6 @@ def objects_of(catalog: Catalog) -> CatalogObjects:
     return found
 
 
-def has_default(column: Column) -> bool:
-    """Whether `pg_attrdef` has the column. It has `serial` and generated columns, but not identity columns."""
-    return column.default is not None or column.generated is not None or column.identity is Identity.SERIAL
-
-
 def key_columns(index: Index | PrimaryKey) -> abc.Sequence[KeyColumn]:
     """The columns of an index or of a primary key."""
     return index.columns if isinstance(index, Index) else [KeyColumn(ordinal) for ordinal in index.columns]
-
-
-def _system_relations() -> Iterator[Relation]:
-    for table in system_tables().values():
-        yield Relation(table.oid, table.kind, table.schema, table.name, table)
-
-
-def _composites(catalog: Catalog) -> Iterator[tuple[str, UserType]]:
-    return ((name, type_) for name, schema in catalog.schemas.items() for type_ in schema.types if type_.attributes)
-
-
-def _without_ids(catalog: Catalog) -> Iterator[tuple[str, ...]]:
-    """For each object without an id, the texts for its checksum."""
-    for view in catalog.all_views():
-        yield "view", view.key
-        yield "rule", view.key
-    yield from (("type", str(type_.oid)) for _, type_ in _composites(catalog))
-    for table in catalog.tables.values():
-        pause_if_due()
-        if table.primary_key is not None:
-            yield "key", relation_key(table.schema, table.primary_key.name)
-        for name in table.constraint_names():
-            yield "constraint", table.key, name
-    for table in _with_defaults(catalog):
-        yield from (("default", table.key, column.name) for column in table.columns if has_default(column))
-
-
-def _with_defaults(catalog: Catalog) -> Iterator[Table]:
-    """The tables, and the views whose columns have defaults."""
-    yield from catalog.tables.values()
-    yield from (view.as_table for view in catalog.views.values() if any(each.default for each in view.columns))
-
-
-def checksum_oids(keys: Iterator[tuple[str, ...]]) -> dict[tuple[str, ...], int]:
-    """A different number for each key."""
-    found: dict[tuple[str, ...], int] = {}
-    taken: set[int] = set()
-    for key in sorted(keys):
-        pause_if_due()
-        number = _FIRST_CHECKSUM + crc32("\0".join(key).encode()) % _FIRST_CHECKSUM
-        while number in taken:
-            number += 1
-        taken.add(number)
-        found[key] = number
-    return found

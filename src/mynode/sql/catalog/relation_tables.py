@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import abc
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from functools import cache, partial
 from typing import Final
 
@@ -34,10 +34,11 @@ from mynode.sql.catalog.definitions import (
     method_of,
     pattern_classes,
 )
-from mynode.sql.catalog.filling import Filling
+from mynode.sql.catalog.filling import Filling, by_name, by_oid
 from mynode.sql.catalog.fixed_tables import HEAP, operator_class
 from mynode.sql.catalog.index_methods import METHODS
-from mynode.sql.catalog.objects import CatalogObjects, Relation, has_default, key_columns
+from mynode.sql.catalog.objects import CatalogObjects, Relation, key_columns
+from mynode.sql.catalog.owners import has_default
 from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.system_tables import SystemTable, system_tables
 from mynode.sql.catalog.types import COLLATIONS, facts_of
@@ -122,8 +123,8 @@ def _system_columns(name: str) -> list[Column]:
     return [Column(column.name, column.type, column.not_null, 0) for column in system_tables()[name].columns]
 
 
-def _attributes(relations: Iterable[Relation]) -> Iterator[Row]:
-    for relation in relations:
+def _attributes(objects: CatalogObjects) -> Iterator[Row]:
+    for relation in objects.relations.values():
         pause_if_due()
         for number, column in enumerate(_columns(relation), 1):
             type_, known = column.type, facts_of(column.type)
@@ -151,7 +152,7 @@ def _attributes(relations: Iterable[Relation]) -> Iterator[Row]:
 
 
 def _defaults(objects: CatalogObjects) -> Iterator[Row]:
-    for oid, (table, ordinal) in objects.defaults.items():
+    for oid, table, ordinal in objects.defaults():
         yield oid, objects.oid_of(table.key), ordinal + 1, default_of(table.columns[ordinal])
 
 
@@ -166,7 +167,7 @@ def _views(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def _tables(objects: CatalogObjects) -> Iterator[Row]:
-    for _, table in sorted(objects.catalog.tables.items()):
+    for table in objects.listed(Table):
         if table.query is None:
             has_triggers = bool(table.foreign_keys or table.referenced_by)
             has_indexes, owner = bool(table.indexes or table.primary_key), objects.role_name(table.owner)
@@ -331,36 +332,39 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
         "relchecks relhasrules relhastriggers relispopulated relreplident relrowsecurity relforcerowsecurity "
         "relacl reloptions reltype",
         _classes,
+        {"oid": by_oid, "relname": by_name},
     ),
     "pg_catalog.pg_attribute": Filling(
         "attrelid attname atttypid attstattarget attlen attnum attndims attcacheoff atttypmod attbyval attalign "
         "attstorage attnotnull atthasdef attidentity attgenerated attislocal attcollation",
-        lambda objects: _attributes(objects.relations.values()),
-        of_relation=lambda relation: _attributes([relation]),
+        _attributes,
+        {"attrelid": by_oid},
     ),
-    "pg_catalog.pg_attrdef": Filling("oid adrelid adnum adbin", _defaults),
+    "pg_catalog.pg_attrdef": Filling("oid adrelid adnum adbin", _defaults, {"oid": by_oid, "adrelid": by_oid}),
     "pg_catalog.pg_index": Filling(
         "indexrelid indrelid indnatts indnkeyatts indisunique indisexclusion indisprimary indimmediate indisvalid "
         "indisready indislive indkey indcollation indclass indoption indexprs indpred indnullsnotdistinct",
         _indexes,
+        {"indexrelid": by_oid, "indrelid": by_oid},
     ),
     "pg_catalog.pg_constraint": Filling(
         "oid conname connamespace contype convalidated conrelid conindid confrelid confupdtype confdeltype "
         "confmatchtype confkey conislocal connoinherit conkey conbin condeferrable condeferred contypid",
         _constraints,
+        {"oid": by_oid, "conrelid": by_oid},
     ),
     "pg_catalog.pg_sequence": Filling(
         "seqrelid seqtypid seqstart seqincrement seqmax seqmin seqcache seqcycle", _sequences
     ),
-    "pg_catalog.pg_description": Filling("objoid classoid objsubid description", _comments),
+    "pg_catalog.pg_description": Filling("objoid classoid objsubid description", _comments, {"objoid": by_oid}),
     "pg_catalog.pg_tables": Filling(
-        "schemaname tablename tableowner hasindexes hasrules hastriggers rowsecurity", _tables
+        "schemaname tablename tableowner hasindexes hasrules hastriggers rowsecurity", _tables, {"tablename": by_name}
     ),
     "pg_catalog.pg_views": Filling("schemaname viewname viewowner definition", _views),
     "pg_catalog.pg_matviews": Filling(
         "schemaname matviewname matviewowner hasindexes ispopulated definition", _materialized_views
     ),
-    "pg_catalog.pg_indexes": Filling("schemaname tablename indexname indexdef", _index_texts),
+    "pg_catalog.pg_indexes": Filling("schemaname tablename indexname indexdef", _index_texts, {"tablename": by_name}),
     "pg_catalog.pg_sequences": Filling(
         "schemaname sequencename sequenceowner data_type start_value min_value max_value increment_by cycle cache_size",
         _sequence_texts,

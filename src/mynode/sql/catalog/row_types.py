@@ -7,18 +7,20 @@ Those of system tables are numbered instead, because tools recognize built-in ob
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import cache
 from itertools import count
 from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_IDENTIFIER_BYTES
 from mynode.base.pausing import with_pauses
-from mynode.sql.catalog.objects import CatalogObjects, Relation, checksum_oids
-from mynode.sql.catalog.system_tables import SystemTable
+from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects, Relation
+from mynode.sql.catalog.owners import FIRST_CHECKSUM, ROW_TYPES, Owner, Owners, checksum_oids
+from mynode.sql.catalog.system_tables import SystemTable, system_tables
 from mynode.sql.catalog.types import row_type_rows
 from mynode.sql.catalog.user_types import user_types
 from mynode.sql.functions.catalog import OWNER
-from mynode.values.types import Row
+from mynode.values.types import Row, Value
 
 _FIRST_SYSTEM_TYPE: Final = 14_000
 
@@ -36,15 +38,27 @@ def row_types(objects: CatalogObjects) -> Mapping[int, RowType]:
 
     def found() -> dict[int, RowType]:
         relations = {oid: each for oid, each in with_pauses(objects.relations.items()) if each.kind in "rmv"}
-        of_system = sorted(oid for oid, each in relations.items() if isinstance(each.of, SystemTable))
-        numbers = zip(of_system, count(_FIRST_SYSTEM_TYPE, 2), strict=False)
+        numbers = [(oid, number) for oid, number in _system_numbers() if oid in relations]
         types = {oid: RowType(number, number + 1, relations.pop(oid)) for oid, number in numbers}
-        oids = checksum_oids((kind, str(oid)) for oid in relations for kind in ("row type", "row array"))
+        oids = checksum_oids((kind, str(oid)) for oid in relations for kind in ROW_TYPES)
         for oid, relation in with_pauses(relations.items()):
             types[oid] = RowType(oids["row type", str(oid)], oids["row array", str(oid)], relation)
         return types
 
     return objects.kept(row_types, found)
+
+
+@cache
+def _system_numbers() -> list[tuple[int, int]]:
+    return list(zip(sorted(each.oid for each in system_tables().values()), count(_FIRST_SYSTEM_TYPE, 2), strict=False))
+
+
+def no_row_types(owners: Owners, value: Value) -> list[Owner] | None:
+    """No owners if no row type or array of one can have this oid or name; otherwise None. See `Filling.by`."""
+    if isinstance(value, str):
+        return None if owners.of_name(value) != [] or len(value.encode()) > MAX_IDENTIFIER_BYTES - 4 else []
+    is_other = isinstance(value, int) and (value < _FIRST_SYSTEM_TYPE or FIRST_ID <= value < FIRST_CHECKSUM)
+    return [] if is_other else None
 
 
 def row_type_with(oid: int, objects: CatalogObjects) -> RowType | None:

@@ -1,7 +1,7 @@
 """The rows of the system tables. Every table of PostgreSQL 15 exists, but most of them are empty.
 
 The rows are computed once for each version of the catalog. A search for a value in some column uses a dictionary, which
-is computed on first use. So no search reads all rows, even with many tables.
+is computed on first use. A search for one table computes only the rows of that table (`Filling.by`).
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ from mynode.sql.catalog.dependency_tables import DEPENDENCY_TABLES
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.objects import CatalogObjects
+from mynode.sql.catalog.owners import Owner, Owners
 from mynode.sql.catalog.progress import PROGRESS_TABLES
 from mynode.sql.catalog.relation_tables import RELATION_TABLES
 from mynode.sql.catalog.statistics_tables import STATISTICS_TABLES
@@ -127,32 +128,34 @@ def _settings(name: str, objects: CatalogObjects) -> Hashable:
     return session_context() if name in _WITH_DEFINITIONS else None
 
 
-def system_rows(name: str, objects: CatalogObjects) -> Sequence[Row]:
-    """All rows of a system table."""
-    return objects.kept(name, lambda: _listed(name, _computed(name, objects), objects), _settings(name, objects))
+def system_rows(name: str, objects: CatalogObjects, part: CatalogObjects | None = None) -> Sequence[Row]:
+    """All rows of a system table. With a `part`, those of other owners may be missing."""
+    own = part or objects
 
+    def listed() -> list[Row]:
+        rows = _computed(name, objects, own)
+        return list(partitions.amended(name, rows, objects) if objects.catalog.has_partitions else rows)
 
-def _listed(name: str, rows: Iterable[Row], objects: CatalogObjects) -> list[Row]:
-    return list(partitions.amended(name, rows, objects) if objects.catalog.has_partitions else rows)
+    return own.kept(name, listed, _settings(name, objects))
 
 
 def system_rows_with(name: str, ordinal: int, value: Value, objects: CatalogObjects) -> Sequence[Row]:
     """The rows with this value in the column at `ordinal`."""
-    filling = filling_of(name)
-    if ordinal == 0 and filling is not None and filling.of_relation is not None and isinstance(value, int):
-        relation = objects.relations.get(value)
-        if relation is None:
-            return ()
-        rows = completed(name, filling.columns, filling.of_relation(relation))
-        return objects.kept((name, ordinal, value), lambda: _listed(name, rows, objects))
+    find = None if objects.has_kept(name) else _finder(name, ordinal)
+    part = objects if find is None else objects.part(lambda owners: find(owners, value))
 
     def by_value() -> dict[Value, list[Row]]:
         found: defaultdict[Value, list[Row]] = defaultdict(list)
-        for row in with_pauses(system_rows(name, objects)):
+        for row in with_pauses(system_rows(name, objects, part)):
             found[row[ordinal]].append(row)
         return dict(found)
 
-    return objects.kept((name, ordinal), by_value, _settings(name, objects)).get(value, ())
+    return part.kept((name, ordinal), by_value, _settings(name, objects)).get(value, ())
+
+
+def _finder(name: str, ordinal: int) -> Callable[[Owners, Value], list[Owner] | None] | None:
+    filling = filling_of(name)
+    return filling.by.get(system_tables()[name].columns[ordinal].name) if filling and filling.by else None
 
 
 def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> list[Row]:
@@ -176,10 +179,15 @@ def _zones(now: datetime) -> Iterator[Row]:
         yield name, local.tzname(), Interval(0, 0, offset), bool(local.dst())
 
 
-def _computed(name: str, objects: CatalogObjects) -> Iterator[Row]:
-    filling = filling_of(name)
+def _computed(name: str, objects: CatalogObjects, part: CatalogObjects) -> Iterator[Row]:
+    if (filling := filling_of(name)) is not None:
+        yield from completed(name, filling.columns, filling.rows(part))
+    yield from objects.kept((_added, name), lambda: list(_added(name, objects)), _settings(name, objects))
+
+
+def _added(name: str, objects: CatalogObjects) -> Iterator[Row]:
     added = extensions.FILLINGS.get(name) if objects.catalog.additions or name.startswith(_OF_ADDITIONS) else None
-    for each in (filling, routines.FILLINGS.get(name) if objects.catalog.has_routines else None, added):
+    for each in (routines.FILLINGS.get(name) if objects.catalog.has_routines else None, added):
         if each is not None:
             yield from completed(name, each.columns, each.rows(objects))
     if objects.catalog.holds_queries and (each := policies.FILLINGS.get(name)) is not None:

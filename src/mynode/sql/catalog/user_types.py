@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Check, Schema, UserType
 from mynode.sql.catalog.definitions import stored_text, with_type
-from mynode.sql.catalog.objects import CatalogObjects, checksum_oids
+from mynode.sql.catalog.objects import CatalogObjects
+from mynode.sql.catalog.owners import checksum_oids
 from mynode.sql.catalog.types import kind_of, type_rows
 from mynode.values.types import Row, array_of
 

@@ -12,7 +12,8 @@ from mynode.relation.extensions import Additions, Collation, Configuration, Dict
 from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.index_methods import CLASSES
-from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, checksum_oids
+from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects
+from mynode.sql.catalog.owners import checksum_oids
 from mynode.sql.catalog.relation_tables import NAMESPACE_OID, TYPE_OID
 from mynode.sql.catalog.types import type_rows
 from mynode.sql.collations.objects import all_collations

@@ -50,7 +50,7 @@ def _parents(objects: CatalogObjects) -> dict[int, int]:
 
 
 def _is_partitioned(oid: int, objects: CatalogObjects) -> bool:
-    relation = objects.relations.get(oid)
+    relation = objects.relation_with(oid)
     return relation is not None and isinstance(relation.of, Table) and relation.of.partitioning is not None
 
 
@@ -164,7 +164,7 @@ FILLINGS: Final[Mapping[str, Filling]] = {
 
 def described(what: str, oid: int, objects: CatalogObjects) -> str | None:
     """The `key`, the `bound` or the `constraint` of a table as SQL; None if it has none."""
-    relation = objects.relations.get(oid)
+    relation = objects.relation_with(oid)
     if relation is None or relation.index is not None or not isinstance(relation.of, Table):
         return None
     node = node_of(relation.of, objects.catalog)
