@@ -42,6 +42,10 @@ _TOKEN: Final = re.compile(
     r'\s*(?:([{},])|"((?:[^"\\]|\\.)*+)"|((?:[^\s{},"\\]|\\.)(?:[^{},"\\]|\\.)*+))', re.ASCII | re.DOTALL
 )
 _ESCAPED: Final = re.compile(r"\\(.)", re.DOTALL)
+_SIMPLE: Final = re.compile(r"\{[-\w.]++(?>(?:,[-\w.]++)*)\}")
+"""Such as a list of ids."""
+_AT_ONCE: Final = 100_000
+"""So many characters or elements can be checked without a pause."""
 _BOUNDS: Final = re.compile(r"\s*((?:\[[+-]?\d+(?::[+-]?\d+)?\])+)\s*=\s*", re.ASCII)
 _LOWER_BOUNDS: Final = re.compile(r"\[([+-]?\d+):")
 _FEW_ELEMENTS: Final = 256
@@ -88,6 +92,8 @@ def within_limits(array: Array) -> Array:
         isinstance(element, str | bytes | tuple | Citext | Json | Record) for element in array
     ):
         return array
+    if count == len(array) <= _AT_ONCE and set(map(type, array)) == {int}:
+        return array
     if count > MAX_ELEMENTS or sum(map(_length, elements(array))) > MAX_ROW_BYTES:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
     return array
@@ -112,6 +118,8 @@ def even(array: Array) -> Array:
 def _shape(array: Array, depth: int) -> tuple[int, ...]:
     if depth > MAX_DIMENSIONS:
         raise ProgramLimitExceededError(f"number of array dimensions exceeds the maximum allowed ({MAX_DIMENSIONS})")
+    if len(array) <= _AT_ONCE and set(map(type, array)) <= {int, str}:
+        return (len(array),)
     inner = {_shape(element, depth + 1) if isinstance(element, tuple) else () for element in with_pauses(array)}
     if len(inner) > 1:
         raise ArraySubscriptError("multidimensional arrays must have sub-arrays with matching dimensions")
@@ -184,6 +192,8 @@ def parse_array(text: str, parse_element: Callable[[str], Value]) -> Array:
 
     Raises `InvalidTextRepresentationError`, `FeatureNotSupportedError` and the errors of `parse_element`.
     """
+    if len(text) <= _AT_ONCE and _SIMPLE.fullmatch(text) and "NULL" not in text.upper():
+        return tuple(map(parse_element, with_pauses(text[1:-1].split(","))))
     bounds = _BOUNDS.match(text)
     if bounds and any(int(lower) != 1 for lower in _LOWER_BOUNDS.findall(bounds.group(1))):
         raise FeatureNotSupportedError("array lower bounds other than 1 are not supported")
