@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from typing import Any, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -248,6 +248,15 @@ class Transaction:
         finally:
             del self._open_walks[walk]
             walk.record(self._reads)
+
+    def values_in(self, low: bytes, high: bytes, *, reverse: bool, ahead: int) -> Iterable[bytes]:
+        """The values of `scan`. A range with at most `ahead` of them may be read at once, which is much faster."""
+        values = None if self.has_written_in(low, high) else self.view.few_values(low, high, ahead)
+        if values is None:
+            return (value for _, value in self.scan(low, high, reverse=reverse))
+        if self.record_reads:
+            self._reads.add_range(low, high)
+        return values[::-1] if reverse else values
 
     def scan_for(self, low: bytes, high: bytes, matters: Callable[[bytes, bytes | None], bool]) -> Iterator[Item]:
         """Like `scan`. Below SERIALIZABLE, only the changes that `matters` accepts conflict with it."""

@@ -6,12 +6,14 @@ ranges of keys, and finds the row of a key.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import chain
 from struct import Struct
 from typing import Final, NamedTuple, TypeAlias, cast
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.schema import Index, KeyColumn, Table
@@ -97,24 +99,36 @@ class AccessPath(Frozen):
     def rows(self, transaction: Transaction, low: bytes, high: bytes, *, reverse: bool) -> Iterator[Item]:
         """The keys and records of the rows whose keys in the path are in the range, in the order of the path."""
         found = transaction.scan(low, high, reverse=reverse)
-        return found if self.is_primary else _records(transaction, found)
+        return found if self.is_primary else _records(transaction, [(key for _, key in found)])
+
+    def rows_with(
+        self, transaction: Transaction, prefixes: Iterable[bytes], *, reverse: bool = False, ahead: int
+    ) -> Iterator[Item]:
+        """`rows` for the range of each prefix. For `ahead`, see `Transaction.values_in`."""
+        if self.is_primary:
+            scans = (transaction.scan(low, low + ABOVE, reverse=reverse) for low in with_pauses(prefixes))
+            return chain.from_iterable(scans)
+        values_in = transaction.values_in
+        return _records(transaction, (values_in(low, low + ABOVE, reverse=reverse, ahead=ahead) for low in prefixes))
 
     def find(self, transaction: Transaction, key: bytes) -> Item | None:
         """For a unique path: the key and record of the row whose full key in the path, without NULLs, is `key`."""
         found = transaction.get(key)
         if found is None:
             return None
-        return (key, found) if self.is_primary else next(_records(transaction, iter(((key, found),))), None)
+        return (key, found) if self.is_primary else next(_records(transaction, [[found]]), None)
 
 
-def _records(transaction: Transaction, entries: Iterator[Item]) -> Iterator[Item]:
+def _records(transaction: Transaction, ranges: Iterable[Iterable[bytes]]) -> Iterator[Item]:
     """The rows that the entries refer to, except those that the statement itself has deleted since the scan began."""
-    for _, key in entries:
-        record = transaction.get(key)
-        if record is None:
-            invariant(transaction.writes.find(key) is not None, "an entry of an index refers to a row")
-            continue
-        yield key, record
+    for keys in ranges:
+        pause_if_due()
+        for key in keys:
+            record = transaction.get(key)
+            if record is None:
+                invariant(transaction.writes.find(key) is not None, "an entry of an index refers to a row")
+                continue
+            yield key, record
 
 
 def primary_path(table: Table) -> AccessPath | None:

@@ -21,12 +21,12 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.indexes import IndexEntries, shown_columns
-from mynode.relation.keys import ABOVE
 from mynode.relation.paths import AccessPath, access_paths
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ForeignKey, Table
 from mynode.values.types import Row, Value
 
+_AHEAD: Final = 16
 IS_REPLICA: Final = ContextVar("whether the session acts as a replica", default=False)
 """`session_replication_role = replica`: foreign keys and ordinary triggers are off, as for loading data."""
 
@@ -167,9 +167,7 @@ class Reference:
         for values in wanted:
             pause_if_due()
             prefix = encode([values[number] for number in order])
-            yield from self._matching(
-                path.rows(transaction, prefix, prefix + ABOVE, reverse=False), {values: wanted[values]}
-            )
+            yield from self._matching(path.rows_with(transaction, [prefix], ahead=_AHEAD), {values: wanted[values]})
 
     def _refers(self, wanted: frozenset[Row], _key: bytes, record: bytes | None) -> bool:
         return record is not None and self.of_child(self.child.decode(record)) in wanted

@@ -159,6 +159,19 @@ def test_runs_are_the_scan_in_parts() -> None:
             assert all(len(keys) == 32 for keys, _ in runs[3:-1])
 
 
+def test_the_values_of_a_short_range_are_those_of_its_scan() -> None:
+    keys = [b"%03d" % number for number in range(0, 600, 2)]
+    quick, usual = transaction(*keys), transaction(*keys)
+    for txn in (quick, usual):
+        txn.put(b"101", b"own")
+        txn.delete(b"200")
+    for start in range(600):
+        low, high, reverse = b"%03d" % start, b"%03d" % (start + start % 13), start % 3 == 0
+        expected = [value for _, value in usual.scan(low, high, reverse=reverse)]
+        assert list(quick.values_in(low, high, reverse=reverse, ahead=4)) == expected
+        assert quick.reads.ranges == usual.reads.ranges
+
+
 def test_runs_enter_the_read_set_one_by_one() -> None:
     txn = transaction(b"a", b"b", b"c", b"d", b"e", b"f", b"g")
     runs = txn.scan_runs(b"a", b"z", first=2, longest=4)

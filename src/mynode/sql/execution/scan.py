@@ -9,7 +9,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.decoded import Decoder, Run
-from mynode.mvcc.transaction import Transaction, runs_of
+from mynode.mvcc.transaction import Item, Transaction, runs_of
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import AccessPath, Bound, KeyLimits
 from mynode.relation.rows import TableRows
@@ -45,6 +45,11 @@ class Given(Frozen):
     decoder: Decoder
     in_full_batches: bool
 
+    @property
+    def first_lookups(self) -> int:
+        """The size of the first batch of rows that an index finds."""
+        return _MANY_LOOKUPS if self.in_full_batches else _FIRST_LOOKUPS
+
 
 def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) -> Batches:
     """The rows between two keys of a path, or of the table if `path` is None."""
@@ -79,9 +84,16 @@ def _between(
             all_keys=give.with_key,
         )
     else:
-        first = _MANY_LOOKUPS if give.in_full_batches else _FIRST_LOOKUPS
-        found = runs_of(path.rows(transaction, low, high, reverse=give.reverse), first, ROWS_PER_BATCH)
-        runs = ((keys, give.decoder.decode(records)) for keys, records in found)
+        runs = _looked_up(path.rows(transaction, low, high, reverse=give.reverse), give)
+    return _batches(rows, runs, give, transaction)
+
+
+def _looked_up(items: Iterator[Item], give: Given) -> Iterator[Run]:
+    found = runs_of(items, give.first_lookups, ROWS_PER_BATCH)
+    return ((keys, give.decoder.decode(records)) for keys, records in found if keys)
+
+
+def _batches(rows: TableRows, runs: Iterator[Run], give: Given, transaction: Transaction) -> Iterator[list[Row]]:
     arrange = rows.arrange
     for keys, values in runs:
         pause_if_due()
@@ -165,9 +177,14 @@ def key_points(
     wanted = _wanted(rows, path, keys, width, null_ordinals, give)
     if path.is_unique and width == len(path.columns) and not null_ordinals:
         return _single_rows(_finder(rows, path, give), wanted)
+    fetches_rows, ahead = not (path.is_primary or give.bare), give.first_lookups
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         transaction = context.transaction.for_scan(is_locked=give.is_locked)
+        if fetches_rows and not transaction.notes.reads_exactly:
+            items = path.rows_with(transaction, wanted(context), reverse=give.reverse, ahead=ahead)
+            yield from _batches(rows, _looked_up(items, give), give, transaction)
+            return
         for prefix in wanted(context):
             yield from _between(rows, path, prefix, prefix + ABOVE, give, transaction)
 
