@@ -119,7 +119,7 @@ async def test_a_commit_comes_after_or_before_the_others_of_its_batch(
         (ONE, ONE),
         (f"{COUNT}; {ONE}", TWO),
         ("INSERT INTO u VALUES (3)", "DELETE FROM t"),
-        ("INSERT INTO u VALUES (3)", "TRUNCATE u"),
+        ("INSERT INTO u VALUES (3)", "ALTER TABLE u ADD c INTEGER"),
         (ONE, "CREATE INDEX ON t (n)"),
     ],
 )

@@ -100,6 +100,20 @@ async def test_a_table_keeps_its_columns_for_a_transaction_that_has_queried_it(n
         assert await waiting.result() == []
 
 
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
+@pytest.mark.parametrize("rows", [0, 3, 500])
+async def test_truncate_waits_for_writers_and_removes_their_rows(nursery, autojump_clock, level, rows):
+    async with users(nursery, TABLE[0], f"INSERT INTO t SELECT n, n FROM generate_series(1, {rows}) AS n") as found:
+        a, b, c = found[1]
+        await a("BEGIN", "INSERT INTO t VALUES (-1, -1)")
+        truncating = await b.waits(f"BEGIN ISOLATION LEVEL {level}", "TRUNCATE t")
+        await a("COMMIT")
+        assert await truncating.result() == []
+        inserting = await c.waits("INSERT INTO t VALUES (-2, -1)")
+        assert await b("COMMIT") == await inserting.result() == []
+        assert await a("SELECT id FROM t") == await a("SELECT id FROM t WHERE n < 1000") == [-2]
+
+
 @pytest.mark.parametrize("sql", ["DROP TRIGGER never ON new", "DROP FUNCTION new(INTEGER)"])
 async def test_an_error_does_not_rest_on_an_outdated_catalog(nursery, autojump_clock, sql):
     function = "CREATE FUNCTION new(INTEGER) RETURNS INTEGER LANGUAGE sql AS 'SELECT 1'"

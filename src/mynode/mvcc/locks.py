@@ -120,6 +120,7 @@ class LockNotes(Struct):
         busy: keys that other transactions were found to hold in an earlier run; for SKIP LOCKED and NOWAIT.
         recheck: the snapshot of an earlier run, if the statement keeps it.
         open_newest: at REPEATABLE READ, returns a view that is no older than the statement.
+        keeps_view: whether the statement fails if what it has read changes, instead of running again.
         intents: the tables in which it looks for rows to change or to lock, with the modes that this needs.
         wanted: the locks that it needs beyond those on the rows that it writes.
         whole: the tables in which it needs more than `limits.MAX_ROW_LOCKS` allows, with the modes of these rows.
@@ -142,6 +143,7 @@ class LockNotes(Struct):
     intents: Mapping[bytes, Modes] = _NO_LOCKS
     wanted: Locks = {}
     whole: Locks = {}
+    keeps_view: bool = False
     is_explicit: bool = False
     is_compound: bool = False
     is_merge: bool = False

@@ -244,7 +244,7 @@ class Coordinator:
         while True:
             statement = transaction.for_statement(busy)
             statement.notes.reads_exactly, statement.notes.recheck = reads_exactly, recheck
-            statement.notes.loaded = self._loaded
+            statement.notes.loaded, statement.notes.keeps_view = self._loaded, self.keeps_view
             if self.level is Level.REPEATABLE_READ:
                 statement.notes.open_newest = _NewestView()
             answer = _answer(work, statement)

@@ -27,6 +27,7 @@ def run(session, script):
     "change",
     [
         "CREATE TEMPORARY TABLE t (b TEXT); TRUNCATE t",
+        "TRUNCATE t",
         "CREATE FUNCTION pg_temp.f() RETURNS INTEGER LANGUAGE sql RETURN 1",
         "SET database = d; CREATE TABLE t (b TEXT); DROP TABLE t",
     ],
@@ -36,7 +37,7 @@ def test_a_plan_survives(sessions, change, monkeypatch) -> None:
     mine.execute(QUERY)
     run(other, change)
     monkeypatch.delattr(engine, "_plan")
-    assert mine.execute(QUERY) == [(1,)]
+    assert mine.execute(QUERY) == ([] if change == "TRUNCATE t" else [(1,)])
 
 
 def test_a_query_of_the_catalog_sees_the_change(sessions) -> None:

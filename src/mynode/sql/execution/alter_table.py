@@ -7,10 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from typing import Final
 
 from mynode.base.errors import ErrorSubject, InvariantViolation
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
+from mynode.mvcc.keyspace import after_prefix
+from mynode.mvcc.locks import ACCESS_EXCLUSIVE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
     change_sequence,
@@ -28,10 +31,12 @@ from mynode.relation.catalog import (
     with_new_sequences,
 )
 from mynode.relation.index_build import create_index
+from mynode.relation.keys import index_prefix, row_prefix
 from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
+from mynode.relation.statistics.records import statistics_of
 from mynode.sql import plan
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.compiler import Compiler
@@ -44,6 +49,9 @@ from mynode.sql.functions.sequences import next_number
 from mynode.sql.plan.expressions import ColumnValue, IsTruth, columns_of
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
+
+_FEW_KEYS: Final = 200
+"""Including tombstones, so that these cannot pile up."""
 
 
 def alter_table(node: plan.AlterTable) -> Execute:
@@ -200,12 +208,20 @@ def _refuse_nulls(table: Table, rows: Sequence[Row], names: Sequence[str]) -> No
 
 
 def truncate(node: plan.Truncate) -> Execute:
-    """Gives the tables new ids, under which they have no rows."""
+    """Gives the tables new ids, under which they have no rows.
+
+    A few rows are deleted instead. Then the catalog stays the same, and so do all plans: tests truncate all the time.
+    """
 
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
         for table in node.tables:
             before = _current(transaction, table.key)
+            if (ranges := _few_keys(transaction, before)) is not None:
+                transaction.notes.ask(row_prefix(before.id), ACCESS_EXCLUSIVE)
+                for key in [key for low, high in ranges for key, _ in transaction.scan(low, high)]:
+                    transaction.delete(key)
+                continue
             empty = emptied(transaction, before)
             put_table(transaction, empty)
             discard(transaction, before, empty)
@@ -215,3 +231,18 @@ def truncate(node: plan.Truncate) -> Execute:
         return Completion("TRUNCATE TABLE", -1)
 
     return without_rows(run)
+
+
+def _few_keys(transaction: Transaction, table: Table) -> list[tuple[bytes, bytes]] | None:
+    """The ranges of the table's rows and index entries, if TRUNCATE can delete these one by one.
+
+    It cannot if rows that it does not see would make it fail, or if a statement that has called it must notice.
+    """
+    if transaction.notes.keeps_view or transaction.notes.statements > 1:
+        return None
+    prefixes = [row_prefix(table.id), *(index_prefix(table.id, index.id) for index in table.indexes)]
+    ranges = [(prefix, after_prefix(prefix)) for prefix in prefixes]
+    if statistics_of(transaction, table.id) is not None or not all(index.is_ready for index in table.indexes):
+        return None
+    count = sum([transaction.view.tree.estimated_count(*each) for each in ranges])
+    return None if count > _FEW_KEYS or any(transaction.has_written_in(*each) for each in ranges) else ranges
