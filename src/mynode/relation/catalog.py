@@ -95,6 +95,7 @@ FIRST_NAME: Final = "mynode"
 _FIRST_ROLE_ID: Final = 16_384
 """Lower ids belong to roles that always exist."""
 _uncommitted_versions = count(-1, -1)
+_bases = count(1)
 
 Owned = TypeVar("Owned", Table, View, Sequence, Schema, Routine)
 T = TypeVar("T", Table, View, Sequence)
@@ -120,6 +121,9 @@ class Catalog:
         present: in a query of the past, the newest catalog, whose policies also apply.
         is_sandbox: it has only the copies with which an index computes its entries.
         generation: like `version`, but it stays when temporary objects change, or the objects in other databases.
+        basis: like `generation`, but it also stays when only tables, views and sequences change. It may differ between
+            equal catalogs.
+        beside_relations: the records that `basis` stands for.
         derived: a cache for data that other modules compute from this catalog.
         memory: like `derived`, for data that the next catalog can mostly take over.
     """
@@ -140,6 +144,8 @@ class Catalog:
     present: Catalog | None = None
     is_sandbox: bool = False
     generation: CatalogVersion = 0
+    basis: int = field(default=0, compare=False)
+    beside_relations: object = field(default=None, compare=False, repr=False)
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
     memory: CatalogMemory = field(default_factory=CatalogMemory, compare=False, repr=False)
 
@@ -194,7 +200,8 @@ class Catalog:
             like: another catalog of the same cluster and database. What is equal in it is not decoded again.
         """
         view, database = (source.view, source.database) if isinstance(source, Transaction) else (source, database)
-        memory = like.memory if like is not None and like.database == database else CatalogMemory()
+        like = like if like is not None and like.database == database else None
+        memory = CatalogMemory() if like is None else like.memory
         committed = view.newest_in(CATALOG, CATALOG_END)
         version, generation = committed, _generation(view, database)
         if isinstance(source, Transaction) and changes_catalog(source):
@@ -206,23 +213,33 @@ class Catalog:
         relations = memory.decoded(records(*tables_range(database)), _decode_relation)
         tables, views = relations.get(Table, _NONE), relations.get(View, _NONE)
         known = {name: _database(source, number, name) for name, number in databases(source).items()}
+        schemas, routines = records(*schemas_range(database)), records(*routines_range(database))
+        stored_roles, additions = records(ROLES, ROLES_END), _record(source, additions_key(database))
+        beside = known, schemas, routines, stored_roles, additions
+        is_same = like is not None and (generation == like.generation or beside == like.beside_relations)
         return cls(
             version,
             tables,
             views,
-            _schemas(memory.decoded(records(*schemas_range(database)), _decode_schema)),
+            _schemas(memory.decoded(schemas, _decode_schema)),
             _sequences(relations, memory.by_term(tables, _sequence_keys)),
             database,
             known,
-            _roles(memory.decoded(records(ROLES, ROLES_END), _decode_role).get(Role, _NONE).values()),
+            _roles(memory.decoded(stored_roles, _decode_role).get(Role, _NONE).values()),
             defaults=decode_defaults(records(DEFAULTS, DEFAULTS_END)),
-            routines=memory.decoded(records(*routines_range(database)), _decode_routine).get(Routine, _NONE),
-            additions=decode_additions(_record(source, additions_key(database))),
+            routines=memory.decoded(routines, _decode_routine).get(Routine, _NONE),
+            additions=decode_additions(additions),
             has_row_security="row security" in memory.by_term(tables, _features),
             internal_tables=relations.get(INTERNAL, _NONE),
             generation=generation,
+            basis=like.basis if like is not None and is_same else next(_bases),
+            beside_relations=beside,
             memory=memory,
         )
+
+    def relation(self, key: RelationKey) -> Table | View | Sequence | None:
+        """The table, view or sequence with this key."""
+        return self.tables.get(key) or self.views.get(key) or self.sequences.get(key)
 
     def having(self, relations: Mapping[Any, T], terms_of: Callable[[T], Iterable[Term]], *terms: Term) -> list[T]:
         """Those of its tables, views or sequences that have one of the terms, sorted by key."""

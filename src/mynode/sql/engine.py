@@ -18,9 +18,8 @@
 
 Parsing and planning take longer than running a short statement, so the engine caches the results of both. A plan is
 reused for other parameter values, and for texts that differ only in their literals (`syntax.similar`). It is replaced
-if the catalog changes, or if it relies on a table that has new statistics or has become much larger or smaller. Most
-plans survive changes in other databases, and of other sessions' temporary tables. For rare and for common values, a
-plan can have several variants (`execution.variants`).
+if its part of the catalog changes (`binding.reliance`), or if one of its tables has new statistics or has become much
+larger or smaller. For rare and for common values, a plan can have several variants (`execution.variants`).
 
 This file has the same order: first the engine that drives the steps, then each step.
 """
@@ -46,19 +45,19 @@ from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.locks import Locks
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog, read_catalog
+from mynode.relation.catalog import Catalog, changes_catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
 from mynode.relation.counters import NumberPool, Numbers
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
 from mynode.relation.known_catalog import KnownCatalogs
-from mynode.relation.names import TEMPORARY, is_temporary, schema_of, search_path
+from mynode.relation.names import RelationKey
 from mynode.relation.roles import FIRST_IDENTITY, identity, viewer
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import View
 from mynode.sql import plan
 from mynode.sql.binding.late import CALLED, collations, extensions, held_queries, partitions, routines
-from mynode.sql.binding.names import TableNames, use_types
+from mynode.sql.binding.names import SEARCHED, TableNames, use_types
 from mynode.sql.binding.parameters import (
     Convert,
     ParameterTypes,
@@ -72,6 +71,7 @@ from mynode.sql.binding.parameters import (
     types_by_value,
 )
 from mynode.sql.binding.privileges import Needs
+from mynode.sql.binding.reliance import Reliance, reliance_of
 from mynode.sql.binding.session_context import SessionContext, session_context
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.execution.build import Builder
@@ -105,11 +105,9 @@ DeclaredTypes: TypeAlias = dict[int, SqlType]
 """The parameter types known before planning, by parameter number."""
 Description: TypeAlias = tuple[tuple[SqlType, ...], tuple[ColumnInfo, ...]]
 """The types of a statement's parameters, and its columns."""
-_PlannedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, CatalogVersion, tuple[tuple[int, SqlType], ...], object]
+_PlannedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, int, tuple[tuple[int, SqlType], ...], object]
 """The text, and everything else on which the plan depends."""
-_PreparedKey: TypeAlias = tuple[
-    str, SessionContext, DatabaseId, CatalogVersion, ValueTypes, tuple[str | None, ...], object
-]
+_PreparedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, int, ValueTypes, tuple[str | None, ...], object]
 """Like `_PlannedKey`, plus the Python types of the parameter values."""
 _Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 
@@ -227,7 +225,7 @@ class SqlEngine:
         catalog = self.catalog(source)
         value_types = python_types(parameters)
         who = catalog.has_row_security and viewer()
-        key = (parsed.text, session_context(), catalog.database, catalog.generation, value_types, declared, who)
+        key = (parsed.text, session_context(), catalog.database, catalog.basis, value_types, declared, who)
         prepared = self._prepared.get(key)
         if prepared is not None and _is_valid(prepared, catalog, source):
             if not prepared.needs.are_met:
@@ -283,7 +281,7 @@ class SqlEngine:
         self, parsed: ParsedStatement, catalog: Catalog, declared: DeclaredTypes, source: ReadView | Transaction
     ) -> _Planned:
         who = catalog.has_row_security and viewer()
-        key = (parsed.text, session_context(), catalog.database, catalog.generation, tuple(declared.items()), who)
+        key = (parsed.text, session_context(), catalog.database, catalog.basis, tuple(declared.items()), who)
 
         def find() -> _Planned | None:
             found = self._planned.get(key)
@@ -374,18 +372,17 @@ class SqlEngine:
     def _forget(self, old: Catalog, kept: Iterable[Catalog]) -> None:
         """Free what only this catalog needs. Its plans and its objects can refer to it, and so keep megabytes."""
         old.derived.pop(CatalogObjects, None)
-        is_last = all(each.generation != old.generation for each in kept)
+        is_last = all(each.basis != old.basis for each in kept)
 
         def is_dead(key: _PlannedKey | _PreparedKey, made: _Planned | PreparedStatement) -> bool:
-            return key[3] == old.generation and key[2] == old.database and (is_last or made.only_for == old.version)
+            return key[3] == old.basis and (is_last or made.reliance.version == old.version)
 
         self._planned.remove(is_dead)
         self._prepared.remove(is_dead)
 
 
 def _is_valid(made: _Planned | PreparedStatement, catalog: Catalog, source: ReadView | Transaction) -> bool:
-    """For a plan of the catalog's generation."""
-    return made.only_for in (None, catalog.version) and made.assumptions.still_hold(source)
+    return made.reliance.holds_in(catalog) and made.assumptions.still_hold(source)
 
 
 def _prepare_of(parsed: ParsedStatement) -> ast.Prepare:
@@ -470,7 +467,7 @@ class _Planned(Frozen):
         export, insert_all, uses_routines: see `Builder`.
         writes: whether it locks rows, or calls a function that can write, perhaps through a view.
         intents: see `LockNotes`.
-        only_for: the version of the catalog for which it was made; None if it suits the whole `Catalog.generation`.
+        reliance: the catalogs in which it is valid.
         column_types: for a statement inside a routine, the types of `columns`.
     """
 
@@ -487,7 +484,7 @@ class _Planned(Frozen):
     uses_routines: bool
     writes: bool
     intents: Locks
-    only_for: CatalogVersion | None
+    reliance: Reliance
     column_types: tuple[SqlType, ...]
 
 
@@ -525,7 +522,8 @@ def _plan(
     tables = TableNames(catalog)
     tables.may_name_ctid = "ctid" in parsed.text.lower() and not isinstance(parsed.ast, ast.CreateView)
     calls: list[tuple[Routine, ast.FunctionCall]] = []
-    token = CALLED.set(calls)
+    searched: set[RelationKey] = set()
+    token, searching = CALLED.set(calls), SEARCHED.set(searched)
     try:
         bound = with_computed_paths(Planner(tables, parameters).statement(parsed.ast))
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
@@ -571,6 +569,7 @@ def _plan(
         raise
     finally:
         CALLED.reset(token)
+        SEARCHED.reset(searching)
     database = catalog.database
     views = tuple((table_record_key(view.key, database), encode_view(view)) for view in tables.used_views.values())
     assumptions = Assumptions(knowledge.rows if knowledge.is_used else (), source)
@@ -595,17 +594,9 @@ def _plan(
         uses_routines=builder.uses_routines,
         writes=writes and not only_explains,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
-        only_for=catalog.version if builder.uses_routines or _may_use_temporary(parsed, tables) else None,
+        reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=builder.uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)) if parameters.variables else (),
     )
-
-
-def _may_use_temporary(parsed: ParsedStatement, tables: TableNames) -> bool:
-    """Whether a plan without routines can depend on a temporary object, or on its absence."""
-    if not isinstance(parsed.ast, ast.Query | ast.Insert | ast.Update | ast.Delete) or len(parsed.text) > LONG_BYTES:
-        return True
-    lowered, schemas = parsed.text.lower(), (*search_path(), *map(schema_of, (*tables.used, *tables.used_views)))
-    return TEMPORARY in lowered or "u&" in lowered or any(map(is_temporary, schemas))
 
 
 def _by_shares(general: Execute, bound: plan.Plan, knowledge: Knowledge, variant: _Variant) -> Execute:
@@ -734,7 +725,7 @@ class PreparedStatement:
         needs: the privileges that it needs.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
-        only_for: see `_Planned`.
+        reliance: see `_Planned`.
         table_ids: the ids of the tables that it uses.
         uses_routines: whether it calls user-defined functions or fires triggers, which can use other tables.
     """
@@ -754,7 +745,7 @@ class PreparedStatement:
         "is_read_only",
         "needs",
         "needs_literals",
-        "only_for",
+        "reliance",
         "table_ids",
         "uses_routines",
     )
@@ -772,7 +763,7 @@ class PreparedStatement:
         self.is_read_only = is_read_only and not planned.writes
         self.uses_routines = planned.uses_routines
         self.needs = planned.needs
-        self.assumptions, self.only_for = planned.assumptions, planned.only_for
+        self.assumptions, self.reliance = planned.assumptions, planned.reliance
         self.needs_literals = planned.needs_literals
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
         self._tables = planned.tables

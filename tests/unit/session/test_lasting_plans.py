@@ -28,6 +28,7 @@ def run(session, script):
     [
         "CREATE TEMPORARY TABLE t (b TEXT); TRUNCATE t",
         "TRUNCATE t",
+        "CREATE TABLE u (a serial); CREATE VIEW v AS TABLE t; ALTER TABLE u ADD b text; DROP TABLE u",
         "CREATE FUNCTION pg_temp.f() RETURNS INTEGER LANGUAGE sql RETURN 1",
         "SET database = d; CREATE TABLE t (b TEXT); DROP TABLE t",
     ],
@@ -70,3 +71,35 @@ def test_privileges_can_be_lost_from_another_database(sessions) -> None:
     run(other, "SET database = d; REVOKE guest FROM member")
     with pytest.raises(InsufficientPrivilegeError):
         mine.execute(QUERY)
+
+
+@pytest.mark.parametrize(
+    ("sql", "change", "rows"),
+    [
+        ("TABLE t", "CREATE TABLE s.t AS SELECT 2", [(2,)]),
+        ("TABLE t", "CREATE VIEW s.t AS SELECT 2", [(2,)]),
+        ("TABLE v", "CREATE OR REPLACE VIEW w AS SELECT a + 1 AS a FROM t", [(2,)]),
+        ("TABLE v", "ALTER TABLE t RENAME TO old; CREATE TABLE t AS SELECT 2 AS a", [(1,)]),
+        ("SELECT count(*) FROM pg_am", "CREATE TABLE pg_am ()", [(0,)]),
+        ("SELECT to_json(json_populate_record(NULL::t, '{}'))::text", "ALTER TABLE t RENAME a TO b", [('{"b":null}',)]),
+        ("SELECT 'q'::regclass::text", "ALTER SEQUENCE q SET SCHEMA s", [("q",)]),
+        ("SELECT last_value FROM q", "ALTER SEQUENCE q RESTART 7", [(7,)]),
+        ("INSERT INTO v DEFAULT VALUES RETURNING a", "ALTER TABLE t ALTER a SET DEFAULT 5", [(5,)]),
+        ("SELECT count(*) FROM p", "CREATE TABLE p1 PARTITION OF p DEFAULT; INSERT INTO p VALUES (1)", [(1,)]),
+        ("SELECT enum_last(NULL::e)::text", "ALTER TYPE e ADD VALUE 'b'", [("b",)]),
+    ],
+)
+def test_a_plan_follows_what_it_has_looked_up(sessions, sql, change, rows) -> None:
+    mine, other = sessions
+    run(other, "CREATE SCHEMA s; CREATE VIEW w AS TABLE t; CREATE VIEW v AS TABLE w; CREATE SEQUENCE q")
+    run(other, "CREATE TYPE e AS ENUM ('a'); CREATE TABLE p (a integer) PARTITION BY LIST (a)")
+    run(mine, f"SET search_path = s, public; {sql}")
+    run(other, change)
+    assert mine.execute(sql) == rows
+
+
+def test_a_plan_of_a_transaction_ends_with_its_changes(sessions) -> None:
+    mine, other = sessions
+    assert run(mine, f"BEGIN; ALTER TABLE t ADD b integer DEFAULT 2; {QUERY}") == [(1, 2)]
+    assert other.execute(QUERY) == [(1,)]
+    assert run(mine, f"{QUERY}; ROLLBACK; {QUERY}") == [(1,)]

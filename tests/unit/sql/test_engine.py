@@ -101,13 +101,13 @@ def test_a_plan_serves_all_values_of_one_type(database: SqlDatabase) -> None:
     assert first.is_read_only
 
 
-def test_a_plan_serves_as_long_as_the_catalog_is_the_same(database: SqlDatabase) -> None:
+def test_a_plan_serves_as_long_as_its_table_is_the_same(database: SqlDatabase) -> None:
     engine = database.engine
     parsed = engine.parse("SELECT * FROM t")
     first = engine.prepare(parsed, database.view)
     database.execute("DELETE FROM t WHERE id = 1")
     assert engine.prepare(parsed, database.view) is first
-    database.execute("CREATE TABLE u ()")
+    database.execute("ALTER TABLE t ADD extra INTEGER")
     assert engine.prepare(parsed, database.view) is not first
     database.execute("DROP TABLE t")
     with pytest.raises(UndefinedTableError):

@@ -86,7 +86,7 @@ def test_a_plan_is_kept_while_its_tables_are_about_the_same() -> None:
     insert(database, "a", 3_000, 15_000)
     second = database.engine.prepare(parsed, database.view)
     assert second is not first
-    database.execute("CREATE TABLE new ()")
+    database.execute("ALTER TABLE a ADD c INTEGER")
     assert database.engine.prepare(parsed, database.view) is not second
 
 

@@ -76,6 +76,9 @@ _STAND_INS: Final = {
 _TYPES: Final[ContextVar[Catalog]] = ContextVar("catalog with the types of the statement")
 _TYPES_OF_TABLE: Final[ContextVar[list[UserType]]] = ContextVar("see types_of")
 
+SEARCHED: Final[ContextVar[set[RelationKey]]] = ContextVar("keys that a plan has searched for")
+"""While a statement is planned: the keys under which its names were looked up, with or without success."""
+
 
 class TableNames:
     """Finds the tables and views of one statement, and records them.
@@ -165,13 +168,10 @@ class TableNames:
         """
         bound = self.bound(name)
         if bound is not None:
-            return bound.table
+            return _searched([bound.table])[0]
         self._check_database(name)
-        if name.schema is not None:
-            return relation_key(real_schema(name.schema), name.name)
-        is_there = exists or self._is_table_or_view
-        keys = [relation_key(schema, name.name) for schema in self.path or ("",)]
-        return next(filter(is_there, keys), keys[0])
+        keys = _keys_of(name, self.path or ("",))
+        return keys[0] if len(keys) == 1 else next(filter(exists or self._is_table_or_view, keys), keys[0])
 
     def _check_database(self, name: ast.TableName) -> None:
         """Raises `FeatureNotSupportedError` if the name has a database that is not the current one."""
@@ -482,10 +482,20 @@ def _row_type(name: ast.TypeName) -> SqlType | None:
 
 
 def _table_named(name: ast.TypeName) -> Table | None:
-    tables, schemas = current_catalog().tables, search_path() if name.schema is None else (real_schema(name.schema),)
-    return next(
-        (table for each in schemas if (table := tables.get(relation_key(each, name.name))) and table.columns), None
-    )
+    found = map(current_catalog().tables.get, _keys_of(name, search_path()))
+    return next((table for table in found if table and table.columns), None)
+
+
+def _keys_of(name: ast.TableName | ast.TypeName, path: SearchPath) -> list[RelationKey]:
+    """The keys that a relation with this name can have."""
+    schemas = path if name.schema is None else (real_schema(name.schema),)
+    return _searched([relation_key(schema, name.name) for schema in schemas])
+
+
+def _searched(keys: list[RelationKey]) -> list[RelationKey]:
+    if (searched := SEARCHED.get(None)) is not None:
+        searched.update(keys)
+    return keys
 
 
 def resolve_type(name: ast.TypeName) -> SqlType:

@@ -76,7 +76,7 @@ class Needs:
 
     Attributes:
         met_by: the identities that are known to have them. This holds for the life of the plan, which belongs to one
-            generation of the catalog.
+            `Catalog.basis`.
     """
 
     all: abc.Sequence[Need]
