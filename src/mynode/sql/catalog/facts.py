@@ -30,6 +30,7 @@ from mynode.sql.catalog.definitions import (
 )
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID, CatalogObjects, Relation
 from mynode.sql.catalog.privilege_functions import has_any_privilege
+from mynode.sql.catalog.relation_tables import comments_on
 from mynode.sql.catalog.row_types import row_type_with
 from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
 from mynode.sql.catalog.tables import system_rows, system_rows_with
@@ -334,6 +335,9 @@ class CatalogFacts:
     def comment(self, oid: int, catalog: str | None, part: int) -> str | None:
         if catalog == "pg_largeobject" and self._objects.catalog.internal_tables:
             return large_objects.comment_on(oid, self._objects.catalog, self._transaction)
+        if catalog == "pg_class":
+            relation = self._objects.relation_with(oid)
+            return None if relation is None else comments_on(relation).get(part)
         owner = None if catalog is None else self._objects.relation(None, catalog)
         if catalog is not None and owner is None:
             return None

@@ -279,16 +279,18 @@ def _referenced(of: PrimaryKey | Index | ForeignKey | Check, objects: CatalogObj
 # --- comments --------------------------------------------------------------------------------------------------------
 
 
+def comments_on(relation: Relation) -> dict[int, str]:
+    """The comments on the relation's columns by their numbers, and its own at 0."""
+    of = relation.index or relation.of
+    own = {} if isinstance(of, SystemTable) or of.comment is None else {0: of.comment}
+    columns = of.columns if isinstance(of, Table | View) else ()
+    return own | {number: column.comment for number, column in enumerate(columns, 1) if column.comment}
+
+
 def _comments(objects: CatalogObjects) -> Iterator[Row]:
     for relation in objects.relations.values():
         pause_if_due()
-        of = relation.index or relation.of
-        if isinstance(of, SystemTable):
-            continue
-        if of.comment is not None:
-            yield relation.oid, CLASS_OID, 0, of.comment
-        comments = [column.comment for column in of.columns] if isinstance(of, Table | View) else []
-        yield from ((relation.oid, CLASS_OID, number, text) for number, text in enumerate(comments, 1) if text)
+        yield from ((relation.oid, CLASS_OID, number, text) for number, text in comments_on(relation).items())
     for oid, (_, _, check) in domain_checks(objects).items():
         if check.comment is not None:
             yield oid, CONSTRAINT_OID, 0, check.comment

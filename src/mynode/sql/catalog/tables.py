@@ -27,7 +27,6 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.access_tables import ACCESS_TABLES
 from mynode.sql.catalog.activity import ACTIVITY_TABLES
-from mynode.sql.catalog.dependency_tables import DEPENDENCY_TABLES
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.objects import CatalogObjects
@@ -44,8 +43,9 @@ from mynode.values.time_zones import zone_names
 from mynode.values.types import Row, Value
 
 if TYPE_CHECKING:
-    from mynode.sql.catalog import information_schema
+    from mynode.sql.catalog import dependency_tables, information_schema
 else:
+    dependency_tables = LateModule("mynode.sql.catalog.dependency_tables", "pg_depend and pg_rewrite")
     information_schema = LateModule("mynode.sql.catalog.information_schema", "information_schema")
 
 STATEMENTS_TABLE: Final = "pg_catalog.pg_stat_statements"
@@ -62,7 +62,6 @@ LIVE_TABLES: Final = frozenset(
 _FILLINGS: Final = {
     **FIXED_TABLES,
     **RELATION_TABLES,
-    **DEPENDENCY_TABLES,
     **ACCESS_TABLES,
     **STATISTICS_TABLES,
 }
@@ -114,6 +113,8 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
 
 def filling_of(name: str) -> Filling | None:
     """The rows of a system table, apart from those that routines, partitions, policies and extensions add."""
+    if name in ("pg_catalog.pg_depend", "pg_catalog.pg_rewrite"):
+        return dependency_tables.DEPENDENCY_TABLES[name]
     if name in _FILLINGS or name.startswith(PG_CATALOG):
         return _FILLINGS.get(name)
     return information_schema.INFORMATION_TABLES.get(name)
