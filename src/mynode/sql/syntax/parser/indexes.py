@@ -54,6 +54,9 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
     nulls_are_equal = parse_nulls(cursor)
     if cursor.accept("WITH"):
         skip_storage_parameters(cursor, _STORAGE_PARAMETERS)
+    if cursor.token.value == "tablespace" and cursor.following.value == "pg_default":
+        cursor.advance()
+        cursor.advance()
     if cursor.token.value == "tablespace":
         raise cursor.unsupported("TABLESPACE of an index is")
     where = parse_stored_expression(cursor) if cursor.accept("WHERE") else None
