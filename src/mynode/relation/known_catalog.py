@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Final
 
 from mynode.base.ids import Version
@@ -20,7 +20,7 @@ class KnownCatalogs:
     """The last catalogs of a database that statements used.
 
     Args:
-        forget: is called with a catalog that is no longer kept, and with those that still are.
+        forget: is called with a catalog that is no longer kept.
 
     Attributes:
         catalog: the last committed one.
@@ -29,9 +29,7 @@ class KnownCatalogs:
 
     __slots__ = ("_forget", "_recent", "catalog", "checked_at")
 
-    def __init__(
-        self, view: ReadView, database: DatabaseId, forget: Callable[[Catalog, Iterable[Catalog]], None]
-    ) -> None:
+    def __init__(self, view: ReadView, database: DatabaseId, forget: Callable[[Catalog], None]) -> None:
         self.catalog = Catalog.load(view, database)
         self.checked_at: Version = view.version
         self._recent: list[tuple[object, Catalog]] = [(self.catalog.version, self.catalog)]
@@ -48,11 +46,14 @@ class KnownCatalogs:
         """The catalog of the transaction's view, with its own changes."""
         return self._used((committed.version, transaction.writes.chunk(CATALOG, CATALOG_END)), transaction)
 
+    def all(self) -> list[Catalog]:
+        """The catalogs that are kept."""
+        return [each for _, each in self._recent]
+
     def _used(self, state: object, source: ReadView | Transaction) -> Catalog:
         found = next((each for known, each in reversed(self._recent) if known == state), None)
         found = found or Catalog.load(source, self.catalog.database, like=self.catalog)
         recent = self._recent = [*(each for each in self._recent if each[1] is not found), (state, found)]
         if len(recent) > _KEPT:
-            _, oldest = recent.pop(1 if recent[0][1] is self.catalog else 0)
-            self._forget(oldest, [each for _, each in recent])
+            self._forget(recent.pop(1 if recent[0][1] is self.catalog else 0)[1])
         return found

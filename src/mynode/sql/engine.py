@@ -45,7 +45,7 @@ from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.locks import Locks
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import Catalog, changes_catalog, read_catalog
+from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
 from mynode.relation.counters import NumberPool, Numbers
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
@@ -111,6 +111,8 @@ _PreparedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, int, ValueTypes
 """Like `_PlannedKey`, plus the Python types of the parameter values."""
 _Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 
+_FORGOTTEN_AT_ONCE: Final = 16
+"""Searching all plans for those of old catalogs takes half a millisecond."""
 _READ_ONLY: Final = (
     ast.Query,
     ast.Explain,
@@ -163,6 +165,7 @@ class SqlEngine:
         """By the key of a shape: its first text, until a second one comes."""
         self._planning = SingleFlight()
         self._catalogs: dict[DatabaseId, KnownCatalogs] = {}
+        self._forgotten: set[tuple[int, CatalogVersion]] = set()
         self.numbers = NumberPool()
 
     # --- the steps ----------------------------------------------------------------------------------------------------
@@ -369,16 +372,21 @@ class SqlEngine:
             known.check(source)
         return known.catalog
 
-    def _forget(self, old: Catalog, kept: Iterable[Catalog]) -> None:
+    def _forget(self, old: Catalog) -> None:
         """Free what only this catalog needs. Its plans and its objects can refer to it, and so keep megabytes."""
         old.derived.pop(CatalogObjects, None)
-        is_last = all(each.basis != old.basis for each in kept)
+        gone = self._forgotten
+        gone.add((old.basis, old.version))
+        if len(gone) < _FORGOTTEN_AT_ONCE:
+            return
+        bases = {each.basis for known in self._catalogs.values() for each in known.all()}
 
         def is_dead(key: _PlannedKey | _PreparedKey, made: _Planned | PreparedStatement) -> bool:
-            return key[3] == old.basis and (is_last or made.reliance.version == old.version)
+            return key[3] not in bases or (key[3], made.reliance.version) in gone
 
         self._planned.remove(is_dead)
         self._prepared.remove(is_dead)
+        gone.clear()
 
 
 def _is_valid(made: _Planned | PreparedStatement, catalog: Catalog, source: ReadView | Transaction) -> bool:

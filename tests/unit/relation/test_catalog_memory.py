@@ -87,10 +87,10 @@ def test_plans_do_not_keep_old_catalogs() -> None:
     session = database.session()
     session.execute("CREATE TYPE mood AS ENUM ('ok')")
     session.execute("CREATE TABLE t (m mood DEFAULT 'ok'::mood)")
-    for number in range(20):
+    for number in range(60):
         session.execute(f"ALTER TABLE t ADD c{number} integer")
     memory = database.engine.catalog(database.machine.view()).memory
-    assert sum(type(each) is Catalog for each in gc.get_referrers(memory)) <= 5
+    assert sum(type(each) is Catalog for each in gc.get_referrers(memory)) <= 21
 
 
 def test_transactions_that_change_the_schema_keep_their_plans(monkeypatch) -> None:

@@ -20,6 +20,7 @@ from mynode.relation.schema import (
     Sequence,
     Table,
     View,
+    ViewColumn,
 )
 from mynode.sql.binding.index_expressions import column_names, column_types
 from mynode.sql.binding.privileges import access_of
@@ -281,9 +282,13 @@ def _referenced(of: PrimaryKey | Index | ForeignKey | Check, objects: CatalogObj
 
 def comments_on(relation: Relation) -> dict[int, str]:
     """The comments on the relation's columns by their numbers, and its own at 0."""
-    of = relation.index or relation.of
-    own = {} if isinstance(of, SystemTable) or of.comment is None else {0: of.comment}
-    columns = of.columns if isinstance(of, Table | View) else ()
+    of, index = relation.of, relation.index
+    if isinstance(of, SystemTable):
+        return {}
+    if index is not None:
+        return {} if index.comment is None else {0: index.comment}
+    own = {} if of.comment is None else {0: of.comment}
+    columns: abc.Sequence[Column | ViewColumn] = () if isinstance(of, Sequence) else of.columns
     return own | {number: column.comment for number, column in enumerate(columns, 1) if column.comment}
 
 
