@@ -13,9 +13,9 @@ from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_ROW_LOCKS, MAX_UNDO_BYTES, MAX_WRITES_BYTES, SPILLED_WRITES_BYTES, UNSTAGED_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ProgramLimitExceededError
+from mynode.mvcc import spill as spilling
 from mynode.mvcc.chunks import Part, WriteChunk, bytes_of, in_parts, is_ascending, merged
 from mynode.mvcc.keyspace import COUNTERS, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, is_of_table
-from mynode.mvcc.spill import Run, Spill
 
 Write: TypeAlias = tuple[bytes, bytes | None]
 """A key and its new value; None deletes."""
@@ -67,7 +67,7 @@ class WriteSet:
     def __init__(self) -> None:
         self.files: TemporaryFiles | None = None
         self.values: dict[bytes, bytes | None] = {}
-        self.spill: Spill | None = None
+        self.spill: spilling.Spill | None = None
         self._size_bytes = self._undo_bytes = 0
         self.room_bytes = self._full_bytes = SPILLED_WRITES_BYTES
         """Beyond this size, `put` has more to do."""
@@ -178,7 +178,7 @@ class WriteSet:
         self._size_bytes += size_bytes
         self.values.update(zip(keys, values, strict=True))
 
-    def _can_append(self, spill: Spill, keys: Sequence[bytes]) -> bool:
+    def _can_append(self, spill: spilling.Spill, keys: Sequence[bytes]) -> bool:
         """Whether the keys can go to the file at once, because they need no sorting and replace nothing."""
         is_next = len(keys) >= _FEWEST_APPENDED and spill.is_beyond(keys[0]) and is_ascending(keys)
         return is_next and self._lacks_all(keys)
@@ -207,11 +207,11 @@ class WriteSet:
 
     def _spill(self, files: TemporaryFiles) -> None:
         """Move the writes of tables to the file: a run for each savepoint. If this raises, nothing has changed."""
-        spill = self.spill or Spill(files)
+        spill = self.spill or spilling.Spill(files)
         values, keys = self.values, _sorted(self.values)
         first, end = bisect_left(keys, ROWS), bisect_left(keys, COUNTERS)
         others, keys = {key: values[key] for key in keys[:first] + keys[end:]}, keys[first:end]
-        count, runs = len(keys), list[tuple[int, Run]]()
+        count, runs = len(keys), list[tuple[int, spilling.Run]]()
         for savepoints in range(len(self._undo), -1, -1):
             undo = self._undo[savepoints - 1] if savepoints else None
             pause_if_due()
