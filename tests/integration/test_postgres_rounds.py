@@ -23,7 +23,7 @@ from mynode.embedded import open_embedded
 from mynode.postgres.rounds import Rounds
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.switchboard import Switchboard
-from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query, told
+from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query, run, told
 
 READY = b"Z\0\0\0\5"
 ASK_FOR_TLS = pack("!ii", 8, 80_877_103)
@@ -379,6 +379,9 @@ async def test_what_drivers_send_needs_no_task(tmp_path: Path, monkeypatch: pyte
         execute("1", statement="s1") + CLOSE_PORTAL + SYNC,  # SQLx
         closed("s1") + prepared("SELECT v FROM t WHERE id = $1"),  # tokio-postgres
         limited("COMMIT", 1),  # JDBC
+        query("SELECT pg_advisory_unlock_all();\nCLOSE ALL;\nUNLISTEN *;\nRESET ALL;"),  # asyncpg's pool
+        run("UPDATE t SET v = 'b' WHERE id = 1", "SELECT v FROM t WHERE id = 1") + SYNC,  # a batch of pgx
+        unnamed("SELECT v FROM t WHERE id = $1", "1") * 3,  # postgres.js, when all its connections are busy
     ]
     async with connected(tmp_path, lends=True) as (_, client):
         await answer(client, query("CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'a')"))

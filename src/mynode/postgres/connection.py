@@ -12,10 +12,9 @@ After an error in the extended protocol, all requests up to the client's next `S
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Sequence
-from functools import lru_cache, partial
-from itertools import repeat
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
 from typing import Final, assert_never
 
 import structlog
@@ -29,7 +28,6 @@ from mynode.base.sql_errors import (
     DuplicatePreparedStatementError,
     InvalidCursorNameError,
     InvalidStatementNameError,
-    SqlError,
     SqlSyntaxError,
 )
 from mynode.postgres import copying, function_calls, replies
@@ -57,10 +55,11 @@ from mynode.postgres.requests import (
     Terminate,
 )
 from mynode.postgres.rounds import Rounds
+from mynode.postgres.series import Located, Series, checked_statements
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.postgres.statements import FORGETS, Description, Statement, is_copy
 from mynode.postgres.switchboard import Line, Switchboard
-from mynode.session.api import Completion, ErrorInfo, TransactionStatus, Value
+from mynode.session.api import Completion, ErrorInfo, StatementRequest, TransactionStatus, Value
 from mynode.session.settings import SPELLINGS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted
@@ -72,11 +71,9 @@ log = structlog.get_logger(__name__)
 _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 """After these errors, the connection ends."""
 _COUNTED_BYTES: Final = 128 * KIB
-_REMEMBERED_CHARS: Final = 256
 _CURSOR: Final = Statement("SELECT 1")
 """Stands for the query of an SQL cursor, which is already open."""
 _OF_UNNAMED_PORTAL: Final = (Execute("", 0), Execute("", 1), Describe(True, ""))
-_TRACE_PARENT: Final = re.compile(r"traceparent='[-0-9a-f]{55}'")
 
 
 class PostgresConnection:
@@ -235,7 +232,9 @@ class PostgresConnection:
                 may_lend = True
             else:
                 break
-            if session.is_running and not session.is_describing:
+            if rounds.series is not None:
+                await self._finish_series(rounds.series)
+            elif session.is_running and not session.is_describing:
                 await self._finish_round()
         self._had_rounds = rounds.statement is not None
         if (portal := rounds.take_portal()) is not None:
@@ -247,16 +246,14 @@ class PostgresConnection:
         if (request := self._rounds.request(bytes(data))) is None:
             self._exchange.put_back(data)
             return False
-        if isinstance(request, bytes):
-            self._exchange.replies += request
-        else:
+        while isinstance(request, StatementRequest):
             self._session.connection.submit((request,))
             reply = await self._session.unchecked_reply()
             if (answer := self._rounds.answer(reply)) is None:
                 self._session.put_back(reply)
-            else:
-                self._exchange.replies += answer
-        if unread := self._rounds.take_preparation() + self._rounds.rest:
+            request = self._rounds.go_on() if answer == b"" else answer
+        self._exchange.replies += request or b""
+        if unread := self._rounds.take_unread() + self._rounds.rest:
             self._exchange.put_back(unread)
         return True
 
@@ -269,7 +266,7 @@ class PostgresConnection:
             exchange.recall = None
         if line.reply is not None:
             self._session.put_back(line.reply)
-        if unread := self._rounds.take_preparation() + line.received:
+        if unread := self._rounds.take_unread() + line.received:
             exchange.put_back(unread)
         await line.stream.flush()
 
@@ -277,22 +274,45 @@ class PostgresConnection:
         portal = self._rounds.take_portal() or unreachable("a round is running")
         self._exchange.replies += self._rounds.before
         try:
-            await self._runner.finish(portal, self._rounds.max_rows, is_simple=self._rounds.is_simple)
+            with _errors_after(self._rounds.offset):
+                await self._runner.finish(portal, self._rounds.max_rows, is_simple=self._rounds.is_simple)
         except (MyNodeError, StatementFailed) as error:
             if isinstance(error, _ENDS):
                 raise
-            moved = error.moved(self._rounds.offset) if isinstance(error, StatementFailed) else error
-            await self._fail(moved, is_simple=True)
+            await self._fail(error, is_simple=True)
             self._keep_unnamed(portal, is_closed=False)
         else:
             self._exchange.replies += self._rounds.after
             self._ready()
             self._keep_unnamed(portal, is_closed=bool(self._rounds.after))
 
+    async def _finish_series(self, series: Series) -> None:
+        """Answer its running statement. The others of a `Query` follow here; any other requests are read again."""
+        rounds, session = self._rounds, self._session
+        portal, rounds.series, self._is_ready = rounds.take_portal(), None, False
+        self._exchange.replies += series.replies
+        try:
+            if session.is_running and series.is_implicit:
+                completion = (await session.final_reply()).completion
+                self._exchange.replies += b"".join(map(replies.notice, completion.notices if completion else ()))
+            elif session.is_running and portal is not None:
+                self._exchange.replies += rounds.before
+                with _errors_after(rounds.offset):
+                    await self._runner.finish(portal, rounds.max_rows, is_simple=series.is_simple)
+                self._exchange.replies += rounds.after
+            if series.is_simple:
+                await self._run_all(series.statements)
+        except (MyNodeError, StatementFailed) as error:
+            if isinstance(error, _ENDS):
+                raise
+            await self._fail(error, is_simple=series.is_simple)
+        if portal is not None:
+            self._keep_unnamed(portal, is_closed=bool(rounds.after))
+
     def _keep_unnamed(self, portal: Portal, *, is_closed: bool) -> None:
         """In a transaction, the portal of a round outlasts it."""
         self._portals.clear()
-        if self._session.status is not TransactionStatus.IDLE and not (is_closed or self._rounds.is_simple):
+        if self._session.is_in_transaction and not (is_closed or self._rounds.is_simple):
             self._portals[""] = portal
 
     # --- the simple protocol -----------------------------------------------------------------------------------------
@@ -300,15 +320,15 @@ class PostgresConnection:
     async def _query(self, sql: str) -> None:
         await self._close("", is_portal=True)
         self._statements.pop("", None)
-        check = _remembered_statements if len(sql) <= _REMEMBERED_CHARS else _checked_statements
-        statements = await in_turns(len(sql), partial(check, sql))
+        statements = await in_turns(len(sql), partial(checked_statements, sql))
         if not statements:
             self._exchange.replies += replies.EMPTY_QUERY
+        await self._run_all(statements)
+
+    async def _run_all(self, statements: Sequence[Located]) -> None:
         for number, (offset, text) in enumerate(statements, 1):
-            try:
+            with _errors_after(offset):
                 await self._run(text, is_last=number == len(statements))
-            except StatementFailed as failed:
-                raise failed.moved(offset) from None
         for notice in await self._session.end_implicit(commits=True):
             self._exchange.replies += replies.notice(notice)
         self._ready()
@@ -487,33 +507,13 @@ class PostgresConnection:
         self._ready()
 
 
-def _checked_statements(sql: str) -> Sequence[tuple[int, str]]:
-    """The statements of a text, each with the number of characters before it.
-
-    Raises `StatementFailed` if one of them has a syntax error: then none of them may run.
-    """
-    statements = _with_trace_comment(sql, locate_statements(sql))
-    if len(statements) > 1:
-        for offset, text in statements:
-            try:
-                parse(text)
-            except SqlError as error:
-                raise StatementFailed(ErrorInfo.of(error)).moved(offset) from error
-    return statements
-
-
-_remembered_statements: Final = lru_cache(64)(_checked_statements)
-"""Connection pools send the same text each time they take a connection back."""
-
-
-def _with_trace_comment(sql: str, statements: list[tuple[int, str]]) -> list[tuple[int, str]]:
-    """The statements, each with the `traceparent` of a comment that stands before, between or after them."""
-    if "traceparent=" not in sql:
-        return statements
-    starts = [*(offset for offset, _ in statements), len(sql)]
-    ends = [0, *(offset + len(text) for offset, text in statements)]
-    found = next(filter(None, map(_TRACE_PARENT.search, repeat(sql), ends, starts)), None)
-    return statements if found is None else [(offset, f"{text} /*{found[0]}*/") for offset, text in statements]
+@contextmanager
+def _errors_after(offset: int) -> Iterator[None]:
+    """For a statement that begins after this many characters of its text."""
+    try:
+        yield
+    except StatementFailed as failed:
+        raise failed.moved(offset) from None
 
 
 def _decoded(decode: Callable[[bytes], Value], data: bytes | None) -> Value:

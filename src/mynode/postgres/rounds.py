@@ -10,6 +10,8 @@
 | the same, but Bind follows at once as the next round | postgres.js                                  |
 | Query without a statement                            | a pool's test of the connection              |
 | Close of a statement and Sync, or DEALLOCATE         | tokio-postgres and PDO, after each run       |
+| several rounds, without waiting in between           | postgres.js, when all connections are busy   |
+| a few statements, see `postgres.series`              | asyncpg's pool                               |
 
 This module never reports an error and never waits: it declines whatever is unusual, and `PostgresConnection` then does
 the work.
@@ -34,6 +36,7 @@ from mynode.postgres.formats import shape
 from mynode.postgres.portals import Portal, is_suspended
 from mynode.postgres.replies import message
 from mynode.postgres.requests import Parse, whole_requests
+from mynode.postgres.series import SYNC, Series, series_of_query, up_to_sync
 from mynode.postgres.session import PostgresSession
 from mynode.postgres.statements import Statement, is_ordinary
 from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, StatementRequest, TransactionStatus
@@ -43,7 +46,6 @@ from mynode.values.types import SqlType
 
 _BIND, _CLOSE, _PARSE, _QUERY = b"BCPQ"
 _INT32: Final = Struct("!i").unpack_from
-_SYNC: Final = message(b"S")
 _FLUSH: Final = message(b"H")
 _PINGS: Final = tuple(message(b"Q", text + b"\0") for text in (b"", b";", b"-- ping"))
 _DEALLOCATE: Final = re.compile(r"(?i:deallocate) ([a-z_]{1,30}[0-9][a-z_0-9]{0,30})")
@@ -78,11 +80,12 @@ class Rounds:
     Attributes:
         statement: that of the last round that has run one; None before the first, and after `take_portal`.
         rest: the bytes after the last round.
+        series: that of the last round, until all its statements are answered.
     """
 
     __slots__ = (
         "_codec", "_keep", "_offset", "_outcome", "_preparation", "_query", "_session", "_statements", "_values",
-        "rest", "statement",
+        "rest", "series", "statement",
     )  # fmt: skip
 
     def __init__(
@@ -98,6 +101,7 @@ class Rounds:
         self._outcome: tuple[Completion, tuple[ColumnInfo, ...]] | None = None
         self.statement: Statement | None = None
         self.rest = b""
+        self.series: Series | None = None
 
     def request(self, data: bytes) -> StatementRequest | bytes | None:
         """If the bytes begin with a round, its request, which the caller must submit. Otherwise nothing changes.
@@ -109,16 +113,19 @@ class Rounds:
         try:
             kind = data[0]
             if kind == _BIND:
-                at = data.index(0, 6) + 1
-                statement = None if data[5] else self._statements.get(data[6 : at - 1].decode())
-                if statement is None:
-                    return None
-                return self._bind(statement, statement.shared or statement, data, at, replies.BOUND)
-            if kind == _QUERY:
-                return self._read_query(data)
-            return self._parse(data) if kind == _PARSE else self._close(data) if kind == _CLOSE else None
+                return self._bind_prepared(data) or self._split(data)
+            if kind == _PARSE:
+                return self._parse(data) or self._split(data)
+            return self._read_query(data) if kind == _QUERY else self._close(data) if kind == _CLOSE else None
         except _DECLINED:
             return None
+
+    def _bind_prepared(self, data: bytes) -> StatementRequest | None:
+        at = data.index(0, 6) + 1
+        statement = None if data[5] else self._statements.get(data[6 : at - 1].decode())
+        if statement is None:
+            return None
+        return self._bind(statement, statement.shared or statement, data, at, replies.BOUND)
 
     def _bind(
         self, statement: Statement, keeper: Statement, data: bytes, at: int, before: bytes
@@ -154,28 +161,34 @@ class Rounds:
 
     def _prepare(self, name_bytes: bytes, parse: bytes, following: bytes, data: bytes) -> StatementRequest | None:
         name, last = name_bytes[:-1].decode(), following.removeprefix(message(b"D", b"S" + name_bytes))
-        rest = b"" if last in (_SYNC, _FLUSH) else last
+        rest = b"" if last in (SYNC, _FLUSH) else last
         if not last or rest[:1] not in (b"", b"B") or (name and name in self._statements):
             return None
         if (shared := _parsed(parse)) is None:
             return None
-        self._preparation = _Preparation(name, parse, last != following, last == _SYNC, data.removesuffix(rest))
+        self._preparation = _Preparation(name, parse, last != following, last == SYNC, data.removesuffix(rest))
         self.rest = rest
         return self._session.description_request(shared.sql, shared.declared_types)
 
     def _read_query(self, data: bytes) -> StatementRequest | bytes | None:
         if (end := _INT32(data, 1)[0]) != data.index(0, 5):
             return None
-        if (located := _only_statement(data[5:end].decode())) is None:
+        text, rest = data[5:end].decode(), data[end + 1 :]
+        if ";" in text.rstrip("; \n") and (series := series_of_query(text)) is not None:
+            return self._begin(series, rest)
+        if (located := _only_statement(text)) is None:
             return self._answered_query(replies.EMPTY_QUERY) if data in _PINGS else None
-        (offset, sql), rest = located, data[end + 1 :]
+        offset, sql = located
         if is_ordinary(sql) or (sql == "DISCARD ALL" and not any(self._statements)):  # as pools send it
-            self._offset = offset
-            self._statements.pop("", None)
-            return self._run(Statement(sql), self._query, (), rest)
+            return self._run_text(offset, sql, rest)
         if (found := _DEALLOCATE.fullmatch(sql)) is None or not self._forget(found[1], rest):
             return None
         return self._answered_query(replies.command_complete("DEALLOCATE"), rest)
+
+    def _run_text(self, offset: int, sql: str, rest: bytes) -> StatementRequest:
+        self._offset = offset
+        self._statements.pop("", None)
+        return self._run(Statement(sql), self._query, (), rest)
 
     def _answered_query(self, answer: bytes, rest: bytes = b"") -> bytes:
         """Like any `Query`, it ends the unnamed statement and portal."""
@@ -185,8 +198,8 @@ class Rounds:
 
     def _close(self, data: bytes) -> bytes | None:
         end = data.index(0, 6) + 1
-        is_round = data.startswith(message(b"C", b"S" + data[6:end]) + _SYNC)
-        if is_round and self._forget(data[6 : end - 1].decode(), data[end + len(_SYNC) :]):
+        is_round = data.startswith(message(b"C", b"S" + data[6:end]) + SYNC)
+        if is_round and self._forget(data[6 : end - 1].decode(), data[end + len(SYNC) :]):
             return replies.CLOSED + replies.ready(self._session.status)
         return None
 
@@ -199,12 +212,64 @@ class Rounds:
         self.rest = rest
         return True
 
+    def _split(self, data: bytes) -> StatementRequest | None:
+        if (found := up_to_sync(data)) is None:
+            return None
+        parts, rest = found
+        return self._begin(Series(parts=parts), rest) if rest or len(parts) > 1 else None
+
+    def _begin(self, series: Series, rest: bytes) -> StatementRequest | None:
+        if (request := self._next_of(series, rest)) is not None:
+            self.series, self.rest = series, rest
+        return request
+
+    def go_on(self) -> StatementRequest | None:
+        """The next request of the `series`. If None, the caller must run the rest of it."""
+        try:
+            return self._next_of(self.series or unreachable("a series has begun"), self.rest)
+        except _DECLINED:
+            return None
+
+    def _next_of(self, series: Series, rest: bytes) -> StatementRequest | None:
+        session, left = self._session, len(series.statements) + len(series.parts)
+        sql = "" if not left else series.statements[0][1] if series.is_simple else self._text_of(series.parts[0])
+        if left and (not is_ordinary(sql) or session.leaves_implicit(sql)):
+            return None
+        series.is_implicit = not left or session.begins_implicit(sql, is_last=left == 1)
+        if series.is_implicit:
+            self.statement = None if left else self.statement  # Its portal has ended with the last transaction.
+            return session.implicit_request()
+        if series.is_simple:
+            return self._run_text(*series.statements.popleft(), rest)
+        data = series.parts[0] + SYNC
+        if (request := self._bind_prepared(data) if data[0] == _BIND else self._parse(data)) is not None:
+            self.rest = rest
+            series.parts.popleft()
+        return request
+
+    def _text_of(self, part: bytes) -> str:
+        """The statement that a part of a series runs; empty if it is unknown, or the part gives something a name."""
+        if part[0] == _BIND:
+            statement = self._statements.get(part[6 : part.index(0, 6)].decode())
+        else:
+            end = 1 + _INT32(part, 1)[0]
+            is_bound = end <= SHORT_STATEMENT_CHARS and part[end + 5 : end + 7] == b"\0\0"
+            statement = _parsed(part[6:end]) if is_bound else None
+        return "" if statement is None or part[5] else statement.sql
+
     def answer(self, reply: StatementReply) -> bytes | None:
-        """All replies to the round, given the statement's first reply. If None, the session still expects it."""
+        """All replies to the round, given the statement's first reply. If None, the session still expects it.
+
+        They are empty if the caller must `go_on` first.
+        """
         if self._preparation is not None:
             return self._prepared(self._preparation, reply)
         completion, status, statement, codec = reply.completion, reply.transaction, self.statement, self._codec
-        if completion is None or completion.notices or status is None or statement is None:
+        if completion is None or completion.notices or status is None:
+            return None
+        if (series := self.series) is not None and series.is_implicit:
+            return self._add(series, b"") if self._session.accept(reply, status) else None
+        if statement is None:
             return None
         columns = reply.columns or ()
         if not columns and (reply.rows or completion.tag.startswith("SELECT")):
@@ -227,7 +292,16 @@ class Rounds:
         if codec.tells_columns:
             statement.known_columns = columns
         self._outcome = completion, columns
+        if series is not None:
+            return self._add(series, result + _ending(tag, codec.after, None))
         return result + _ending(tag, codec.after, status)
+
+    def _add(self, series: Series, answer: bytes) -> bytes:
+        series.replies += answer
+        if series.statements or series.parts or self._session.is_implicit:
+            return b""
+        self.series = None
+        return series.replies + replies.ready(self._session.status)
 
     def _prepared(self, preparation: _Preparation, reply: StatementReply) -> bytes | None:
         types, columns, status = reply.parameter_types, reply.columns or (), reply.transaction
@@ -246,11 +320,14 @@ class Rounds:
         answer = replies.PARSED + told if preparation.tells_types else replies.PARSED
         return answer + replies.ready(status) if preparation.has_sync else answer
 
-    def take_preparation(self) -> bytes:
-        """The requests of the last round, if it only prepares a statement and has not been answered.
+    def take_unread(self) -> bytes:
+        """The requests of the last round that the caller must read again, because it has not been answered.
 
-        The caller must read them again. `PostgresSession.describe` then finds the session's reply.
+        That is the rest of a `series`, or all of a round that only prepares a statement. For the latter,
+        `PostgresSession.describe` then finds the session's reply.
         """
+        if self.series is not None:
+            return self.series.unread
         preparation, self._preparation = self._preparation, None
         return b"" if preparation is None else preparation.data
 
@@ -318,5 +395,6 @@ def _described(parse: bytes, types: tuple[SqlType, ...], columns: tuple[ColumnIn
 
 
 @lru_cache(_ENDINGS_KEPT)
-def _ending(tag: str | None, after: bytes, status: TransactionStatus) -> bytes:
-    return (replies.SUSPENDED if tag is None else replies.command_complete(tag)) + after + replies.ready(status)
+def _ending(tag: str | None, after: bytes, status: TransactionStatus | None) -> bytes:
+    ready = b"" if status is None else replies.ready(status)
+    return (replies.SUSPENDED if tag is None else replies.command_complete(tag)) + after + ready

@@ -89,7 +89,7 @@ class PostgresSession:
     come in the same order.
 
     Invariants: statements after number `_answered`, up to `_sequence`, have no final reply yet. `_is_implicit` is true
-    only in an open transaction that the client has not begun.
+    only in an open transaction that the client has not begun, and while its BEGIN runs.
     """
 
     def __init__(self, sessions: SessionPort, user: str, random: Random, client_host: str = "") -> None:
@@ -337,6 +337,10 @@ class PostgresSession:
     async def run(self, sql: str) -> StatementReply:
         """Run a statement that returns no rows. Returns its final reply. Raises the errors of `next_reply`."""
         self.start(sql)
+        return await self.final_reply()
+
+    async def final_reply(self) -> StatementReply:
+        """That of the running statement. Raises the errors of `next_reply`."""
         while not (reply := await self.next_reply()).is_final:
             pass
         return reply
@@ -370,13 +374,25 @@ class PostgresSession:
         Args:
             is_last: whether the client waits after this statement.
         """
-        if self._is_implicit:
-            if first_word(sql) in _CONTROL:
-                return await self._leave_implicit(sql)
-        elif not is_last and self._status is TransactionStatus.IDLE and first_word(sql) not in _CONTROL:
+        if self.leaves_implicit(sql):
+            return await self._leave_implicit(sql)
+        if self.begins_implicit(sql, is_last=is_last):
             await self.run("BEGIN")
             self._is_implicit = True
         return False
+
+    def begins_implicit(self, sql: str, *, is_last: bool) -> bool:
+        """Whether an implicit transaction must begin before this statement."""
+        return not (is_last or self.is_in_transaction) and first_word(sql) not in _CONTROL
+
+    def leaves_implicit(self, sql: str) -> bool:
+        """Whether an implicit transaction is open, and this statement ends it or makes it the client's."""
+        return self._is_implicit and first_word(sql) in _CONTROL
+
+    def implicit_request(self) -> StatementRequest:
+        """Like `request`, for the COMMIT of the implicit transaction, or for its BEGIN if there is none."""
+        self._is_implicit = not self._is_implicit
+        return self.request("BEGIN" if self._is_implicit else "COMMIT", (), (), (), (), 0)
 
     async def _leave_implicit(self, sql: str) -> bool:
         control = await in_turns(len(sql), partial(parse, sql))

@@ -137,11 +137,24 @@ class Switchboard:
         except Exception:  # as in `_begin`
             log.exception("internal error")
             data = None
-        if data is None:
+        if data:
+            self._send(line, data)
+        elif data is None:
             line.reply = reply
             self._give_back(line)
         else:
-            self._send(line, data)
+            self._go_on(line)
+
+    def _go_on(self, line: Line) -> None:
+        try:
+            request = line.context.run(line.rounds.go_on)
+        except Exception:  # as in `_begin`
+            log.exception("internal error")
+            request = None
+        if request is None:
+            self._give_back(line)
+        else:
+            self._sessions.submit_each([(line.connection, request)])
 
     def _send(self, line: Line, data: bytes) -> None:
         """End the running round with these replies, and begin the next one if it has been received."""
