@@ -114,7 +114,7 @@ class Autocommit:
             newest, view = view, view_as_of(view, when, now)
             runner = runner.for_past(request, parsed, view, newest)
         transaction = self._runner.transaction(view, record_reads=False)
-        may_write = when is None and not self._runner.data.state.settings.is_read_only
+        may_write = when is None and not self._runner.data.state.settings.effective.is_read_only
         if may_write and not self._runner.only_reads(request, parsed, transaction):
             yield from self.write(request, parsed)
         else:

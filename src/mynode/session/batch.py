@@ -310,7 +310,7 @@ class Batch:
         data, transaction = self._data, self._transaction
         if data is None or job.context != self._context:
             data = self._data_of(job.context)
-            transaction.database = find_database(transaction, data.state.settings.database)
+            transaction.database = find_database(transaction, data.state.settings.effective.database)
             self._data, self._context = data, job.context
         request = _statement_of(job)
         general = self._shortcut.generalized(request)

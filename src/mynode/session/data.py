@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextvars import Context
 from dataclasses import replace
-from datetime import UTC, tzinfo
+from datetime import tzinfo
 from itertools import starmap
 from random import Random
 from typing import Final
@@ -39,7 +39,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import DEFAULT_PATH, TEMPORARY, SearchPath, read_path, use_search_path, with_temporary
+from mynode.relation.names import TEMPORARY, SearchPath, use_search_path, with_temporary
 from mynode.relation.references import IS_REPLICA
 from mynode.relation.roles import FIRST_IDENTITY, ROW_SECURITY, SUPERUSER, Identity, use_identity
 from mynode.session.api import ColumnInfo, Completion, TransactionStatus
@@ -55,6 +55,7 @@ from mynode.session.settings import (
     READ_ONLY,
     ROLE,
     SETTINGS,
+    Effective,
     Settings,
     described,
     read_value,
@@ -74,7 +75,7 @@ from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks
 from mynode.values.infinite_times import ALL_UPGRADED
-from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
+from mynode.values.interval_texts import use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
 from mynode.values.types import Row, SqlType
@@ -167,7 +168,6 @@ class SessionData:
     __slots__ = (
         "_context",
         "_login",
-        "_login_path",
         "_others",
         "_own_names",
         "_variables",
@@ -195,7 +195,6 @@ class SessionData:
         self.backend = others.backends.new(self)
         self.number = self.backend.pid
         self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user, user_id)
-        self._login_path = read_path(DEFAULT_PATH, user)
         self.locks = HeldLocks(self.number)
         self.advisory = AdvisoryLocks(others.backends.node_id, self.locks)
         self._context: tuple[Settings | None, bytes] = None, b""
@@ -213,7 +212,7 @@ class SessionData:
         self.tracing: Trace | None = None
         self.trace: Trace | None = None
         self._variables = Context()
-        self._variables_of: SessionState | None = None
+        self._variables_of: Effective | None = None
         self.meaning: object = None
         """The settings on which a plan and its privileges depend, as of the last call of `variables`."""
 
@@ -223,29 +222,29 @@ class SessionData:
         use_identity(self.identity)
         use_session_zone(self.time_zone)
         use_interval_style(self.interval_style)
-        use_styles(self.state.settings.styles)
+        use_styles(self.state.settings.effective.styles)
         use_search_path(self.search_path)
-        ROW_SECURITY.set(self.state.settings.has_row_security)
-        IS_REPLICA.set(self.state.settings.is_replica)
+        ROW_SECURITY.set(self.state.settings.effective.has_row_security)
+        IS_REPLICA.set(self.state.settings.effective.is_replica)
         use_allowance(self.allowance)
 
     @property
     def allowance(self) -> Allowance:
         """The memory and the files that its statements and transactions may use."""
-        usual, limits = self._others.allowance, self.state.settings.work_limits
+        usual, limits = self._others.allowance, self.state.settings.effective.work_limits
         return usual if limits is None else Allowance(usual.files, usual.total_bytes, *limits)
 
     def variables(self) -> Context:
         """A context with these variables, for use in any task. The session must not have temporary tables."""
-        if self._variables_of is not self.state:
+        if self._variables_of is not self.state.settings.effective:
             self._variables.run(self.set_variables)
-            self._variables_of = self.state
+            self._variables_of = self.state.settings.effective
             self.meaning = (
-                self.state.settings.has_row_security,
+                self.state.settings.effective.has_row_security,
                 self.identity,
                 self.time_zone,
                 self.interval_style,
-                self.state.settings.styles,
+                self.state.settings.effective.styles,
                 self.search_path,
             )
         return self._variables
@@ -346,7 +345,7 @@ class SessionData:
         settings = self.state.settings.without_local()
         if self.block is not None:
             if settings is not self.block.settings and settings == self.block.settings:
-                settings = self.block.settings  # It has its cached values already.
+                settings = self.block.settings  # It may have its `context` already.
             self.use(self.block.settings)
             self.block = None
             self.cursors.end_transaction()
@@ -403,18 +402,18 @@ class SessionData:
 
     @property
     def time_zone(self) -> tzinfo:
-        """See `Settings.time_zone`."""
-        return UTC if self.state is EMPTY_STATE else self.state.settings.time_zone
+        """See `Effective.time_zone`."""
+        return self.state.settings.effective.time_zone
 
     @property
     def interval_style(self) -> str:
-        """See `Settings.interval_style`."""
-        return USUAL_STYLE if self.state is EMPTY_STATE else self.state.settings.interval_style
+        """See `Effective.interval_style`."""
+        return self.state.settings.effective.interval_style
 
     @property
     def identity(self) -> Identity:
-        """See `Settings.identity`."""
-        return self._login if self.state is EMPTY_STATE else self.state.settings.identity(self._login)
+        """See `Effective.identity`."""
+        return self.state.settings.effective.identity(self._login)
 
     @property
     def user(self) -> str:
@@ -423,31 +422,31 @@ class SessionData:
 
     @property
     def search_path(self) -> SearchPath:
-        """See `Settings.search_path`. The schema of temporary tables is included."""
-        path = self._login_path if self.state is EMPTY_STATE else self.state.settings.search_path(self.identity.role)
+        """See `Effective.search_path`. The schema of temporary tables is included."""
+        path = self.state.settings.effective.search_path(self.identity.role)
         return path if self.temporary is None else with_temporary(path, self.temporary)
 
     @property
     def database(self) -> str:
         """The database in which the session's statements run."""
-        return self.state.settings.database
+        return self.state.settings.effective.database
 
     # --- the state ---------------------------------------------------------------------------------------------------
 
     @property
     def timeout_ms(self) -> int | None:
-        """See `Settings.statement_timeout_ms`."""
-        return None if self.state is EMPTY_STATE else self.state.settings.statement_timeout_ms
+        """See `Effective.statement_timeout_ms`."""
+        return self.state.settings.effective.statement_timeout_ms
 
     @property
     def is_tracing(self) -> bool:
-        """See `Settings.is_tracing`."""
-        return self.state is not EMPTY_STATE and self.state.settings.is_tracing
+        """See `Effective.is_tracing`."""
+        return self.state.settings.effective.is_tracing
 
     def use(self, settings: Settings) -> None:
         """Replace all settings."""
-        if settings is not self.state.settings:
-            self.state = replace(self.state, settings=settings)
+        if settings is not (state := self.state).settings:
+            self.state = SessionState(settings, state.prepared, state.prepared_bytes, state.has_locks)
 
     def take_defaults(self, view: ReadView, catalog: Catalog) -> None:
         """Adopt the stored defaults for the session's user and database. `catalog` is any catalog of the view."""
@@ -463,11 +462,11 @@ class SessionData:
     @property
     def isolation(self) -> str:
         """The level that the open transaction has asked for, or that a statement outside one asks for."""
-        return (self.block or self.state.settings).isolation
+        return (self.block or self.state.settings.effective).isolation
 
     def computed_settings(self) -> dict[str, str]:
         """The values of the settings that `Settings` does not keep."""
-        is_read_only = (self.block or self.state.settings).is_read_only
+        is_read_only = (self.block or self.state.settings.effective).is_read_only
         return {
             AUTHORIZATION: self.identity.user,
             ISOLATION: self.isolation,
@@ -497,10 +496,10 @@ class SessionData:
         if name == AUTHORIZATION:
             settings = settings.set(ROLE, NO_ROLE if ROLE in settings.defaults and text else None, local=local)
         settings = settings.set(name, text, local=local, position=position)
-        if catalog is not None and settings.is_replica and not self.state.settings.is_replica:
+        if catalog is not None and settings.effective.is_replica and not self.state.settings.effective.is_replica:
             check_may_be_replica(catalog)
         if catalog is not None and name in (ROLE, AUTHORIZATION):
-            current_role(catalog, settings.identity(self._login))
+            current_role(catalog, settings.effective.identity(self._login))
         self.use(settings)
         if "." in name and len(self._own_names) < MAX_SESSION_SETTINGS:
             self._own_names |= {name}
@@ -554,8 +553,9 @@ class SessionData:
 
         What SET changes in a transaction is reported after COMMIT.
         """
-        state = self.state if self.block is None else replace(self.state, settings=self.block.settings)
-        encoded = state.encoded()
-        is_news = encoded != self.told_state.encoded()
+        state, told = self.state, self.told_state
+        if self.block is not None and self.block.settings is not state.settings:
+            state = SessionState(self.block.settings, state.prepared, state.prepared_bytes, state.has_locks)
         self.told_state = state
-        return encoded if is_news else None
+        is_same = state.settings.session == told.settings.session and state.prepared == told.prepared
+        return None if is_same and state.has_locks == told.has_locks else state.encoded()

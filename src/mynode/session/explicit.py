@@ -132,7 +132,9 @@ class ExplicitTransactions:
     def begin(self, number: int, isolation: str | None = None, is_read_only: bool | None = None) -> None:
         """Begin a transaction, with the sequence number of its BEGIN. The settings supply the modes that are None."""
         settings = self._data.state.settings
-        block = TransactionBlock(number, is_read_only=settings.is_read_only, now=self._runner.now(), settings=settings)
+        block = TransactionBlock(
+            number, is_read_only=settings.effective.is_read_only, now=self._runner.now(), settings=settings
+        )
         block.set_modes(isolation, is_read_only)
         self._data.block = block
 

@@ -140,8 +140,8 @@ class Runner:
             transaction = self.transaction(view, record_reads=not block.is_read_only)
             coordinator = block.open(self.coordinator(transaction, self.level_of(block.isolation)))
             settings = self.data.state.settings
-            coordinator.skips_locks = not settings.has_levels  # as in the release without locks
-            coordinator.keeps_view |= coordinator.level is _STRONGEST is not self.level_of(settings.isolation)
+            coordinator.skips_locks = not settings.effective.has_levels  # as in the release without locks
+            coordinator.keeps_view |= coordinator.level is _STRONGEST is not self.level_of(settings.effective.isolation)
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
             block.move_to((yield from open_view(OpenFreshView())))
         elif not block.holds_view:
@@ -178,7 +178,8 @@ class Runner:
 
     def level_of(self, isolation: str) -> Level:
         """The level that a transaction gets if it asks for this one."""
-        return _LEVELS.get(isolation, Level.READ_COMMITTED) if self.data.state.settings.has_levels else _STRONGEST
+        has_levels = self.data.state.settings.effective.has_levels
+        return _LEVELS.get(isolation, Level.READ_COMMITTED) if has_levels else _STRONGEST
 
     def coordinator(self, transaction: Transaction, level: Level) -> Coordinator:
         """The coordinator for a new transaction."""
@@ -396,7 +397,7 @@ class Runner:
         """
         if isinstance(parsed.control, ast.AlterSystem):
             return Collected(alter_system(transaction, parsed.control, self._engine.catalog(transaction)).completion)
-        if self.data.block is None and self.data.state.settings.is_read_only:
+        if self.data.block is None and self.data.state.settings.effective.is_read_only:
             transaction = transaction.unrecorded()
             if (command := command_of(parsed)) not in ("DO", "CALL"):  # These fail at their first write.
                 transaction.check_writable(command)
@@ -509,7 +510,7 @@ class Runner:
             retryable: whether the client can send this statement again. In a transaction it cannot: the transaction has
                 failed, or has ended.
         """
-        error.notices = self.data.state.settings.wanted(error.notices)
+        error.notices = self.data.state.settings.effective.wanted(error.notices)
         info = ErrorInfo.of(error, retryable=retryable)
         return Emit(self.last_reply(request, request.floor if version is None else version, error=info))
 
@@ -540,7 +541,7 @@ class Runner:
                 completion = replace(completion, notices=completion.notices + warnings)
             data.settle_advisory_locks()
         if completion is not None and completion.notices:
-            completion = replace(completion, notices=data.state.settings.wanted(completion.notices))
+            completion = replace(completion, notices=data.state.settings.effective.wanted(completion.notices))
         if data.backend.listener is not None:
             data.backend.settle()
         settings = data.state.settings
@@ -554,9 +555,9 @@ class Runner:
             error,
             _IDLE if data.block is None else data.block.status,
             None if data.state is data.told_state else data.news(),
-            settings.statement_timeout_ms,
+            settings.effective.statement_timeout_ms,
             None,
-            settings.reported if settings.changed else None,
+            settings.effective.reported if settings.changed else None,
         )
 
 

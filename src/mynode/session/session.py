@@ -122,7 +122,7 @@ class Session:
         block = self.data.block
         if block is None or not block.can_time_out:
             return inf
-        own_ms = self.data.state.settings.idle_timeout_ms
+        own_ms = self.data.state.settings.effective.idle_timeout_ms
         if own_ms:
             return own_ms / 1000
         return default_s if default_s < inf and block.transaction is not None and block.transaction.writes else inf
@@ -169,7 +169,7 @@ class Session:
     def began(self, request: StatementRequest) -> None:
         """Show the statement to other sessions."""
         backend, locks = self.data.backend, self.data.locks
-        locks.sequence, locks.timeout_ms = request.sequence, self.data.state.settings.lock_timeout_ms
+        locks.sequence, locks.timeout_ms = request.sequence, self.data.state.settings.effective.lock_timeout_ms
         backend.sql, backend.is_running = request.sql[:LONG_BYTES], True
 
     def ended(self, seconds: float, rows: int, sqlstate: str | None, counts: StatementCounts | None = None) -> None:
@@ -232,7 +232,7 @@ class Session:
                 data.take_defaults(view, self._engine.catalog(view))
             data.set_variables()
             report_to(data.backend.note_progress)
-            data.locks.timeout_ms = data.state.settings.lock_timeout_ms
+            data.locks.timeout_ms = data.state.settings.effective.lock_timeout_ms
             if (timeout_ms := data.timeout_ms) is not None:
                 yield Limit(timeout_ms)
             parsed = self._engine.parse(request.sql)
@@ -288,7 +288,7 @@ class Session:
         if parsed.is_read_only or as_of(parsed) is not None:
             return self._autocommit.read(request, parsed)
         may_only_read = isinstance(parsed.ast, ast.Query | ast.Maintain) and not request.is_retry
-        if may_only_read and data.state.settings.is_read_only:
+        if may_only_read and data.state.settings.effective.is_read_only:
             return self._autocommit.read(request, parsed)  # `nextval` refuses to run there, and ANALYZE warns.
         if isinstance(parsed.ast, ast.RoutineStatement):
             return self._autocommit.call(request, parsed)
@@ -332,7 +332,7 @@ class Session:
             return None
         if request.portal is not None and (request.portal.name or request.portal.goes_on):
             return None
-        if request.state is not None or data.state.settings.is_tracing:
+        if request.state is not None or data.state.settings.effective.is_tracing:
             return None
         if data.advisory.is_used:
             return None

@@ -13,7 +13,7 @@ import difflib
 from collections.abc import Container, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, tzinfo
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -112,7 +112,7 @@ class Setting(Frozen):
     read: Reader | None = None
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)
 class Settings:
     """The values that a session has set. It is immutable.
 
@@ -122,6 +122,7 @@ class Settings:
         initial: the values from the client's start-up, to which RESET returns.
         defaults: the stored defaults (`relation.defaults`), which all other values hide.
         channels: those of LISTEN, which a rollback undoes like SET. They stay on this node.
+        changed: the current values of the settings that were set in any way.
     """
 
     session: Mapping[str, str] = field(default_factory=dict)
@@ -129,6 +130,12 @@ class Settings:
     initial: Mapping[str, str] = field(default_factory=dict)
     defaults: Mapping[str, str] = field(default_factory=dict)
     channels: frozenset[Channel] = frozenset()
+    changed: Mapping[str, str] = field(init=False, compare=False)
+    effective: Effective = field(init=False, compare=False)
+
+    def __post_init__(self) -> None:
+        self.changed = {**self.defaults, **self.session, **self.local}
+        self.effective = _effective(tuple([item for item in self.changed.items() if "." not in item[0]]))
 
     def listening(self, channel: Channel) -> Settings:
         """A copy with one more channel. Raises `ProgramLimitExceededError`."""
@@ -149,10 +156,10 @@ class Settings:
         text = read_value(name, self.initial.get(name) if text is None else text, position)
         if local:
             text = self.defaults.get(name, find_setting(name, position).default) if text is None else text
-            return self._bounded(replace(self, local={**self.local, name: text}))
+            return self._with(self.session, {**self.local, name: text})
         others = {key: value for key, value in self.session.items() if key != name}
         hidden = {key: value for key, value in self.local.items() if key != name}
-        return self._bounded(replace(self, session=others if text is None else {**others, name: text}, local=hidden))
+        return self._with(others if text is None else {**others, name: text}, hidden)
 
     def reset(self, kept: Container[str] = (DATABASE, ROLE, AUTHORIZATION)) -> Settings:
         """The settings after RESET ALL.
@@ -160,12 +167,7 @@ class Settings:
         The session stays in its database, because connection pools send RESET ALL between two users of a connection.
         """
         session = {**self.initial, **{name: value for name, value in self.session.items() if name in kept}}
-        return replace(self, session=session, local={}) if self.local or session != self.session else self
-
-    @cached_property
-    def changed(self) -> Mapping[str, str]:
-        """The current values of the settings that were set in any way."""
-        return {**self.defaults, **self.session, **self.local}
+        return self._with(session, {}) if self.local or session != self.session else self
 
     def get(self, name: str, position: int | None = None) -> str:
         """The current value. Raises `UndefinedSettingError`."""
@@ -174,11 +176,31 @@ class Settings:
 
     def without_local(self) -> Settings:
         """The settings after the end of a transaction."""
-        return replace(self, local={}) if self.local else self
+        return self._with(self.session, {}) if self.local else self
+
+    def _with(self, session: Mapping[str, str], local: Mapping[str, str]) -> Settings:
+        if len(session) + len(local) > MAX_SESSION_SETTINGS:
+            raise ProgramLimitExceededError(f"a session can have at most {MAX_SESSION_SETTINGS} settings")
+        return Settings(session, local, self.initial, self.defaults, self.channels)
+
+
+class Effective:
+    """What follows from the values of the built-in settings. Sessions with the same values share it.
+
+    Applications change their own settings with each transaction, for example to name a tenant. Nothing here depends on
+    those.
+    """
+
+    def __init__(self, changed: tuple[tuple[str, str], ...]) -> None:
+        self.changed = dict(changed)
+
+    def get(self, name: str) -> str:
+        """The value of a built-in setting."""
+        return self.changed.get(name, SETTINGS[name].default)
 
     def milliseconds(self, name: str) -> int:
         """The value of a setting that is a duration. 0 means no limit."""
-        found = self.changed.get(name, SETTINGS[name].default)
+        found = self.get(name)
         return 0 if found == "0" else DURATION.number(name, found)
 
     @cached_property
@@ -288,10 +310,8 @@ class Settings:
         name = "statement_timeout"
         return self.milliseconds(name) if name in self.changed else None
 
-    def _bounded(self, settings: Settings) -> Settings:
-        if len(settings.session) + len(settings.local) > MAX_SESSION_SETTINGS:
-            raise ProgramLimitExceededError(f"a session can have at most {MAX_SESSION_SETTINGS} settings")
-        return settings
+
+_effective: Final = lru_cache(256)(Effective)
 
 
 def find_setting(name: str, position: int | None) -> Setting:

@@ -188,7 +188,7 @@ class ShortStatements:
     def _with_defaults(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         data, view = self._data, (yield from open_view(OpenView(request.floor)))
         data.take_defaults(view, self._engine.catalog(view))
-        data.locks.timeout_ms = data.state.settings.lock_timeout_ms
+        data.locks.timeout_ms = data.state.settings.effective.lock_timeout_ms
         return None if data.is_tracing else (yield from self.run(request, counts))
 
     def _read(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
@@ -219,7 +219,7 @@ class ShortStatements:
 
     def _shared_read(self, view: ReadView) -> tuple[Transaction, datetime]:
         reads = self._shared.reads
-        shared = reads.get(database := self._data.state.settings.database)
+        shared = reads.get(database := self._data.state.settings.effective.database)
         if shared is None or shared[0].view is not view:
             shared = reads[database] = self._runner.transaction(view, record_reads=False), self._runner.now()
         return shared
@@ -228,7 +228,7 @@ class ShortStatements:
         if has_long_value((request.parameters,)):
             return None
         data = self._data
-        context, settings = data.context(), data.state.settings
+        context, settings = data.context(), data.state.settings.effective
         try:
             parameters = pack(request.parameters)
         except (OverflowError, TypeError, ValueError):

@@ -74,7 +74,7 @@ class TransactionBlock:
     def __init__(self, number: int, *, is_read_only: bool, now: datetime, settings: Settings) -> None:
         self.number = number
         self.is_read_only = is_read_only
-        self.isolation = settings.isolation
+        self.isolation = settings.effective.isolation
         self.now = now
         self.settings = settings
         self.coordinator: Coordinator | None = None

@@ -98,6 +98,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import SessionControl, TransactionControl
 from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import parse, parse_stored_query
+from mynode.sql.syntax.parser.frequent import parse_frequent
 from mynode.sql.syntax.similar import General, Opening, Shape, general_of, narrowed, opening_of, shape_of, widened
 from mynode.values.types import JSON, TEXT, Row, SqlType, python_types, uncollated
 
@@ -174,6 +175,8 @@ class SqlEngine:
         """Parse one statement. Raises `SqlSyntaxError` with its position, or an error if a limit is exceeded."""
         parsed = self._parsed.get(text)
         if parsed is None:
+            if (tree := parse_frequent(text)) is not None:
+                return parsed_from(text, tree)
             shape = shape_of(text)
             parsed = (shape and self._parse_as_general(text, shape)) or _parse(text)
             if shape is not None and shape.key not in self._similar:

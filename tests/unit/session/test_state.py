@@ -21,7 +21,7 @@ def test_it_reads_back() -> None:
     state = SessionState(settings).with_prepared("p", "PREPARE p AS SELECT 1")
     decoded = decode_state(state.encoded())
     assert decoded == SessionState(settings.without_local(), {"p": "PREPARE p AS SELECT 1"})
-    assert decoded.settings.milliseconds("statement_timeout") == 5_000
+    assert decoded.settings.effective.milliseconds("statement_timeout") == 5_000
 
 
 def test_nothing_is_no_bytes() -> None:

@@ -166,7 +166,7 @@ class OpenSession:
 
     def deadline(self, request: StatementRequest) -> float:
         """When the statement must end, by the limits of its client, its session and the node."""
-        own_ms = self._data.state.settings.statement_timeout_ms
+        own_ms = self._data.state.settings.effective.statement_timeout_ms
         limit_s = (self.timeouts.statement_s if own_ms is None else own_ms / 1000) or inf
         return self.started + min(request.timeout_ms / 1000, limit_s)
 
