@@ -193,6 +193,25 @@ async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[st
         "CREATE TABLE u (a INTEGER UNIQUE DEFERRABLE INITIALLY DEFERRED); INSERT INTO u VALUES (1), (1)",
         "SELECT * FROM t; ALTER TABLE t ADD m INTEGER DEFAULT 3; INSERT INTO t VALUES (1); SELECT * FROM t",
         "SELECT set_config('timezone', 'Asia/Tokyo', true); SELECT to_timestamp(0)::text",
+        *(
+            f"INSERT INTO t VALUES (1); SET a.b = 'x'; {sql}; SHOW a.b; COMMIT; {sql}; SHOW a.b"
+            for local in ("true", "false")
+            for call in [f"set_config('a.b', current_setting('a.b') || 'y', {local})"]
+            for sql in (
+                f"SELECT {call}",
+                f"SELECT {call}, 1 / (id - 1) FROM t",
+                f"SELECT {call}, pg_backend_pid() > 0",
+                f"SELECT {call} FROM t FOR UPDATE",
+                f"UPDATE t SET n = length({call}) RETURNING n",
+            )
+        ),
+        "CREATE FUNCTION f() RETURNS text SET timezone = 'UTC' RETURN set_config('timezone', 'Asia/Tokyo', true); "
+        "SELECT f(); SHOW timezone",
+        "SELECT set_config('transaction_read_only', 'on', true); INSERT INTO t VALUES (1)",
+        f"CREATE ROLE a; SELECT set_config('role', 'a', true); SELECT current_user; {COUNT}",
+        f"CREATE ROLE a; COMMIT; BEGIN; SET LOCAL ROLE a; SELECT current_user; SET ROLE b; ROLLBACK; {COUNT}",
+        "CREATE ROLE a; CREATE ROLE b; COMMIT; SET SESSION AUTHORIZATION a; SET ROLE b; "
+        "SELECT set_config('role', 'b', false); SET session_replication_role = replica; SELECT current_user",
         "SELECT nextval('s'); INSERT INTO t VALUES (nextval('s')); SELECT currval('s'), lastval()",
         f"{COUNT}; CREATE VIEW v AS SELECT nextval('s'); SELECT nextval('s'); SELECT * FROM v; SELECT lastval()",
         "CREATE TABLE u (id SERIAL, n BIGINT); INSERT INTO u (n) VALUES (0); "
@@ -226,6 +245,7 @@ async def test_what_frameworks_send_around_their_queries_is_short(short: list[st
     script = (
         'BEGIN READ WRITE; SAVEPOINT "s1_x1"; SET LOCAL lock_timeout = 10; WITH n AS (SELECT 1) SELECT * FROM n; '
         'RELEASE SAVEPOINT "s1_x1"; SAVEPOINT "s1_x2"; ROLLBACK; CLOSE ALL; UNLISTEN *; RESET ALL; '
+        "BEGIN; SET LOCAL ROLE mynode; SELECT set_config('role', 'none', true), set_config('a.b', 'c', true); COMMIT; "
         "SHOW standard_conforming_strings; SELECT pg_advisory_unlock_all(); "
         "INSERT INTO t VALUES (nextval('s')); SELECT lastval(); DISCARD ALL"
     )

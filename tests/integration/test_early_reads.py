@@ -127,3 +127,17 @@ async def test_a_query_that_was_held_back_gets_a_view_of_its_own(runs, autojump_
         confirmed = trio.current_time()
         assert await crowd.answers(1) == [[(0,)]]
         assert trio.current_time() > confirmed
+
+
+@anywhere
+async def test_what_a_dropped_run_has_set_is_undone(opening, runs, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await settle(crowd, f"SET a.b = 'x'; {opening}", runs)
+        crowd.isolate()
+        await crowd.other.execute(INSERT, 1)
+        ask(crowd, "SELECT set_config('a.b', current_setting('a.b') || count(*), false) FROM t")
+        await trio.sleep(LATENCY_S)
+        crowd.cluster.network.heal()
+        assert await crowd.answers(3) == [[("x1",)]] * 3
+        assert len(runs) == 6
+        assert await crowd.both("SHOW a.b") == [[("x1",)]] * 2

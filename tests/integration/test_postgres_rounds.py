@@ -381,6 +381,7 @@ async def test_what_drivers_send_needs_no_task(tmp_path: Path, monkeypatch: pyte
         limited("COMMIT", 1),  # JDBC
         query("SELECT pg_advisory_unlock_all();\nCLOSE ALL;\nUNLISTEN *;\nRESET ALL;"),  # asyncpg's pool
         run("UPDATE t SET v = 'b' WHERE id = 1", "SELECT v FROM t WHERE id = 1") + SYNC,  # a batch of pgx
+        query("BEGIN; SELECT set_config('role', 'mynode', true); SELECT v FROM t WHERE id = 1; COMMIT"),  # PostgREST
         unnamed("SELECT v FROM t WHERE id = $1", "1") * 3,  # postgres.js, when all its connections are busy
     ]
     async with connected(tmp_path, lends=True) as (_, client):

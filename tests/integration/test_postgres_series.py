@@ -15,14 +15,14 @@ from tests.support.examples import seeds
 SET_UP = [
     query("CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE DEFERRABLE INITIALLY DEFERRED)"),
     query(
-        "CREATE TABLE loud (id int);"
+        "CREATE TABLE loud (id int); CREATE ROLE guest; GRANT ALL ON t, loud TO guest;"
         "CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'x'; RETURN NULL; END $$;"
         "CREATE CONSTRAINT TRIGGER tell AFTER INSERT ON loud INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION tell()"
     ),
 ]
 USUAL = [
     "SELECT id, n FROM t WHERE id >= {} ORDER BY id",
-    "SELECT '2020-01-01 00:00'::timestamptz, {}::int",
+    "SELECT '2020-01-01 00:00'::timestamptz, 1 / 3::float, {}::int",
     "INSERT INTO t VALUES ({}, 0 + {})",
     "UPDATE t SET n = 1 WHERE id = {} RETURNING n",
     "DELETE FROM t WHERE id = {}",
@@ -37,6 +37,9 @@ UNUSUAL = [
     "SET timezone = 'Asia/Tokyo'",
     "SET LOCAL timezone = 'America/Lima'",
     "RESET ALL",
+    *(f"SET LOCAL ROLE {role}" for role in ("mynode", "guest", "NONE")),
+    "SELECT set_config('role', 'guest', false), set_config('extra_float_digits', '-9', true)",
+    "RESET ROLE",
     "INSERT INTO loud VALUES ({})",
     "DROP TABLE IF EXISTS missing",
     "SELECT missing FROM t",

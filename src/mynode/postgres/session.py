@@ -44,7 +44,7 @@ from mynode.session.api import (
     TransactionStatus,
     TypeNames,
 )
-from mynode.session.settings import AUTHORIZATION, NO_ROLE, REPORTED, ROLE, SETTINGS
+from mynode.session.settings import AUTHORIZATION, FOR_FORMATTING, NO_ROLE, REPORTED, ROLE, SETTINGS
 from mynode.session.signals import Notification, Signal
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
@@ -106,6 +106,8 @@ class PostgresSession:
         """The number of the last `description_request`."""
         self._settings: Mapping[str, str] = {}
         """What the session has last said about its settings."""
+        self._alike: list[Mapping[str, str]] = []
+        """Earlier such settings that differ only in a role, and in nothing that the client is told."""
         self._reported: Mapping[str, str] = {}
         self._told: Mapping[str, str] = {}
         self._wake: Callable[[], None] = lambda: None
@@ -282,7 +284,8 @@ class PostgresSession:
     def accept(self, reply: StatementReply, status: TransactionStatus) -> bool:
         """Take a final reply that has not come from `next_reply`, unless there is more to tell than its result."""
         settings = reply.reported or _AT_FIRST
-        if self.has_signals or (settings is not self._settings and settings != self._settings):
+        is_known = settings is self._settings or settings == self._settings or settings in self._alike
+        if self.has_signals or not is_known:
             return False
         self._answered, self._status, self._settings = reply.sequence, status, settings
         return True
@@ -332,6 +335,8 @@ class PostgresSession:
             user, role = settings.get(AUTHORIZATION, self._user), settings.get(ROLE, NO_ROLE)
             found = (await self._sessions.roles(fresh=False)).get(user if role == NO_ROLE else role)
             reported |= {AUTHORIZATION: user, "is_superuser": "on" if found and found.is_superuser else "off"}
+        is_alike = reported == self._reported and all(before.get(name) == settings.get(name) for name in FOR_FORMATTING)
+        self._alike = [settings, before, *self._alike[:_ROLES_KEPT]] if is_alike else []
         self._reported = reported
 
     async def run(self, sql: str) -> StatementReply:
@@ -425,9 +430,10 @@ class PostgresSession:
         self.connection.close()
 
 
-_AT_FIRST: Final = {name: SETTINGS[name].default for name in REPORTED}
+_AT_FIRST: Final = {name: SETTINGS[name].default for name in (*REPORTED, *FOR_FORMATTING)}
 _CONTROL: Final = frozenset(("BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE"))
 _NOT_SQL: Final = "!"
+_ROLES_KEPT: Final = 14
 _WORD: Final = re.compile(r"\s*+([A-Za-z]++)(?![\w$])")
 
 

@@ -61,7 +61,7 @@ from mynode.session.settings import (
     read_value,
     text_of,
 )
-from mynode.session.short import Shared, settings_to_read
+from mynode.session.short import Shared, short_settings
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
 from mynode.session.statistics import Statistics
 from mynode.session.system_settings import check_default, session_defaults
@@ -160,7 +160,7 @@ class SessionData:
         needs_defaults: whether `take_defaults` must be called before the next statement outside a transaction.
         number: its process id, which is unique in the cluster.
         backend: the session as others see it, with its current statement.
-        to_read: its settings for short statements.
+        for_short: its settings for short statements.
         tracing: notes about the running statement, if it is traced.
         trace: the notes about the last traced statement.
     """
@@ -176,6 +176,7 @@ class SessionData:
         "backend",
         "block",
         "cursors",
+        "for_short",
         "last_numbers",
         "locks",
         "meaning",
@@ -184,7 +185,6 @@ class SessionData:
         "segment",
         "state",
         "temporary",
-        "to_read",
         "told_state",
         "trace",
         "tracing",
@@ -208,7 +208,7 @@ class SessionData:
         self.last_numbers: dict[int, int] = {}
         self.segment: Segment | None = None
         self.temporary: str | None = None
-        self.to_read = settings_to_read(self, is_copy=False)
+        self.for_short = short_settings(self, is_copy=False)
         self.tracing: Trace | None = None
         self.trace: Trace | None = None
         self._variables = Context()
@@ -262,7 +262,7 @@ class SessionData:
         user, user_id, settings = msgpack.unpackb(context)
         data = cls(SessionRegistry(), user, user_id)
         data.use(Settings(settings))
-        data.to_read = settings_to_read(data, is_copy=True)
+        data.for_short = short_settings(data, is_copy=True)
         return data
 
     def end(self) -> None:

@@ -20,9 +20,10 @@ from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_ROWS_BYTES, SHORT_WRITE
 from mynode.base.pausing import without_pause
 from mynode.base.sql_errors import SqlError, UndefinedSettingError
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import CatalogVersion, changes_catalog
+from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
 from mynode.session.api import Row, StatementRequest, check_columns
+from mynode.session.settings import ISOLATION, READ_ONLY
 from mynode.session.steps import WriteResult
 from mynode.sql.engine import PreparedStatement, SqlEngine
 from mynode.sql.execution.context import ExecutionContext
@@ -39,16 +40,16 @@ class NeedsSessionError(MyNodeError):
     """A statement can only run alone. Clients never see this error."""
 
 
-def settings_to_read(data: SessionData, *, is_copy: bool) -> SessionSettings:
-    """The settings of a short statement, which can only read them.
+def short_settings(data: SessionData, *, is_copy: bool) -> SessionSettings:
+    """The settings of a short statement. It can read them, and a plain query can also set them.
 
     Args:
         is_copy: whether the data comes from `SessionData.of_context`, which lacks the names that have been reset.
     """
-    return cast("SessionSettings", _SettingsToRead(data, is_copy=is_copy))
+    return cast("SessionSettings", _ShortSettings(data, is_copy=is_copy))
 
 
-class _SettingsToRead:
+class _ShortSettings:
     __slots__ = ("_data", "_is_copy")
 
     def __init__(self, data: SessionData, *, is_copy: bool) -> None:
@@ -63,6 +64,11 @@ class _SettingsToRead:
             if self._is_copy:
                 raise NeedsSessionError("the session may know this setting") from None
             raise
+
+    def set(self, name: str, text: str | None, *, local: bool, catalog: Catalog | None) -> str:
+        if self._is_copy or name in (ISOLATION, READ_ONLY):
+            raise NeedsSessionError("the change would be lost, or could not be undone")
+        return self._data.set(name, text, local=local, catalog=catalog)
 
     def __getattr__(self, name: str) -> NoReturn:
         raise NeedsSessionError("the statement uses its session")
@@ -143,18 +149,28 @@ class Shortcut:
     ) -> WriteResult:
         """The result of a query or, if `may_write`, of an INSERT, UPDATE or DELETE.
 
-        Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short. The caller undoes its writes.
+        Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short. The caller undoes its
+        writes. If it drops the result of a query, it restores `SessionData.state`, which `set_config` replaces.
 
         Args:
             may_pause: whether the caller runs in the session's task, and so under `paced`.
         """
         context = ExecutionContext(
-            transaction, request.parameters, now, self._random, self._clock, numbers=numbers, settings=data.to_read
+            transaction, request.parameters, now, self._random, self._clock, numbers=numbers, settings=data.for_short
         )
-        variables = data.variables()
-        if may_pause:
-            return self._run(data, request, context, may_write, is_generalized)
-        return variables.run(without_pause, self._run, data, request, context, may_write, is_generalized)
+        variables, state = data.variables(), data.state
+        try:
+            if may_pause:
+                result = self._run(data, request, context, may_write, is_generalized)
+            else:
+                result = variables.run(without_pause, self._run, data, request, context, may_write, is_generalized)
+        except BaseException:
+            data.state = state
+            raise
+        if data.state is not state and (may_write or may_pause or self._plans[request.sql].prepared.uses_routines):
+            data.state = state
+            raise NeedsSessionError("only a plain query can change the settings")
+        return result
 
     def _run(
         self,
@@ -219,7 +235,7 @@ class Shortcut:
         """Run the INSERT that has just run again, for all these parameters of the same types. Raises as `run` does."""
         unowned, most_bytes = Numbers(self._engine.numbers), transaction.writes.size_bytes + SHORT_WRITES_BYTES
         context = ExecutionContext(
-            transaction, (), now, self._random, self._clock, numbers=unowned, settings=data.to_read
+            transaction, (), now, self._random, self._clock, numbers=unowned, settings=data.for_short
         )
         prepared = self._plans[request.sql].prepared
         try:

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from datetime import datetime
 from functools import lru_cache, partial
 from random import Random
-from typing import Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import Version
@@ -44,7 +44,7 @@ from mynode.session.batch_messages import (
 from mynode.session.effects import AwaitFreshView, Emit, OpenEarlyView, OpenView, RunInBatch, Unconfirmed
 from mynode.session.explicit import BEGUN, COMMITTED, ENCODED_COMMIT, ExplicitTransactions, lost_conflict
 from mynode.session.runner import Runner
-from mynode.session.settings import AUTHORIZATION, DATABASE, REPLICATION_ROLE, ROLE, TRACE, shows_system
+from mynode.session.settings import DATABASE, TRACE, shows_system
 from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, decode_result, open_view
@@ -55,6 +55,9 @@ from mynode.transactions.coordinator import Level, Submission
 from mynode.transactions.large_commits import needs_staging
 from mynode.values.packing import pack
 from mynode.values.sizes import has_long_value
+
+if TYPE_CHECKING:
+    from mynode.session.data import SessionData
 
 T = TypeVar("T")
 ShortSteps: TypeAlias = Steps[StatementReply | None]
@@ -80,7 +83,6 @@ _CONTROL: Final = frozenset(
 )
 SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete"}
 """How the statements begin that may be short."""
-_NEED_CATALOG: Final = (AUTHORIZATION, DATABASE, REPLICATION_ROLE, ROLE)
 _EARLY: Final = OpenEarlyView()
 _FRESH: Final = AwaitFreshView()
 _READ_COMMITTED: Final = Level.READ_COMMITTED
@@ -175,7 +177,7 @@ class ShortStatements:
                 return None
 
         if data.block is None:
-            description, _ = yield from _on_fresh_view(describe)
+            description, _ = yield from _on_fresh_view(self._data, describe)
         else:
             description = describe((yield from self._runner.source()))
         if description is None:
@@ -197,14 +199,14 @@ class ShortStatements:
             newest = yield from open_view(_NEWEST)
             if self._shortcut.calls_writer(general, self._engine.catalog(newest).version):
                 return (yield from self._write(request, counts))
-        result, version = yield from _on_fresh_view(partial(self._query, general, general is not request))
+        result, version = yield from _on_fresh_view(self._data, partial(self._query, general, general is not request))
         if result is None:
             counts.has_failed()
             return None
         return self._runner.reply(request, result, version)
 
     def _query(self, request: StatementRequest, is_generalized: bool, view: ReadView) -> WriteResult | None:
-        """Run a query without changing the session. Returns None if it fails, or is not short."""
+        """Run a query, which changes at most the settings. Returns None if it fails, or is not short."""
         numbers = self._with_last_numbers() if self._data.last_numbers else self._no_numbers
         try:
             transaction, now = self._shared_read(view)
@@ -292,7 +294,7 @@ class ShortStatements:
                 block.move_to(view)  # If it stays unconfirmed, the next statement moves on anyway.
                 return self._run(general, general is not request, counts, block, False, transaction)
 
-            return self._runner.reply(request, *(yield from _on_fresh_view(query)))
+            return self._runner.reply(request, *(yield from _on_fresh_view(self._data, query)))
         coordinator = yield from self._runner.opened(block)
         if only_reads:
             result = self._run(general, general is not request, counts, block, False, coordinator.transaction)
@@ -353,7 +355,7 @@ class ShortStatements:
 def _is_immediate(control: object) -> bool:
     """Whether the usual steps are quick, and wait at most for a view, before they change anything."""
     if type(control) is ast.SetVariable:
-        return control.name not in _NEED_CATALOG
+        return control.name != DATABASE
     if type(control) is ast.SetTransaction:
         return control.snapshot is None
     if type(control) is ast.Show:
@@ -361,15 +363,20 @@ def _is_immediate(control: object) -> bool:
     return type(control) in (ast.Rollback, ast.Savepoint, ast.Release, ast.CloseCursor, ast.Unlisten, ast.Discard)
 
 
-def _on_fresh_view(query: Callable[[ReadView], T]) -> Steps[tuple[T, Version]]:
+def _on_fresh_view(data: SessionData, query: Callable[[ReadView], T]) -> Steps[tuple[T, Version]]:
     """The result of a query on a fresh view, and the version of that view. The query may run twice."""
-    view, early = (yield _EARLY), None
+    view = yield _EARLY
     if type(view) is Unconfirmed:
-        early = query(view.view), view.view.version
+        before = data.state
+        early, version, after = query(view.view), view.view.version, data.state
+        data.state = before  # What it has set counts only if its view does.
         view = yield _FRESH
+        if isinstance(view, ReadView) and view.version == version and data.state is before:
+            data.state = after
+            return early, version
     if not isinstance(view, ReadView):
         unreachable(f"a view was answered with {view}")
-    return early if early is not None and early[1] == view.version else (query(view), view.version)
+    return query(view), view.version
 
 
 def _commit_of(submission: Submission, final: Transaction) -> BatchedCommit:
