@@ -118,6 +118,7 @@ class LockNotes(Struct):
 
     Attributes:
         busy: keys that other transactions were found to hold in an earlier run; for SKIP LOCKED and NOWAIT.
+        claimed: the modes in which others are known to hold a row, without asking the leader; for SKIP LOCKED.
         recheck: the snapshot of an earlier run, if the statement keeps it.
         open_newest: at REPEATABLE READ, returns a view that is no older than the statement.
         keeps_view: whether the statement fails if what it has read changes, instead of running again.
@@ -127,7 +128,6 @@ class LockNotes(Struct):
         is_explicit: whether some of them cannot be derived from its reads and writes, as with FOR UPDATE.
         is_compound: whether it consists of several changes, as with WITH and MERGE.
         is_merge: whether it is a MERGE.
-        skips: whether it has SKIP LOCKED.
         skipped: the rows that SKIP LOCKED has left out.
         predicates: see `Transaction.scan_for`. Exclusion constraints note them at every isolation level.
         reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
@@ -138,6 +138,7 @@ class LockNotes(Struct):
     """
 
     busy: Set[bytes] = frozenset()
+    claimed: Callable[[bytes], Modes] | None = None
     recheck: Recheck | None = None
     open_newest: Callable[[], ReadView] | None = None
     intents: Mapping[bytes, Modes] = _NO_LOCKS
@@ -147,7 +148,6 @@ class LockNotes(Struct):
     is_explicit: bool = False
     is_compound: bool = False
     is_merge: bool = False
-    skips: bool = False
     skipped: list[bytes] = []
     predicates: list[Predicate] = []
     reads_exactly: bool = False

@@ -91,6 +91,7 @@ class SessionRegistry:
         allowance: for the statements of sessions that have not set their own limits.
         left_temporary: called when a session no longer uses its temporary tables.
         shared: see `session.short`.
+        claims: see `HeldLocks`.
         traced: called with the trace and the text of each traced statement that has ended.
     """
 
@@ -103,6 +104,7 @@ class SessionRegistry:
         self.traced: Callable[[Trace, str], None] = lambda trace, sql: None
         self.statistics = Statistics(measures or Measures())
         self.shared = Shared()
+        self.claims: dict[bytes, HeldLocks] = {}
         self._all: set[SessionData] = set()
         self.backends = Backends(node_id, self.statistics)
 
@@ -195,7 +197,7 @@ class SessionData:
         self.backend = others.backends.new(self)
         self.number = self.backend.pid
         self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user, user_id)
-        self.locks = HeldLocks(self.number)
+        self.locks = HeldLocks(self.number, others.claims)
         self.advisory = AdvisoryLocks(others.backends.node_id, self.locks)
         self._context: tuple[Settings | None, bytes] = None, b""
         self.block: TransactionBlock | None = None

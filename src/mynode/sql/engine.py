@@ -563,6 +563,8 @@ def _plan(
             execute = extensions.with_dependents(execute, node, parsed.ast)
         if any(column.type.collation for column in _plan_columns(node)):
             execute = _converted(execute, collations.plain_rows([column.type for column in _plan_columns(node)]))
+        if tables.skipping:
+            execute = _reading_exactly(execute)
         if tables.notices:
             execute = _with_notices(execute, tuple(tables.notices), reads_catalog=isinstance(node, _SKIPS_UNREAD))
         execute = with_dependents(execute, parsed.ast, node, catalog)
@@ -608,6 +610,16 @@ def _plan(
         reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=builder.uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)) if parameters.variables else (),
     )
+
+
+def _reading_exactly(execute: Execute) -> Execute:
+    """For SKIP LOCKED: the rows that a scan would read ahead are those that other workers take next."""
+
+    def run(context: ExecutionContext) -> Execution:
+        context.transaction.notes.reads_exactly = context.transaction.records_searches
+        return execute(context)
+
+    return run
 
 
 def _by_shares(general: Execute, bound: plan.Plan, knowledge: Knowledge, variant: _Variant) -> Execute:

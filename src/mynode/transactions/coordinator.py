@@ -239,11 +239,11 @@ class Coordinator:
     def _run_until_valid(self, work: Callable[[Transaction], T], savepoint: int, mark: int, waits: bool) -> Steps[T]:
         transaction, locks = self.transaction, self.locks
         busy: set[bytes] = set()
-        restarts, reads_exactly, is_first_write = 0, False, not transaction.writes
+        restarts, is_first_write = 0, not transaction.writes
         recheck: Recheck | None = None
         while True:
             statement = transaction.for_statement(busy)
-            statement.notes.reads_exactly, statement.notes.recheck = reads_exactly, recheck
+            statement.notes.claimed, statement.notes.recheck = locks.claimed, recheck
             statement.notes.loaded, statement.notes.keeps_view = self._loaded, self.keeps_view
             if self.level is Level.REPEATABLE_READ:
                 statement.notes.open_newest = _NewestView()
@@ -257,10 +257,6 @@ class Coordinator:
             is_plain = self._is_plain(statement, written)
             if is_plain and not isinstance(answer, SqlError) and not self._gains_from_locks(written):
                 return self._without_locks(statement, answer, mark, written)
-            if statement.notes.skips and not reads_exactly and self.level is Level.SERIALIZABLE:
-                reads_exactly = True  # The rows that a scan reads ahead are those that other workers take next.
-                transaction.writes.rollback_to(savepoint)
-                continue
             catalog = self._committed_catalog(statement)
             escalates = restarts >= _RUNS_WITH_ROW_LOCKS
             needs = needs_of(

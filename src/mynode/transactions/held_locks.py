@@ -10,7 +10,7 @@ from mynode.base.ids import SessionId
 from mynode.base.invariant import unreachable
 from mynode.base.limits import LOCK_REQUEST_BYTES, LOCKS_PER_REQUEST
 from mynode.base.pausing import pause_if_due
-from mynode.mvcc.keyspace import ADVISORY
+from mynode.mvcc.keyspace import ADVISORY, TABLE_BYTES
 from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, SESSION_MODES, Locks, Modes, covers
 from mynode.mvcc.view import ReadView
 from mynode.transactions.effects import Lock, Steps
@@ -26,6 +26,9 @@ class HeldLocks:
     A lock counts as held from the moment it is requested. So releasing it also withdraws the request, whatever the
     leader has done with it meanwhile. ACCESS SHARE alone may only have been announced, so `acquire` asks for it again.
 
+    Args:
+        claims: shared by the sessions of a node: who has asked for a row with NOWAIT, and still holds it.
+
     Attributes:
         session, sequence: the current statement; see `Holder`.
         timeout_ms: its `lock_timeout`.
@@ -34,10 +37,23 @@ class HeldLocks:
     Invariant: undoing `_undo` from the end leaves `held` empty.
     """
 
-    __slots__ = ("_fences", "_undo", "held", "pid", "releases", "sequence", "session", "timeout_ms")
+    __slots__ = (
+        "_claims",
+        "_fences",
+        "_own_claims",
+        "_undo",
+        "held",
+        "pid",
+        "releases",
+        "sequence",
+        "session",
+        "timeout_ms",
+    )
 
-    def __init__(self, pid: int) -> None:
+    def __init__(self, pid: int, claims: dict[bytes, HeldLocks]) -> None:
         self.pid = pid
+        self._claims = claims
+        self._own_claims: set[bytes] = set()
         self.session: SessionId = b""
         self.sequence = 0
         self.timeout_ms = 0
@@ -50,6 +66,15 @@ class HeldLocks:
     def holder(self, *, is_batched: bool = False) -> Holder:
         """The session with its current statement."""
         return Holder(self.pid, self.session, self.sequence, is_batched)
+
+    def claimed(self, key: bytes) -> Modes:
+        """The modes in which another session of the node has claimed this row, unless this one holds it too.
+
+        SKIP LOCKED leaves such a row out at once. Otherwise all workers would ask the leader for the same job, all but
+        one for the next, and so on.
+        """
+        other = self._claims.get(key)
+        return 0 if other is None or key in self.held else other.held[key]
 
     def mark(self) -> int:
         """A point to which `release_to` returns."""
@@ -95,6 +120,8 @@ class HeldLocks:
                     before = self.held.get(key, 0)
                     self._undo.append((key, before))
                     self.held[key] = before | modes & ~NOWAIT
+                    if modes & NOWAIT and len(key) > TABLE_BYTES and self._claims.setdefault(key, self) is self:
+                        self._own_claims.add(key)
                 self._fences += [key for key in part if key[:1] == FENCE]
                 answer = None
                 answer = yield Lock(holder, part, self.timeout_ms)
@@ -123,6 +150,8 @@ class HeldLocks:
     def release_all(self, *, is_committed: bool = False) -> None:
         """Release everything. After a commit nobody waits for the message, since the entry has released the locks."""
         if self._undo:
+            while self._own_claims:
+                del self._claims[self._own_claims.pop()]
             self.held, self._undo, self._fences = {}, [], []
             self.releases.append((Release(self.pid, None), not is_committed))
 
@@ -131,6 +160,9 @@ class HeldLocks:
         for key, modes in kept.items():
             if left := held.pop(key, 0) & modes:
                 held[key] = left
+            elif key in self._own_claims:
+                self._own_claims.remove(key)
+                del self._claims[key]
             kept[key] |= SESSION_MODES
         self._fences = [key for key in self._fences if key in held]
         self.releases += [(Release(self.pid, part), True) for part in _parts(kept)]

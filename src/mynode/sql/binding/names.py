@@ -92,6 +92,7 @@ class TableNames:
         used: the tables found, by key. The plan depends on their definitions, even if the optimizer removes a table.
         used_views: the views found, by key.
         locked: the tables in which it looks for rows to change or to lock; see `LockNotes.intents`.
+        skipping: those in which it skips locked rows.
         named: the relations in the text of the statement, without those in the queries of views. Their keys are
             as in `ViewUse.written`.
         notices: notices for the client, sent when the statement is done.
@@ -110,6 +111,7 @@ class TableNames:
         "only_defines",
         "path",
         "reader",
+        "skipping",
         "used",
         "used_views",
     )
@@ -123,6 +125,7 @@ class TableNames:
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}
         self.locked: Locks = {}
+        self.skipping: set[RelationKey] = set()
         self.named: dict[str, Table | View | Sequence] = {}
         self.notices: list[Notice] = []
         self.needs: dict[tuple[int, str, int | None], Need] = {}
@@ -137,7 +140,7 @@ class TableNames:
         inner = TableNames(self.catalog, only_defines=self.only_defines)
         inner.used, inner.used_views, inner.locked = self.used, self.used_views, self.locked
         inner.needs, inner.reader = self.needs, None if view.is_invoker else view.owner
-        inner.in_policies = self.in_policies
+        inner.in_policies, inner.skipping = self.in_policies, self.skipping
         inner._bound = {use.written: use for use in view.uses}
         return inner
 

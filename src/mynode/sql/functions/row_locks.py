@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final, Protocol
 
 from mynode.base.sql_errors import LockNotAvailableError
-from mynode.mvcc.locks import NOWAIT, ROW_MODES
+from mynode.mvcc.locks import CONFLICTS, NOWAIT, ROW_MODES, Modes
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.functions.function import Function
 from mynode.values.types import BOOLEAN, BYTEA, TEXT
@@ -15,12 +16,12 @@ class _Context(Protocol):
     transaction: Transaction
 
 
-def _is_free(context: _Context, key: bytes) -> bool:
+def _is_free(conflicts: Modes, context: _Context, key: bytes) -> bool:
     notes = context.transaction.notes
-    notes.skips = True
-    if key in notes.busy:
+    if key in notes.busy or (notes.claimed is not None and notes.claimed(key) & conflicts):
         notes.skipped.append(key)
-    return key not in notes.busy
+        return False
+    return True
 
 
 def _lock(context: _Context, key: bytes, table: str, clause: str) -> bool:
@@ -33,7 +34,10 @@ def _lock(context: _Context, key: bytes, table: str, clause: str) -> bool:
     return True
 
 
-IS_FREE: Final = Function("row_is_free", (BYTEA,), BOOLEAN, _is_free, takes_context=True)
-"""Whether SKIP LOCKED keeps the row with this key."""
+IS_FREE: Final = {
+    name: Function("row_is_free", (BYTEA,), BOOLEAN, partial(_is_free, CONFLICTS[mode]), takes_context=True)
+    for name, mode in ROW_MODES.items()
+}
+"""By the words after FOR: whether SKIP LOCKED keeps the row with this key."""
 LOCK_ROW: Final = Function("lock_row", (BYTEA, TEXT, TEXT), BOOLEAN, _lock, takes_context=True, volatile=True)
 """Notes the lock on the row with this key, in this table, that the words after FOR ask for. Always true."""

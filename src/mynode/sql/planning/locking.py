@@ -1,7 +1,7 @@
 """FOR UPDATE and its weaker forms, and LOCK TABLE.
 
 A query with a locking clause gets a filter on top, which notes the lock of each row that it returns. With SKIP LOCKED,
-another filter at the bottom leaves out the rows that an earlier run has found to be locked:
+another filter at the bottom leaves out the rows that are known to be locked:
 
     Filter: lock_row(key, 'job', 'UPDATE SKIP LOCKED')
       Limit
@@ -116,6 +116,8 @@ def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[Lock
             tables.need(UPDATE, table)  # Otherwise a reader could keep writers waiting.
             mode = max((clause.mode for clause in clauses), key=ROW_MODES.__getitem__)
             wait = max((clause.wait for clause in clauses), key=list(ast.LockWait).index)
+            if wait is ast.LockWait.SKIP:
+                tables.skipping.add(table.key)
             found.append(LockedRows(source.row_key, table.name, mode, wait))
     return found
 
@@ -124,7 +126,7 @@ def free_rows(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryN
     """The node without the rows that SKIP LOCKED skips."""
     for rows in locked:
         if rows.wait is ast.LockWait.SKIP:
-            node = plan.Filter(node, Call(IS_FREE, (ColumnValue(rows.key),)))
+            node = plan.Filter(node, Call(IS_FREE[rows.mode], (ColumnValue(rows.key),)))
     return node
 
 
