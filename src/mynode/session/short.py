@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from random import Random
-from typing import TYPE_CHECKING, NoReturn, cast
+from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from msgspec.structs import replace
 
@@ -34,6 +34,9 @@ from mynode.values.types import python_types
 
 if TYPE_CHECKING:
     from mynode.session.data import SessionData
+
+
+_CHANGES: Final = ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges
 
 
 class NeedsSessionError(MyNodeError):
@@ -147,7 +150,7 @@ class Shortcut:
         is_generalized: bool,
         may_pause: bool = False,
     ) -> WriteResult:
-        """The result of a query or, if `may_write`, of an INSERT, UPDATE or DELETE.
+        """The result of a query or, if `may_write`, of a change of rows.
 
         Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short. The caller undoes its
         writes. If it drops the result of a query, it restores `SessionData.state`, which `set_config` replaces.
@@ -247,7 +250,7 @@ class Shortcut:
 
     def _prepare(self, request: StatementRequest, transaction: Transaction, key: object) -> ShortPlan:
         parsed = self._engine.parse(request.sql)
-        if not isinstance(parsed.ast, ast.Insert | ast.Update | ast.Delete) and not (
+        if not isinstance(parsed.ast, _CHANGES) and not (
             isinstance(parsed.ast, ast.Query) and parsed.ast.as_of is None
         ):
             raise NeedsSessionError("the statement is neither a plain query nor a change of rows")

@@ -81,7 +81,7 @@ _CONTROL: Final = frozenset(
         "discard",
     ]
 )
-SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete"}
+SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete", "merge"}
 """How the statements begin that may be short."""
 _EARLY: Final = OpenEarlyView()
 _FRESH: Final = AwaitFreshView()
@@ -195,6 +195,8 @@ class ShortStatements:
 
     def _read(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         general = self._shortcut.generalized(request)
+        if counts.word == "with" and not self._is_query(general.sql):
+            return (yield from self._write(request, counts))
         if self._shortcut.calls_writer(general):
             newest = yield from open_view(_NEWEST)
             if self._shortcut.calls_writer(general, self._engine.catalog(newest).version):
@@ -204,6 +206,12 @@ class ShortStatements:
             counts.has_failed()
             return None
         return self._runner.reply(request, result, version)
+
+    def _is_query(self, sql: str) -> bool:
+        try:
+            return isinstance(self._engine.parse(sql).ast, ast.Query)
+        except SqlError:
+            return True  # It fails as one.
 
     def _query(self, request: StatementRequest, is_generalized: bool, view: ReadView) -> WriteResult | None:
         """Run a query, which changes at most the settings. Returns None if it fails, or is not short."""
