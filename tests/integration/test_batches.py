@@ -288,3 +288,14 @@ async def test_short_statements_read_settings(short: list[str], autojump_clock: 
         assert await crowd.script(0, query) == [[("1",)]]
         assert short.count(insert) == short.count(query) == 2
         assert await crowd.other.execute("SELECT id FROM t ORDER BY id") == [(1,), (2,)]
+
+
+async def test_the_leader_plans_what_is_too_long_to_plan_in_a_batch(
+    short: list[str], autojump_clock: MockClock
+) -> None:
+    sql = f"INSERT INTO t SELECT ? + 0, {' + '.join(f'(SELECT count(*) + {n} FROM t WHERE id < 0)' for n in range(9))}"
+    async with crowd_on(3) as crowd:
+        for key in range(2):
+            assert await crowd.run([crowd.request(0, sql, key)]) == [[]]
+            assert short.count(sql) == key
+            await trio.sleep(1)

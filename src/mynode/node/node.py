@@ -394,6 +394,7 @@ class Node:
             links=self._links,
             leader=self.raft.leader,
             alarms=self._alarms,
+            gate=self._gate,
             is_busy=self._turns.is_busy,
         )
 

@@ -14,6 +14,9 @@ after the others. If it has read what they overwrite, it can still come first, u
 **Inserts.** If the same INSERT of one row follows itself, its rows are inserted together, as for `executemany`. If
 that fails in any way, each job runs by itself, and that decides what it means.
 
+**Row locks.** A statement with FOR UPDATE takes no locks here: the gate turns the batch away if somebody holds the rows
+that it asks for. So workers that take jobs with SKIP LOCKED get one each, without meeting.
+
 **Exactly once.** The entry names the session and the sequence number of each job, and is applied only if none of them
 has an outcome yet (`Machine`). So of all attempts at a statement, in batches or alone, the first in the log counts. A
 statement gets an outcome even if it fails or writes nothing, because what it read is validated with the batch.
@@ -21,7 +24,7 @@ statement gets an outcome even if it fails or writes nothing, because what it re
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Generator, Iterable
 from datetime import datetime
 from functools import cached_property
 from itertools import islice
@@ -43,11 +46,12 @@ from mynode.base.limits import (
     BATCH_READS,
     SHORT_RESULT_BYTES,
 )
+from mynode.base.pausing import Pause, TooLongError
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
 from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
-from mynode.mvcc.locks import Locks
+from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, LockNotes, Locks, Modes
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
@@ -64,7 +68,7 @@ from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.steps import WriteResult, encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
-from mynode.transactions.gate import implied_locks
+from mynode.transactions.gate import implied_locks, keys_for_asked, with_asked
 from mynode.values.packing import unpack_value
 from mynode.values.types import Row, python_types
 
@@ -73,6 +77,8 @@ log = structlog.get_logger(__name__)
 _MOST: Final = 2**63 - 1
 _MOST_REPEATS: Final = 32
 """So many rows are inserted well within the time of a short statement."""
+_ASKED_BYTES: Final = 12
+"""What an asked lock takes in an entry, beside its key."""
 _UNFIT: Final = Returned(is_unsure=False, is_unfit=True)
 _INSERTED: Final = encode_result(WriteResult(Completion("INSERT 0 1", 1)))
 _request_of: Final = attrgetter("request")
@@ -86,12 +92,14 @@ class Member(Frozen):
         written, present: the keys that it has written, and those whose existence it was the first to rely on. They
             are not known for a job of `Batch.repeat`.
         numbers: see `Settled`.
+        asked: the locks of a statement that asks for some by name.
     """
 
     request: Request
     written: Collection[bytes]
     present: Collection[bytes]
     numbers: dict[int, int]
+    asked: Locks | None = None
 
 
 class Batches:
@@ -103,9 +111,27 @@ class Batches:
         self._shortcut = Shortcut(engine, Shared(), now, random)
         self._contexts: RecentlyUsed[bytes, SessionData] = RecentlyUsed(BATCH_CONTEXTS)
 
-    def begin(self, view: ReadView) -> Batch:
-        """An empty batch on this view."""
-        return Batch(Transaction(view), self._now(), self._shortcut, self._engine, self._data)
+    def begin(self, view: ReadView, held: Callable[[bytes], Modes] | None = None) -> Batch:
+        """An empty batch on this view. `held` returns the modes in which a row is locked."""
+        return Batch(Transaction(view), self._now(), self._shortcut, self._engine, self._data, held)
+
+    def plan(self, job: BatchedStatement, view: ReadView) -> Generator[Pause, None, None]:
+        """Under `paced`: put the statement's plan into the engine's cache.
+
+        Planning can take longer than a batch allows. The job then runs alone, but its session may be on another node.
+        """
+        yield from ()
+        try:
+            data, transaction = self._data(job.context), Transaction(view, record_reads=False)
+            data.set_variables()
+            transaction.database = find_database(transaction, data.database)
+            request = self._shortcut.generalized(_statement_of(job))
+            parsed = self._engine.parse(request.sql)
+            self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
+        except MyNodeError as error:  # Its session reports that.
+            log.debug("statement not planned", outcome=error.sqlstate)
+        except Exception as error:
+            log.error("internal error in a batch", sql=without_literals(job.sql), exception=without_message(error))
 
     def _data(self, context: bytes) -> SessionData:
         data = self._contexts.get(context)
@@ -118,6 +144,9 @@ class Batches:
 class Batch:
     """The jobs that have run on one view.
 
+    Attributes:
+        too_long: the last statement that needed a pause, perhaps for its plan.
+
     Invariant: a job that does not become a member leaves nothing behind, except in the read set.
     """
 
@@ -128,14 +157,19 @@ class Batch:
         shortcut: Shortcut,
         engine: SqlEngine,
         data_of: Callable[[bytes], SessionData],
+        held: Callable[[bytes], Modes] | None,
     ) -> None:
+        self._held = held
+        self.too_long: BatchedStatement | None = None
         self._shortcut = shortcut
         self._engine = engine
         self._data_of = data_of
         self._transaction, self._reads = transaction, transaction.reads
         self._now = now
         self._members: dict[SessionId, Member] = {}
+        self._asked: Locks = {}
         self._result_bytes = 0
+        """Of the members' results, and of the keys for their asked locks."""
         self._horizon = horizon(transaction.view.tree)
         self._context = b""
         self._data: SessionData | None = None
@@ -155,7 +189,7 @@ class Batch:
         return (
             len(self._members) >= BATCH_JOBS
             or self._transaction.writes.size_bytes + self._result_bytes >= BATCH_BYTES
-            or len(self._reads) >= BATCH_READS
+            or len(self._reads) + len(self._asked) >= BATCH_READS
         )
 
     @property
@@ -171,7 +205,9 @@ class Batch:
         self._repeatable = None
         try:
             return self._commit(job, is_again) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
-        except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
+        except MyNodeError as error:  # Its session runs it again, and reports the error if it comes again.
+            if isinstance(error, TooLongError) and isinstance(job, BatchedStatement):
+                self.too_long = job
             return _UNFIT
         except Exception as error:
             sql = without_literals(job.sql) if isinstance(job, BatchedStatement) else "COMMIT"
@@ -189,7 +225,7 @@ class Batch:
         if last is None or data is None:
             unreachable("a statement has run")
         runs: dict[Request, tuple[Row, Numbers]] = {}
-        savepoint = transaction.writes.savepoint()
+        savepoint, transaction.notes = transaction.writes.savepoint(), LockNotes()
         try:
             if self._shortcut.can_repeat(data, last) and (runs := self._similar(last, jobs)):
                 self._shortcut.repeat(data, last, list(runs.values()), transaction, self._now)
@@ -202,7 +238,6 @@ class Batch:
             runs, self._may_repeat = {}, False
         finally:
             transaction.writes.release(savepoint)
-            transaction.notes.is_explicit = False
         return [self._join(Member(request, (), (), numbers.last)) for request, (_, numbers) in runs.items()]
 
     def _similar(self, last: StatementRequest, jobs: Iterable[Job]) -> dict[Request, tuple[Row, Numbers]]:
@@ -224,7 +259,11 @@ class Batch:
         """The entry to propose."""
         transaction = self._transaction
         requests = tuple(sorted(map(_request_of, self._members.values()), key=_session_of))
-        return BatchCommand(transaction.version, transaction.reads, transaction.writes.in_order(), requests)
+        reads, writes = transaction.reads, transaction.writes.in_order()
+        if self._asked:  # `add_key` might join them into ranges.
+            asked = keys_for_asked(self._asked, implied_locks(writes, reads.present))
+            reads = ReadSet(reads.keys | dict.fromkeys(asked), reads.ranges, reads.present)
+        return BatchCommand(transaction.version, reads, writes, requests)
 
     def depends_on(self, earlier: Batch) -> bool:
         """Whether it has read what the earlier batch writes."""
@@ -234,7 +273,7 @@ class Batch:
         """Those of the taken locks that this member needs."""
         values = self._transaction.writes.values
         needed = implied_locks([(key, values[key]) for key in member.written], member.present)
-        return {key: modes for key, modes in needed.items() if key in taken}
+        return {key: modes for key, modes in with_asked(needed, member.asked or {}).items() if key in taken}
 
     @staticmethod
     def has_outcome(member: Member, view: ReadView) -> bool:
@@ -290,19 +329,21 @@ class Batch:
         transaction = self._transaction
         writes, present = transaction.writes, self._reads.present
         numbers, known = Numbers(self._engine.numbers), len(present)
-        savepoint = writes.savepoint()
+        savepoint, transaction.notes = writes.savepoint(), LockNotes(claimed=self._held)
         try:
             result = self._result(job, numbers, savepoint)
+            asked = (
+                _asked(transaction.notes, SHORT_RESULT_BYTES - len(result)) if transaction.notes.is_explicit else None
+            )
         except BaseException:
             writes.rollback_to(savepoint)
             numbers.give_back()
             raise
         finally:
             written = writes.release(savepoint)
-            transaction.notes.is_explicit = False
         relied_on = list(islice(present, known, None)) if len(present) > known else []
         return self._join(
-            Member(Request(job.session, job.sequence, job.floor, result), written, relied_on, numbers.last)
+            Member(Request(job.session, job.sequence, job.floor, result), written, relied_on, numbers.last, asked)
         )
 
     def _result(self, job: BatchedStatement, numbers: Numbers, savepoint: int) -> bytes:
@@ -328,16 +369,31 @@ class Batch:
                 raise
             transaction.writes.rollback_to(savepoint)
             result = encode_result(error)
-        if len(result) > SHORT_RESULT_BYTES or transaction.notes.is_explicit:
-            raise NeedsSessionError("the statement returns too much, or asks for locks")
-        if result == _INSERTED and self._may_repeat:
+        if len(result) > SHORT_RESULT_BYTES:
+            raise NeedsSessionError("the statement returns too much")
+        if result == _INSERTED and self._may_repeat and not transaction.notes.is_explicit:
             self._repeatable = general
         return result
 
     def _join(self, member: Member) -> Member:
         self._members[member.request.session] = member
         self._result_bytes += len(member.request.result)
+        if member.asked:
+            self._result_bytes += _bytes_of(member.asked)
+            self._asked.update((key, modes & ~NOWAIT | self._asked.get(key, 0)) for key, modes in member.asked.items())
         return member
+
+
+def _asked(notes: LockNotes, room_bytes: int) -> Locks:
+    """The row locks of a statement that asks for some. Raises `NeedsSessionError` for other locks, or too many."""
+    asked = notes.wanted
+    if notes.whole or any(modes & ~NOWAIT >= ACCESS_SHARE for modes in asked.values()) or _bytes_of(asked) > room_bytes:
+        raise NeedsSessionError("the statement locks more than a few rows")
+    return asked
+
+
+def _bytes_of(asked: Locks) -> int:
+    return sum(map(len, asked)) + _ASKED_BYTES * len(asked)
 
 
 def _statement_of(job: BatchedStatement) -> StatementRequest:

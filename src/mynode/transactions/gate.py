@@ -3,6 +3,9 @@
 So locks bind everybody, although a short write outside a transaction never asks for one. The gate derives from a
 command the locks that its writer would have needed, and turns it away if somebody else holds one of them.
 
+A statement in a batch can also ask for row locks, as FOR UPDATE does. It commits at once, so it is enough that nobody
+else holds them. The batch names them by keys in its read set, which validation always finds unchanged.
+
 Locks are released when their entry is appended, not when it is applied. The gate therefore remembers the entries that
 are not applied yet, and a grant names the last one that the new holder must see.
 
@@ -14,14 +17,14 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Final
 
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.ids import LogIndex, NodeId, SessionId
 from mynode.base.limits import BUSY_KEYS_TOLD
 from mynode.machine.commands import BatchCommand, TransactionCommand, decode_command, is_staging
-from mynode.mvcc.keyspace import ADVISORY, CATALOG, INDEXES, ROWS, TABLE_BYTES, revocation_key, table_of
+from mynode.mvcc.keyspace import ADVISORY, ASKED, CATALOG, INDEXES, ROWS, TABLE_BYTES, revocation_key, table_of
 from mynode.mvcc.locks import (
     ACCESS_SHARE,
     FOR_KEY_SHARE,
@@ -33,6 +36,7 @@ from mynode.mvcc.locks import (
     SHARE,
     SHARE_ROW_EXCLUSIVE,
     Locks,
+    covers,
 )
 from mynode.mvcc.writeset import Write
 from mynode.transactions.lock_table import LockTable, Owner
@@ -72,6 +76,23 @@ def implied_locks(writes: Iterable[Write], present: Iterable[bytes], staged: Ite
     return tables | rows | dict.fromkeys(fences(starts), ROW_EXCLUSIVE)
 
 
+def with_asked(needed: Locks, asked: Locks) -> Locks:
+    """The locks, and those on the asked rows and on their tables."""
+    for key, modes in asked.items():
+        needed[key] = needed.get(key, 0) | modes
+        needed[table_of(key)] = needed.get(table_of(key), 0) | ROW_SHARE
+    return needed
+
+
+def keys_for_asked(asked: Locks, implied: Locks) -> list[bytes]:
+    """The last keys of the read set of a batch, for those of the asked row locks that it does not imply."""
+    return [ASKED + bytes((modes,)) + key for key, modes in asked.items() if not covers(implied.get(key, 0), modes)]
+
+
+def _asked_by(command: Commit) -> Locks:
+    return {key[2:]: key[1] for key in takewhile(lambda key: key[:1] == ASKED, reversed(command.reads.keys))}
+
+
 def commit_of(payload: bytes) -> Commit | None:
     """The command, if it commits a transaction. The state machine deals with invalid ones."""
     try:
@@ -92,6 +113,8 @@ def in_the_way(table: LockTable, command: Commit, origin: NodeId, owners: Collec
     is_batch = isinstance(command, BatchCommand)
     staged = command.staged.tables if isinstance(command, TransactionCommand) and command.staged else ()
     needed = implied_locks(command.writes, command.reads.present, staged)
+    if is_batch:
+        needed = with_asked(needed, _asked_by(command))
     taken = (key for key, modes in needed.items() if table.is_in_the_way(key, modes, owners, is_batch=is_batch))
     found = {key: needed[key] for key in islice(taken, BUSY_KEYS_TOLD)}
     if any(key[:1] == FENCE for key in found):  # With only some fences, it could be turned away again and again.
@@ -118,7 +141,9 @@ class _Entry:
         """Whether a new holder of these rows, and of weak locks on their tables, must see this entry."""
         if self._keys is None:
             command = commit_of(self._payload) if isinstance(self._payload, bytes) else self._payload
-            self._keys = set() if command is None else {*dict(command.writes), *command.reads.present}
+            self._keys = set()
+            if command is not None:
+                self._keys.update(dict(command.writes), command.reads.present, _asked_by(command))
             held_tables = (modes & ~_WEAK for locks in self._released for key, modes in locks.items() if _is_table(key))
             self._changes_all = any(held_tables) or (command is not None and _changes_catalog(command))
             self._keys.update(*self._released)

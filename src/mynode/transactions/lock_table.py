@@ -141,6 +141,13 @@ class LockTable:
                     self._take(owner, *owner.steps.popleft())
                     self._advance(owner, owner.request)
 
+    def held_against_batches(self, key: bytes) -> Modes:
+        """The modes in which a key is held, except by those who only wait to join a batch."""
+        found = 0
+        for other, held in self._holders.get(key, {}).items():
+            found |= 0 if other.holder.is_batched else held
+        return found
+
     def is_in_the_way(self, key: bytes, modes: Modes, owners: Collection[Owner], *, is_batch: bool) -> bool:
         """Whether somebody else holds a lock that keeps these owners from committing with these modes."""
         conflicts, found = CONFLICTS[modes], False

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing
 from dataclasses import dataclass
+from itertools import islice
 from math import inf
 from typing import Final, assert_never
 
@@ -13,6 +15,7 @@ from msgspec import Struct
 from trio_util import AsyncValue
 
 from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.plumbing.clear_gate import ClearGate
 from mynode.actors.plumbing.commit_delay import CommitDelay
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
@@ -21,13 +24,16 @@ from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsW
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, ProposalId, Term
 from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
+from mynode.base.pausing import TURN_S, Pause, paced
 from mynode.machine.outcomes import Committed, Outcome
+from mynode.mvcc.locks import NOWAIT
 from mynode.raft.effects import LeaderChange
 from mynode.session.batch import Batch, Batches, Member
 from mynode.session.batch_messages import (
     BatchAnswer,
     BatchAnswers,
     BatchedCommit,
+    BatchedStatement,
     BatchRequests,
     Blocked,
     Job,
@@ -41,6 +47,9 @@ MOST_WAITING: Final = 2 * MAX_SESSIONS
 MOST_PROPOSED: Final = 2
 """While the disks write one batch, the next one can reach them. More would only make batches smaller."""
 _MOST_IN_TURN: Final = 256
+_MOST_PLANNED: Final = 2
+_PLANNING_TURNS: Final = 100
+"""So many statements are planned at once, each for so many turns at most."""
 
 
 class _Task(Struct):
@@ -93,6 +102,7 @@ class BatcherActor:
         links: PeerLinks,
         leader: AsyncValue[LeaderChange | None],
         alarms: Alarms,
+        gate: ClearGate,
         is_busy: Callable[[], bool],
     ) -> None:
         self._node_id = node_id
@@ -103,9 +113,11 @@ class BatcherActor:
         self._links = links
         self._leader = leader
         self._alarms = alarms
+        self._gate = gate
         self._is_busy = is_busy
         self._commits: deque[_Task] = deque()
         self._statements: deque[_Task] = deque()
+        self._too_long: BatchedStatement | None = None
         self._delay = CommitDelay()
         self._proposed: list[_Proposal] = []
         self._in_turn = self._penalty = 0
@@ -116,6 +128,10 @@ class BatcherActor:
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
+        async with trio.open_nursery() as nursery:
+            await self._serve(nursery)
+
+    async def _serve(self, nursery: trio.Nursery) -> None:
         try:
             while True:
                 messages = await self._inbox.drain()
@@ -126,12 +142,23 @@ class BatcherActor:
                     self._follow_proposals(now)
                 deadline = await self._go_on(now) if not self._proposed or self._may_overlap() else inf
                 self._send_answers()
+                if self._too_long is not None and len(nursery.child_tasks) < _MOST_PLANNED:
+                    nursery.start_soon(self._plan, self._too_long)
+                self._too_long = None
                 for proposal in self._proposed:
                     if proposal.id is not None:
                         deadline = min(deadline, proposal.began + OUTCOME_PATIENCE_S)
                 self._alarms.set(self._wake_up, deadline)
         finally:
             self._alarms.clear(self._wake_up)
+
+    async def _plan(self, job: BatchedStatement) -> None:
+        """Plan a statement that was too long for a batch, so that the next like it can join one."""
+        with closing(paced(self._batches.plan(job, self._access.newest_view))) as steps:
+            for effect in islice(steps, _PLANNING_TURNS):
+                if not isinstance(effect, Pause):  # It would wait for a session that plans the same.
+                    return
+                await trio.sleep(TURN_S)
 
     def _may_overlap(self) -> bool:
         """Whether a batch may follow one that has no outcome yet. A smaller one would only split the clients up."""
@@ -191,9 +218,11 @@ class BatcherActor:
         return change.term if change is not None and change.leader == self._node_id else None
 
     async def _run_batch(self) -> None:
-        batch, earlier = self._batches.begin(self._access.newest_view), [each.batch for each in self._proposed]
+        batch = self._batches.begin(self._access.newest_view, self._gate.held)
+        earlier = [each.batch for each in self._proposed]
         # COMMITs come first: their entry releases their locks, so the statements may then change the same rows.
         members = await self._fill(batch, self._commits) + await self._fill(batch, self._statements)
+        self._too_long = batch.too_long
         if any(map(batch.depends_on, earlier)):
             self._in_turn = self._penalty = min(2 * self._penalty + 2, _MOST_IN_TURN)
             for task, _ in reversed(members):
@@ -262,13 +291,14 @@ class BatcherActor:
     def _try_again(self, task: _Task, batch: Batch, member: Member, turned_away: TurnedAway | None) -> None:
         """The job's batch has lost a conflict, or was turned away, perhaps only because of other jobs."""
         locks = {} if turned_away is None else batch.blocking(member, turned_away.locks)
-        task.tries += turned_away is None
+        must_not_wait = any(modes & NOWAIT for modes in locks.values())  # In the next batch, it can skip these rows.
+        task.tries += turned_away is None or must_not_wait
         task.is_first = False  # So it runs by itself, which shows the locks that it needs.
         # A node that gets its own entry in a snapshot proposes it again, and sees only the conflict of the copy.
         task.is_unsure |= batch.has_outcome(member, self._access.newest_view) or (
             turned_away is not None and not turned_away.is_final
         )
-        if locks:
+        if locks and not must_not_wait:
             self._answer(task, Blocked(locks, task.is_unsure))
         elif task.tries >= BATCH_TRIES:
             self._answer(task, Returned(task.is_unsure))

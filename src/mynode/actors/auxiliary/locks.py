@@ -145,6 +145,7 @@ class LocksActor:
                     self._flush()
                     manager = self._manager
                     self._gate.term = manager.term if manager is not None and manager.is_clear else None
+                    self._gate.held = None if manager is None else manager.table.held_against_batches
                     if manager is not None:
                         for revocation in manager.revocations():
                             nursery.start_soon(self._revoke, manager, revocation)

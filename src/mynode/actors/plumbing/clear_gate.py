@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from mynode.base.ids import Term
+from mynode.mvcc.locks import Modes
 
 
 class ClearGate:
@@ -13,9 +16,12 @@ class ClearGate:
 
     Attributes:
         term: the term in which this node leads, if the gate would let every proposal pass; otherwise None.
+        held: while this node leads, `LockTable.held_against_batches`. It lets a batch skip the rows for which the gate
+            would turn it away.
     """
 
-    __slots__ = ("term",)
+    __slots__ = ("held", "term")
 
     def __init__(self) -> None:
         self.term: Term | None = None
+        self.held: Callable[[bytes], Modes] | None = None
