@@ -22,6 +22,7 @@ from mynode.postgres.exchange import Exchange
 from mynode.postgres.kept_memory import KeptMemory
 from mynode.postgres.portals import AHEAD_AT_MOST
 from mynode.postgres.requests import RequestReader
+from mynode.postgres.series import Scripts
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.session import NO_TIMEOUT_MS, PostgresSession
 from mynode.session.api import StatementRequest
@@ -123,7 +124,7 @@ async def connected(sessions: SessionPort, early: bytes = b"") -> AsyncIterator[
     session = PostgresSession(sessions, "mynode", Random(next(_seeds)))
     with KeptMemory().share() as share:
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(PostgresConnection(Exchange(its, reader, share), session).serve)
+            nursery.start_soon(PostgresConnection(Exchange(its, reader, share), session, Scripts()).serve)
             client = Client(ours, session)
             assert await client.replies() == ["ZI"]
             yield client

@@ -37,6 +37,7 @@ from mynode.mvcc.overlay import OverlaidTree
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.postgres.connection import PostgresConnection
+from mynode.postgres.rounds import Rounds
 from mynode.postgres.session import PostgresSession
 from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
@@ -358,9 +359,11 @@ BUGS = {
     ],
     "protocols": [
         Bug("all connections share a session id", PostgresSession, "__init__", "random.randbytes(16)", "bytes(16)"),
-        Bug("a script is not a transaction", PostgresConnection, "_query", "number == len(statements)", "True"),
+        Bug("a script is not a transaction", PostgresConnection, "_run_all", "number == len(statements)", "True"),
         Bug("a pipeline is not a transaction", PostgresConnection, "_execute", "self._exchange.sync_follows()", "True"),
-        Bug("a script is rolled back at its end", PostgresConnection, "_query", "commits=True", "commits=False"),
+        Bug("a script is rolled back at its end", PostgresConnection, "_run_all", "commits=True", "commits=False"),
+        Bug("a series is not a transaction", Rounds, "_next_of", "left == 1", "True"),
+        Bug("a series is rolled back at its end", PostgresSession, "implicit_request", '"COMMIT"', '"ROLLBACK"'),
         Bug(
             "a failed commit at Sync is not reported", PostgresConnection, "_sync", "replies.error(failed.error)", "b''"
         ),

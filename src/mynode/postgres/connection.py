@@ -55,7 +55,7 @@ from mynode.postgres.requests import (
     Terminate,
 )
 from mynode.postgres.rounds import Rounds
-from mynode.postgres.series import Located, Series, checked_statements
+from mynode.postgres.series import Located, Scripts, Series
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.postgres.statements import FORGETS, Description, Statement, is_copy
 from mynode.postgres.switchboard import Line, Switchboard
@@ -83,16 +83,19 @@ class PostgresConnection:
     create or remove a named object. An error in an earlier statement would cancel them.
     """
 
-    def __init__(self, exchange: Exchange, session: PostgresSession, switchboard: Switchboard | None = None) -> None:
+    def __init__(
+        self, exchange: Exchange, session: PostgresSession, scripts: Scripts, switchboard: Switchboard | None = None
+    ) -> None:
         self._exchange = exchange
         self._switchboard = switchboard
         self._session = session
+        self._scripts = scripts
         self._statements: dict[str, Statement] = {}
         self._portals: dict[str, Portal] = {}
         self._runner = Portals(exchange, session)
         self._skips = False
         self._new_bytes = 0
-        self._rounds = Rounds(session, self._statements, self._keep)
+        self._rounds = Rounds(session, self._statements, self._keep, scripts)
         self._had_rounds = False
         """Whether a round came before the last other requests. Then the next request is probably a round again."""
         self._is_ready = False
@@ -320,7 +323,7 @@ class PostgresConnection:
     async def _query(self, sql: str) -> None:
         await self._close("", is_portal=True)
         self._statements.pop("", None)
-        statements = await in_turns(len(sql), partial(checked_statements, sql))
+        statements = await in_turns(len(sql), partial(self._scripts.checked, sql))
         if not statements:
             self._exchange.replies += replies.EMPTY_QUERY
         await self._run_all(statements)

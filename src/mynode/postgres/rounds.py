@@ -36,7 +36,7 @@ from mynode.postgres.formats import shape
 from mynode.postgres.portals import Portal, is_suspended
 from mynode.postgres.replies import message
 from mynode.postgres.requests import Parse, whole_requests
-from mynode.postgres.series import SYNC, Series, series_of_query, up_to_sync
+from mynode.postgres.series import SYNC, Scripts, Series, up_to_sync
 from mynode.postgres.session import PostgresSession
 from mynode.postgres.statements import Statement, is_ordinary
 from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, StatementRequest, TransactionStatus
@@ -84,16 +84,21 @@ class Rounds:
     """
 
     __slots__ = (
-        "_codec", "_keep", "_offset", "_outcome", "_preparation", "_query", "_session", "_statements", "_values",
-        "rest", "series", "statement",
+        "_codec", "_keep", "_offset", "_outcome", "_preparation", "_query", "_scripts", "_session", "_statements",
+        "_values", "rest", "series", "statement",
     )  # fmt: skip
 
     def __init__(
-        self, session: PostgresSession, statements: dict[str, Statement], keep: Callable[[Statement], None]
+        self,
+        session: PostgresSession,
+        statements: dict[str, Statement],
+        keep: Callable[[Statement], None],
+        scripts: Scripts,
     ) -> None:
         self._session = session
         self._statements = statements
         self._keep = keep
+        self._scripts = scripts
         self._preparation: _Preparation | None = None
         self._codec = self._query = Codec(b"", tells_columns=True)
         self._values: Row = ()
@@ -174,7 +179,7 @@ class Rounds:
         if (end := _INT32(data, 1)[0]) != data.index(0, 5):
             return None
         text, rest = data[5:end].decode(), data[end + 1 :]
-        if ";" in text.rstrip("; \n") and (series := series_of_query(text)) is not None:
+        if ";" in text.rstrip("; \n") and (series := self._scripts.series(text)) is not None:
             return self._begin(series, rest)
         if (located := _only_statement(text)) is None:
             return self._answered_query(replies.EMPTY_QUERY) if data in _PINGS else None

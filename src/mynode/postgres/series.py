@@ -13,12 +13,12 @@ from __future__ import annotations
 import re
 from collections import deque
 from collections.abc import Sequence
-from functools import lru_cache
 from itertools import repeat
 from struct import Struct
 from typing import Final, TypeAlias
 
 from mynode.base.limits import SHORT_STATEMENT_CHARS
+from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.postgres.portals import FEWEST_TOGETHER
 from mynode.postgres.replies import message
@@ -39,8 +39,6 @@ _PART: Final = re.compile(rb"P?BD?EC?")
 _MOST_MESSAGES: Final = 5 * (FEWEST_TOGETHER - 1)
 _TRACE_PARENT: Final = re.compile(r"traceparent='[-0-9a-f]{55}'")
 _SHAPES_KEPT: Final = 256
-_valid: Final[set[str]] = set()
-"""The shapes of texts with several statements that have no syntax error."""
 
 
 class Series:
@@ -66,14 +64,35 @@ class Series:
         return b"" if self.is_simple else b"".join(self.parts) + SYNC
 
 
-def series_of_query(sql: str) -> Series | None:
-    """The series for a text; None unless a similar one has passed `checked_statements`."""
-    return Series(statements=_located(sql)) if _key_of(sql) in _valid else None
+class Scripts:
+    """Splits the texts of a node's clients into statements, and remembers those with several."""
 
+    def __init__(self) -> None:
+        self._valid: RecentlyUsed[str, tuple[str, Sequence[Located]]] = RecentlyUsed(_SHAPES_KEPT)
+        """By its shape, the first text that had no syntax error, and its statements."""
 
-@lru_cache(64)  # A pool sends the same text each time it takes a connection back.
-def _located(sql: str) -> list[Located]:
-    return _with_trace_comment(sql, locate_statements(sql))
+    def checked(self, sql: str) -> Sequence[Located]:
+        """The statements of a `Query`.
+
+        Raises `StatementFailed` if one of them has a syntax error: then none of them may run. If the error is only in
+        the value of a literal, it may come when that statement runs, like those that PostgreSQL finds after parsing.
+        """
+        statements = _located(sql)
+        if len(statements) > 1 and (key := _key_of(sql)) not in self._valid:
+            for offset, text in statements:
+                try:
+                    parse(text)
+                except SqlError as error:
+                    raise StatementFailed(ErrorInfo.of(error)).moved(offset) from error
+            if key and len(statements) <= _MOST_STATEMENTS:
+                self._valid.put(key, len(sql), (sql, statements))
+        return statements
+
+    def series(self, sql: str) -> Series | None:
+        """The series for a text; None unless a similar one has been `checked`."""
+        if (known := self._valid.get(_key_of(sql))) is None:
+            return None
+        return Series(statements=known[1] if known[0] == sql else _located(sql))
 
 
 def up_to_sync(data: bytes) -> tuple[list[bytes], bytes] | None:
@@ -91,26 +110,6 @@ def up_to_sync(data: bytes) -> tuple[list[bytes], bytes] | None:
     return parts, data[at + len(SYNC) :]
 
 
-def checked_statements(sql: str) -> Sequence[Located]:
-    """The statements of a `Query`.
-
-    Raises `StatementFailed` if one of them has a syntax error: then none of them may run. If the error is only in the
-    value of a literal, it may come when that statement runs, like those that PostgreSQL finds after parsing.
-    """
-    statements = _with_trace_comment(sql, locate_statements(sql))
-    if len(statements) > 1 and (key := _key_of(sql)) not in _valid:
-        for offset, text in statements:
-            try:
-                parse(text)
-            except SqlError as error:
-                raise StatementFailed(ErrorInfo.of(error)).moved(offset) from error
-        if key and len(statements) <= _MOST_STATEMENTS:
-            if len(_valid) >= _SHAPES_KEPT:
-                _valid.clear()
-            _valid.add(key)
-    return statements
-
-
 def _key_of(sql: str) -> str:
     """The same for texts that differ only in their literals; empty for a long text."""
     if len(sql) > SHORT_STATEMENT_CHARS:
@@ -119,8 +118,9 @@ def _key_of(sql: str) -> str:
     return sql if shape is None else shape.key
 
 
-def _with_trace_comment(sql: str, statements: list[Located]) -> list[Located]:
+def _located(sql: str) -> list[Located]:
     """The statements, each with the `traceparent` of a comment that stands before, between or after them."""
+    statements = locate_statements(sql)
     if "traceparent=" not in sql:
         return statements
     starts = [*(offset for offset, _ in statements), len(sql)]

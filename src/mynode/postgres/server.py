@@ -35,6 +35,7 @@ from mynode.postgres.exchange import ByteStream, Exchange
 from mynode.postgres.kept_memory import KeptMemory
 from mynode.postgres.login import log_in
 from mynode.postgres.requests import CancelKey, EncryptionRequest, RequestReader, StartUp
+from mynode.postgres.series import Scripts
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.postgres.switchboard import Switchboard
 from mynode.relation.catalog import FIRST_NAME
@@ -103,6 +104,7 @@ class PostgresServer:
         self._random = random
         self._running: dict[PostgresSession, int] = {}
         self._kept = KeptMemory(max_kept_bytes)
+        self._scripts = Scripts()
         self._exchanges: set[Exchange] = set()
         self._all_closed = trio.Event()
 
@@ -176,7 +178,7 @@ class PostgresServer:
                 exchange = Exchange(stream, reader, share)
                 self._exchanges.add(exchange)
                 with exchange.scope:
-                    await PostgresConnection(exchange, session, self._switchboard).serve()
+                    await PostgresConnection(exchange, session, self._scripts, self._switchboard).serve()
                 if exchange.scope.cancelled_caught:
                     why = _TERMINATED
         except trio.Cancelled:

@@ -14,7 +14,7 @@ import trio
 from grpclib.server import Stream
 
 from mynode.actors.plumbing.ports import ClusterPort
-from mynode.backup.extraction import Extraction, KnownRanges
+from mynode.backup import extraction
 from mynode.backup.format import Title
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ProtocolViolationError
@@ -53,16 +53,16 @@ async def send_backup(
             BackupPart(cluster_id=cluster_id, version=view.version, records=view.tree.count, time_ms=time_ms)
         )
     )
-    extraction = Extraction(view.tree, request.since)
+    blocks = extraction.Extraction(view.tree, request.since)
     if request.since:
         is_last = False
         while not is_last:
             known = await _next_ranges(stream)
             is_last = known.end is None
-            await _send(stream, extraction.compare(known))
+            await _send(stream, blocks.compare(known))
     else:
-        await _send(stream, extraction.changed(b"", None))
-    await _send(stream, extraction.finish())
+        await _send(stream, blocks.changed(b"", None))
+    await _send(stream, blocks.finish())
 
 
 async def _send(stream: Stream[BackupRequest, ProtoMessage], blocks: Iterator[bytes | None]) -> None:
@@ -74,7 +74,7 @@ async def _send(stream: Stream[BackupRequest, ProtoMessage], blocks: Iterator[by
         await trio.lowlevel.checkpoint()
 
 
-async def _next_ranges(stream: Stream[BackupRequest, ProtoMessage]) -> KnownRanges:
+async def _next_ranges(stream: Stream[BackupRequest, ProtoMessage]) -> extraction.KnownRanges:
     bounded = stream_of(stream)
     if isinstance(bounded, BoundedStream):
         bounded.max_message_bytes = MAX_REQUEST_FRAME_BYTES
@@ -82,7 +82,7 @@ async def _next_ranges(stream: Stream[BackupRequest, ProtoMessage]) -> KnownRang
     request = await in_asyncio(stream.recv_message())
     if request is None or not request.lows or len(request.lows) != len(request.counts):
         raise ProtocolViolationError("the ranges of the last backup are missing or incomplete")
-    return KnownRanges(request.lows, request.counts, request.end or None)
+    return extraction.KnownRanges(request.lows, request.counts, request.end or None)
 
 
 class IncomingBackup:

@@ -22,6 +22,7 @@ from mynode.base.sql_errors import ActiveTransactionError, IdleInTransactionTime
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
+from mynode.session import together
 from mynode.session.api import Completion, StatementReply, StatementRequest, TransactionStatus
 from mynode.session.autocommit import Autocommit
 from mynode.session.cursor_control import CursorControl
@@ -34,7 +35,6 @@ from mynode.session.short_statements import SHORT_WORDS, ShortStatements, ShortS
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, open_view
-from mynode.session.together import Together
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
 from mynode.session.transaction_block import TransactionBlock
 from mynode.session.vacuum import checked_vacuum
@@ -298,7 +298,7 @@ class Session:
         block.check_usable()
         runner, registry = self._runner, self._registry
         shortcut = Shortcut(self._engine, registry.shared, runner.now, self._random)
-        results = yield from Together(runner, self._engine, shortcut, block).run(request, registry.statistics)
+        results = yield from together.Together(runner, self._engine, shortcut, block).run(request, registry.statistics)
         if not results or block.transaction is None:
             yield from self._explicit.run(request, parsed, block)
             return

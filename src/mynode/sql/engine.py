@@ -175,7 +175,7 @@ class SqlEngine:
         """Parse one statement. Raises `SqlSyntaxError` with its position, or an error if a limit is exceeded."""
         parsed = self._parsed.get(text)
         if parsed is None:
-            if (tree := parse_frequent(text)) is not None:
+            if (tree := parse_frequent(text, lambda general: self.parse(general).ast)) is not None:
                 return parsed_from(text, tree)
             shape = shape_of(text)
             parsed = (shape and self._parse_as_general(text, shape)) or _parse(text)

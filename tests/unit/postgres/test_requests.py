@@ -31,7 +31,7 @@ from mynode.postgres.requests import (
     Sync,
     Terminate,
 )
-from mynode.postgres.series import checked_statements
+from mynode.postgres.series import Scripts
 
 
 def framed(kind: bytes, body: bytes = b"") -> bytes:
@@ -170,5 +170,5 @@ def test_a_request_over_the_limit_is_one_error_and_copy_data_has_no_limit(portio
 def test_statements_of_a_simple_query_keep_the_trace_comment() -> None:
     parent = f"traceparent='00-{'a' * 32}-{'b' * 16}-01'"
     for sql in (f"SELECT 1 /*app='x',{parent}*/", f"SELECT 1; /*{parent}*/", f"/*{parent}*/ SELECT 1"):
-        assert [text for _, text in checked_statements(sql)] == [f"SELECT 1 /*{parent}*/"]
-    assert checked_statements(f"SELECT $${parent}$$") == [(0, f"SELECT $${parent}$$")]
+        assert [text for _, text in Scripts().checked(sql)] == [f"SELECT 1 /*{parent}*/"]
+    assert Scripts().checked(f"SELECT $${parent}$$") == [(0, f"SELECT $${parent}$$")]

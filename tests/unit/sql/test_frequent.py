@@ -34,6 +34,6 @@ def test_a_recognized_text_has_the_same_tree(end: str) -> None:
         *map(" ".join, product(("SAVEPOINT", "release savepoint", "ROLLBACK TO SAVEPOINT"), NAMES)),
         *map("".join, product(("SET ", "set  "), HEADS, ("=", " = ", " to ", " "), VALUES)),
     ]
-    trees = {text + end: tree for text in texts if (tree := parse_frequent(text + end)) is not None}
+    trees = {text + end: tree for text in texts if (tree := parse_frequent(text + end, parse)) is not None}
     assert (len(trees) > 100) == (end != " x")
     assert {text: repr(tree) for text, tree in trees.items()} == {text: repr(parse(text)) for text in trees}

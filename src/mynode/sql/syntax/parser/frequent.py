@@ -8,12 +8,11 @@ They cannot share a tree as queries do (`sql.syntax.similar`), and parsing takes
 from __future__ import annotations
 
 import re
-from functools import lru_cache
+from collections.abc import Callable
 from typing import Final
 
 from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse
 
 _SAVEPOINT: Final = re.compile(
     r'(SAVEPOINT|RELEASE SAVEPOINT|ROLLBACK TO SAVEPOINT) (?:"([\w-]{1,63})"|(?=[a-z_]+\d)(\w{1,63}));?', re.I | re.A
@@ -24,22 +23,19 @@ _KINDS: Final[dict[str, type[ast.Savepoint | ast.Release | ast.RollbackTo]]] = {
     "re": ast.Release,
     "ro": ast.RollbackTo,
 }
-_SET: Final = re.compile(r"(SET [\w. ]{1,140}?(?:= ?| TO ))'([^'\0]{0,4000})';?", re.I | re.A)
+_SET: Final = re.compile(r"(SET [\w. ]{1,140}?(?:= ?| TO ))'([^'\0]{1,4000})';?", re.I | re.A)
 
 
-def parse_frequent(text: str) -> ast.Statement | None:
-    """What `parse` returns for the text, if it is one of these statements."""
+def parse_frequent(text: str, parse: Callable[[str], ast.Statement]) -> ast.Statement | None:
+    """The tree of the text, if it is one of these statements. `parse` should remember its results."""
     if (found := _SAVEPOINT.fullmatch(text)) is not None:
         return _KINDS[text[:2].lower()](found[2] or found[3].lower(), 1)
-    if (found := _SET.fullmatch(text)) is not None and (empty := _set_to_empty(found[1])) is not None:
-        return ast.SetVariable(empty.name, (found[2],), empty.local, empty.position)
-    return None
-
-
-@lru_cache(64)
-def _set_to_empty(head: str) -> ast.SetVariable | None:
+    if (found := _SET.fullmatch(text)) is None:
+        return None
     try:
-        tree = parse(f"{head}''")
+        empty = parse(f"{found[1]}''")
     except SqlError:
         return None
-    return tree if isinstance(tree, ast.SetVariable) and tree.values == ("",) else None
+    if not isinstance(empty, ast.SetVariable) or empty.values != ("",):
+        return None
+    return ast.SetVariable(empty.name, (found[2],), empty.local, empty.position)
