@@ -290,12 +290,14 @@ async def test_short_statements_read_settings(short: list[str], autojump_clock: 
         assert await crowd.other.execute("SELECT id FROM t ORDER BY id") == [(1,), (2,)]
 
 
-async def test_the_leader_plans_what_is_too_long_to_plan_in_a_batch(
-    short: list[str], autojump_clock: MockClock
-) -> None:
-    sql = f"INSERT INTO t SELECT ? + 0, {' + '.join(f'(SELECT count(*) + {n} FROM t WHERE id < 0)' for n in range(9))}"
+@pytest.mark.parametrize("in_function", [False, True])
+async def test_a_statement_joins_a_batch_although_its_plan_takes_long(in_function, short, autojump_clock) -> None:
+    counts = " + ".join(f"(SELECT count(*) + {n} FROM t WHERE id < 0)" for n in range(4))
+    insert = f"INSERT INTO t SELECT $1 + 0, {counts}"
+    sql = "SELECT f($1)" if in_function else insert
     async with crowd_on(3) as crowd:
-        for key in range(2):
-            assert await crowd.run([crowd.request(0, sql, key)]) == [[]]
-            assert short.count(sql) == key
-            await trio.sleep(1)
+        await crowd.script(0, f"CREATE FUNCTION f(int) RETURNS int LANGUAGE sql AS '{insert} RETURNING id'")
+        await crowd.run([crowd.request(0, sql, 3)])
+        short.clear()
+        await crowd.run([crowd.request(session, sql, session) for session in range(3)])
+        assert short == [sql] * 3

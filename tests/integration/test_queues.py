@@ -31,7 +31,6 @@ LOCK_AND_INSERT = "INSERT INTO t SELECT 10 + id, 2 FROM t WHERE id = 1 FOR UPDAT
 async def test_single_statements_share_an_entry(sql, short, autojump_clock):
     async with crowd_on(3) as crowd:
         await crowd.script(0, f"{FILL}; {FUNCTION}; {sql}")
-        await trio.sleep(1)  # The leader may still be planning it.
         short.clear()
         crowd.connection.submit([crowd.request(session, sql) for session in range(3)])
         replies = await crowd.replies(3)

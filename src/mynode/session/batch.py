@@ -24,7 +24,7 @@ statement gets an outcome even if it fails or writes nothing, because what it re
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Generator, Iterable
+from collections.abc import Callable, Collection, Iterable
 from datetime import datetime
 from functools import cached_property
 from itertools import islice
@@ -46,7 +46,7 @@ from mynode.base.limits import (
     BATCH_READS,
     SHORT_RESULT_BYTES,
 )
-from mynode.base.pausing import Pause, TooLongError
+from mynode.base.pausing import TooLongError
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
 from mynode.machine.commands import BatchCommand, Request
@@ -65,7 +65,7 @@ from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedSta
 from mynode.session.data import SessionData
 from mynode.session.explicit import ENCODED_COMMIT
 from mynode.session.short import NeedsSessionError, Shared, Shortcut
-from mynode.session.steps import WriteResult, encode_result
+from mynode.session.steps import Steps, WriteResult, encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
 from mynode.transactions.gate import implied_locks, keys_for_asked, with_asked
@@ -80,6 +80,8 @@ _MOST_REPEATS: Final = 32
 _ASKED_BYTES: Final = 12
 """What an asked lock takes in an entry, beside its key."""
 _UNFIT: Final = Returned(is_unsure=False, is_unfit=True)
+TOO_LONG: Final = Returned(is_unsure=False, is_unfit=True)
+"""The answer to a job that needed a pause."""
 _INSERTED: Final = encode_result(WriteResult(Completion("INSERT 0 1", 1)))
 _request_of: Final = attrgetter("request")
 _session_of: Final = attrgetter("session")
@@ -115,24 +117,6 @@ class Batches:
         """An empty batch on this view. `held` returns the modes in which a row is locked."""
         return Batch(Transaction(view), self._now(), self._shortcut, self._engine, self._data, held)
 
-    def plan(self, job: BatchedStatement, view: ReadView) -> Generator[Pause, None, None]:
-        """Under `paced`: put the statement's plan into the engine's cache.
-
-        Planning can take longer than a batch allows. The job then runs alone, but its session may be on another node.
-        """
-        yield from ()
-        try:
-            data, transaction = self._data(job.context), Transaction(view, record_reads=False)
-            data.set_variables()
-            transaction.database = find_database(transaction, data.database)
-            request = self._shortcut.generalized(_statement_of(job))
-            parsed = self._engine.parse(request.sql)
-            self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
-        except MyNodeError as error:  # Its session reports that.
-            log.debug("statement not planned", outcome=error.sqlstate)
-        except Exception as error:
-            log.error("internal error in a batch", sql=without_literals(job.sql), exception=without_message(error))
-
     def _data(self, context: bytes) -> SessionData:
         data = self._contexts.get(context)
         if data is None:
@@ -143,9 +127,6 @@ class Batches:
 
 class Batch:
     """The jobs that have run on one view.
-
-    Attributes:
-        too_long: the last statement that needed a pause, perhaps for its plan.
 
     Invariant: a job that does not become a member leaves nothing behind, except in the read set.
     """
@@ -160,7 +141,7 @@ class Batch:
         held: Callable[[bytes], Modes] | None,
     ) -> None:
         self._held = held
-        self.too_long: BatchedStatement | None = None
+        self._may_pause = False
         self._shortcut = shortcut
         self._engine = engine
         self._data_of = data_of
@@ -205,14 +186,23 @@ class Batch:
         self._repeatable = None
         try:
             return self._commit(job, is_again) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
-        except MyNodeError as error:  # Its session runs it again, and reports the error if it comes again.
-            if isinstance(error, TooLongError) and isinstance(job, BatchedStatement):
-                self.too_long = job
+        except TooLongError:
+            return TOO_LONG
+        except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
             return _UNFIT
         except Exception as error:
             sql = without_literals(job.sql) if isinstance(job, BatchedStatement) else "COMMIT"
             log.error("internal error in a batch", sql=sql, exception=without_message(error))
             return _UNFIT
+
+    def add_with_pauses(self, job: Job, *, is_again: bool) -> Steps[Member | BatchAnswer | None]:
+        """Like `add`, under `paced`."""
+        yield from ()
+        self._may_pause = True
+        try:
+            return self.add(job, is_again=is_again)
+        finally:
+            self._may_pause = False
 
     @property
     def can_repeat(self) -> bool:
@@ -357,7 +347,14 @@ class Batch:
         general = self._shortcut.generalized(request)
         try:
             answer = self._shortcut.run(
-                data, general, transaction, self._now, numbers, may_write=True, is_generalized=general is not request
+                data,
+                general,
+                transaction,
+                self._now,
+                numbers,
+                may_write=True,
+                is_generalized=general is not request,
+                may_pause=self._may_pause,
             )
             if answer.completion.tag.startswith("SELECT") and not transaction.writes.written_since(savepoint):
                 raise NeedsSessionError("the functions of a query have only read, so it needs no entry")

@@ -156,7 +156,7 @@ class Shortcut:
         writes. If it drops the result of a query, it restores `SessionData.state`, which `set_config` replaces.
 
         Args:
-            may_pause: whether the caller runs in the session's task, and so under `paced`.
+            may_pause: whether the caller runs under `paced`.
         """
         context = ExecutionContext(
             transaction, request.parameters, now, self._random, self._clock, numbers=numbers, settings=data.for_short
@@ -164,7 +164,7 @@ class Shortcut:
         variables, state = data.variables(), data.state
         try:
             if may_pause:
-                result = self._run(data, request, context, may_write, is_generalized)
+                result = variables.run(self._run, data, request, context, may_write, is_generalized)
             else:
                 result = variables.run(without_pause, self._run, data, request, context, may_write, is_generalized)
         except BaseException:

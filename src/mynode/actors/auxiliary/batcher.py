@@ -6,7 +6,6 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
-from itertools import islice
 from math import inf
 from typing import Final, assert_never
 
@@ -17,6 +16,7 @@ from trio_util import AsyncValue
 from mynode.actors.plumbing.alarms import Alarms
 from mynode.actors.plumbing.clear_gate import ClearGate
 from mynode.actors.plumbing.commit_delay import CommitDelay
+from mynode.actors.plumbing.driving import drive
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
@@ -24,16 +24,15 @@ from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsW
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, ProposalId, Term
 from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
-from mynode.base.pausing import TURN_S, Pause, paced
+from mynode.base.pausing import TURN_S, Pause, TooLongError, paced
 from mynode.machine.outcomes import Committed, Outcome
 from mynode.mvcc.locks import NOWAIT
 from mynode.raft.effects import LeaderChange
-from mynode.session.batch import Batch, Batches, Member
+from mynode.session.batch import TOO_LONG, Batch, Batches, Member
 from mynode.session.batch_messages import (
     BatchAnswer,
     BatchAnswers,
     BatchedCommit,
-    BatchedStatement,
     BatchRequests,
     Blocked,
     Job,
@@ -47,9 +46,9 @@ MOST_WAITING: Final = 2 * MAX_SESSIONS
 MOST_PROPOSED: Final = 2
 """While the disks write one batch, the next one can reach them. More would only make batches smaller."""
 _MOST_IN_TURN: Final = 256
-_MOST_PLANNED: Final = 2
-_PLANNING_TURNS: Final = 100
-"""So many statements are planned at once, each for so many turns at most."""
+_SLOW_TURNS: Final = 16
+_SLOW_REST_S: Final = 10 * TURN_S
+"""After each turn of `_add_slowly`. So it delays the other jobs for a tenth of the time at most."""
 
 
 class _Task(Struct):
@@ -117,7 +116,8 @@ class BatcherActor:
         self._is_busy = is_busy
         self._commits: deque[_Task] = deque()
         self._statements: deque[_Task] = deque()
-        self._too_long: BatchedStatement | None = None
+        self._slow_from = 0.0
+        """When `_add_slowly` may run again."""
         self._delay = CommitDelay()
         self._proposed: list[_Proposal] = []
         self._in_turn = self._penalty = 0
@@ -128,10 +128,6 @@ class BatcherActor:
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
-        async with trio.open_nursery() as nursery:
-            await self._serve(nursery)
-
-    async def _serve(self, nursery: trio.Nursery) -> None:
         try:
             while True:
                 messages = await self._inbox.drain()
@@ -142,23 +138,12 @@ class BatcherActor:
                     self._follow_proposals(now)
                 deadline = await self._go_on(now) if not self._proposed or self._may_overlap() else inf
                 self._send_answers()
-                if self._too_long is not None and len(nursery.child_tasks) < _MOST_PLANNED:
-                    nursery.start_soon(self._plan, self._too_long)
-                self._too_long = None
                 for proposal in self._proposed:
                     if proposal.id is not None:
                         deadline = min(deadline, proposal.began + OUTCOME_PATIENCE_S)
                 self._alarms.set(self._wake_up, deadline)
         finally:
             self._alarms.clear(self._wake_up)
-
-    async def _plan(self, job: BatchedStatement) -> None:
-        """Plan a statement that was too long for a batch, so that the next like it can join one."""
-        with closing(paced(self._batches.plan(job, self._access.newest_view))) as steps:
-            for effect in islice(steps, _PLANNING_TURNS):
-                if not isinstance(effect, Pause):  # It would wait for a session that plans the same.
-                    return
-                await trio.sleep(TURN_S)
 
     def _may_overlap(self) -> bool:
         """Whether a batch may follow one that has no outcome yet. A smaller one would only split the clients up."""
@@ -222,7 +207,6 @@ class BatcherActor:
         earlier = [each.batch for each in self._proposed]
         # COMMITs come first: their entry releases their locks, so the statements may then change the same rows.
         members = await self._fill(batch, self._commits) + await self._fill(batch, self._statements)
-        self._too_long = batch.too_long
         if any(map(batch.depends_on, earlier)):
             self._in_turn = self._penalty = min(2 * self._penalty + 2, _MOST_IN_TURN)
             for task, _ in reversed(members):
@@ -275,6 +259,8 @@ class BatcherActor:
             task = waiting.popleft()
             is_again = task.is_unsure or task.tries > 0
             added = batch.add(task.job, is_again=is_again) if task.term == term else Returned(is_unsure=False)
+            if added is TOO_LONG and trio.current_time() >= self._slow_from:
+                added = await self._add_slowly(batch, task.job, is_again=is_again)
             if isinstance(added, Member):
                 members.append((task, added))
                 if len(waiting) > 1 and batch.can_repeat:
@@ -287,6 +273,25 @@ class BatcherActor:
                 self._answer(task, added)
         waiting.extendleft(reversed(later))
         return members
+
+    async def _add_slowly(self, batch: Batch, job: Job, *, is_again: bool) -> Member | BatchAnswer | None:
+        """Run a job with a few pauses, since it may only lack its plans.
+
+        Running alone would make them too, but on the node of its session. The leader might never get them.
+        """
+        turns = 0
+
+        async def pause(effect: object) -> None:
+            nonlocal turns
+            if not isinstance(effect, Pause) or turns == _SLOW_TURNS:
+                raise TooLongError("the statement is too long for a batch")
+            turns += 1
+            await trio.lowlevel.checkpoint()
+
+        with closing(paced(batch.add_with_pauses(job, is_again=is_again))) as steps:
+            added = await drive(steps, pause)
+        self._slow_from = trio.current_time() + (turns + 1) * _SLOW_REST_S
+        return added
 
     def _try_again(self, task: _Task, batch: Batch, member: Member, turned_away: TurnedAway | None) -> None:
         """The job's batch has lost a conflict, or was turned away, perhaps only because of other jobs."""
