@@ -292,7 +292,7 @@ async def test_short_statements_read_settings(short: list[str], autojump_clock: 
 
 @pytest.mark.parametrize("in_function", [False, True])
 async def test_a_statement_joins_a_batch_although_its_plan_takes_long(in_function, short, autojump_clock) -> None:
-    counts = " + ".join(f"(SELECT count(*) + {n} FROM t WHERE id < 0)" for n in range(4))
+    counts = " + ".join(f"(SELECT count(*) + {n} FROM t WHERE id < 0)" for n in range(7))
     insert = f"INSERT INTO t SELECT $1 + 0, {counts}"
     sql = "SELECT f($1)" if in_function else insert
     async with crowd_on(3) as crowd:
