@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence, Set
 from copy import copy
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Final, assert_never
 
 from mynode.base.pausing import with_pauses
@@ -161,12 +161,12 @@ class Builder:
     def _statement(self, node: plan.Plan) -> Execute:
         if isinstance(node, plan.CatalogChange):
             return schema_changes.change_catalog(node)
+        if isinstance(node, plan.Select | plan.Update | plan.Delete):
+            self._read_whole.update(map(id, nodes_read_whole(node.input)))
         if isinstance(node, plan.ChangePlan) and node.table.partitioning is not None:
             return self._routed(node)
         if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
             return self._row_by_row(node)
-        if isinstance(node, plan.Select | plan.Update | plan.Delete):
-            self._read_whole.update(map(id, nodes_read_whole(node.input)))
         match node:
             case plan.Select():
                 at_once = self._at_once(node.input)
@@ -533,21 +533,24 @@ class Builder:
         row_key = Compiler(node.columns).keys(tuple(map(ColumnValue, node.columns))) if node.distinct else None
         return recursive(left, right, node.last.id, row_key)
 
-    def _of_partition(self, node: plan.QueryNode, table: Table) -> Batches:
+    def _of_partition(self, node: plan.QueryNode, table: Table, *, is_read_whole: bool) -> Batches:
         builder = Builder((TableRows(table),))
         builder._measures = self._measures
+        if is_read_whole:
+            builder._read_whole.update(map(id, nodes_read_whole(node)))
         return builder.query(node)
 
     def _scan(self, node: plan.Scan) -> Batches:
+        is_read_whole = id(node) in self._read_whole
         if node.partitions is not None:
-            return node.partitions.operator(self._of_partition)
+            return node.partitions.operator(partial(self._of_partition, is_read_whole=is_read_whole))
         rows, path = self.tables[node.table.key], node.path
         if node.bare:
             rows = rows.without_values()
         # A range with an open end can begin with the deleted rows of a queue, which only small batches skip.
         is_closed = isinstance(access := node.access, plan.KeyRange) and bool(access.low and access.high)
         looks_up = path is not None and not (path.is_primary or node.bare)
-        give = _given(node, in_full_batches=(is_closed or looks_up) and id(node) in self._read_whole)
+        give = _given(node, is_read_whole=is_read_whole, in_full_batches=(is_closed or looks_up) and is_read_whole)
         if path is None:
             table = scan(rows, None, whole((rows.low, rows.high)), give)
             return table if node.search is None else inverted.searched(rows, node.search, table, give)
@@ -783,7 +786,7 @@ def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
     return key_range(path, values, len(access.prefix), *inclusive)
 
 
-def _given(node: plan.Scan, *, in_full_batches: bool = False) -> Given:
+def _given(node: plan.Scan, *, is_read_whole: bool = False, in_full_batches: bool = False) -> Given:
     decoder, with_key = scan_decoder(node.table, node.unused), node.key is not None
     return Given(
         reverse=node.reverse,
@@ -791,6 +794,7 @@ def _given(node: plan.Scan, *, in_full_batches: bool = False) -> Given:
         is_locked=with_key and node.is_locked,
         bare=node.bare,
         decoder=decoder,
+        is_read_whole=is_read_whole,
         in_full_batches=in_full_batches,
     )
 

@@ -35,7 +35,8 @@ class Given(Frozen):
         with_key: with the row's key as an additional last value.
         is_locked: the statement changes or locks them. They have their keys.
         bare: without values, so that an index scan does not read the rows.
-        in_full_batches: from the first batch on, because all rows will be read.
+        is_read_whole: all rows will be read.
+        in_full_batches: from the first batch on, because of that.
     """
 
     reverse: bool
@@ -43,7 +44,12 @@ class Given(Frozen):
     is_locked: bool
     bare: bool
     decoder: Decoder
+    is_read_whole: bool
     in_full_batches: bool
+
+    def reads_exactly(self, transaction: Transaction) -> bool:
+        """See `LockNotes.reads_exactly`."""
+        return transaction.notes.reads_exactly and not self.is_read_whole
 
     @property
     def first_lookups(self) -> int:
@@ -65,7 +71,7 @@ def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) 
 def _between(
     rows: TableRows, path: AccessPath | None, low: bytes, high: bytes, give: Given, transaction: Transaction
 ) -> Iterator[list[Row]]:
-    if transaction.notes.reads_exactly and transaction.record_reads:
+    if give.reads_exactly(transaction) and transaction.record_reads:
         items = (
             transaction.scan(low, high, reverse=give.reverse)
             if path is None
@@ -181,7 +187,7 @@ def key_points(
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         transaction = context.transaction.for_scan(is_locked=give.is_locked)
-        if fetches_rows and not transaction.notes.reads_exactly:
+        if fetches_rows and not give.reads_exactly(transaction):
             items = path.rows_with(transaction, wanted(context), reverse=give.reverse, ahead=ahead)
             yield from _batches(rows, _looked_up(items, give), give, transaction)
             return

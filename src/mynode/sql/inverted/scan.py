@@ -41,7 +41,7 @@ def searched(rows: TableRows, node: plan.IndexSearch, whole_table: Batches, give
                 if (record := transaction.get(key)) is not None:  # The statement may have deleted the row.
                     batch.append((*rows.decode(record), key) if give.with_key else rows.decode(record))
             yield rechecked(batch, transaction) if give.is_locked else batch
-            if not transaction.notes.reads_exactly:  # Each batch doubles, so that a LIMIT reads few unused rows.
+            if not give.reads_exactly(transaction):  # Each batch doubles, so that a LIMIT reads few unused rows.
                 step = min(2 * step, ROWS_PER_BATCH)
 
     return run

@@ -30,7 +30,7 @@ from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, subs
 from mynode.sql.plan.parts import nodes, outer_columns
 
 _FEW: Final = 0.1
-"""The right side counts as small if it has at most this share of the left side's rows."""
+"""The right side counts as small if it has at most this share of the rows that the left side reads."""
 
 
 def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:
@@ -50,7 +50,8 @@ def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:
 
 def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
     """Whether the right side has few rows, and an index of a table on the left side begins with a compared column."""
-    if estimated_rows(node.right) > _FEW * estimated_rows(node.left):
+    read = node.left.input if isinstance(node.left, plan.Filter) else node.left
+    if estimated_rows(node.right) > _FEW * estimated_rows(read):
         return False
     copied = filter(None, (origin(key, (node.left,)) for key in keys))
     keys = keys | {ColumnValue(scan.table_columns[ordinal]) for scan, ordinal in copied}

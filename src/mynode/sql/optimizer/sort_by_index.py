@@ -49,8 +49,20 @@ _COMMON: Final = 0.5
 def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Sort):
         return node
+    if isinstance(node.input, plan.Join):
+        return _below_join(node, node.input) or node
     ordered = _without_sort(node)
     return _by_first_key(node) if ordered is node else ordered
+
+
+def _below_join(node: plan.Sort, join: plan.Join) -> plan.QueryNode | None:
+    """A semi or anti join only filters its left side, and so keeps its order: `WHERE kind = ANY ($1) ORDER BY id`."""
+    if node.first is None or join.kind not in plan.ONE_SIDED or not join.keys:
+        return None
+    needed = wanted_rows(*node.first) * estimated_rows(join.left) / max(1, estimated_rows(join))
+    below = plan.Sort(join.left, node.keys, (Constant(round(needed), BIGINT), None))
+    ordered = _below_join(below, join.left) if isinstance(join.left, plan.Join) else _without_sort(below)
+    return None if ordered is None or ordered is below else replace(join, left=ordered)
 
 
 def _by_first_key(node: plan.Sort) -> plan.Sort:

@@ -123,8 +123,15 @@ def without_index(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def first_columns(scan: plan.Scan) -> set[PlanColumn]:
-    """The first column of each access path of the table."""
-    return {scan.table_columns[path.columns[0].ordinal] for path in access_paths(scan.table)}
+    """The first column of each access path of the table, and those that follow columns with one value in the scan."""
+    fixed = {test.operand for test in comparisons(scan.settled) if test.operator == "=" and len(test.values) == 1}
+    found: set[PlanColumn] = set()
+    for path in access_paths(scan.table):
+        for key in path.columns:
+            found.add(column := scan.table_columns[key.ordinal])
+            if ColumnValue(column) not in fixed:
+                break
+    return found
 
 
 def compared_columns(condition: Expression) -> set[PlanColumn]:
