@@ -41,10 +41,8 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
         case plan.Scan():
             if node.table.partitioning is not None and node.key not in wanted:  # It is there for `tableoid`.
                 node = replace(node, key=None)
-            if node.key is not None:
-                return node
-            unused = frozenset(ordinal for ordinal, column in enumerate(node.columns) if column not in wanted)
-            return replace(node, unused=unused, bare=not wanted)
+            unused = frozenset(ordinal for ordinal, column in enumerate(node.table_columns) if column not in wanted)
+            return replace(node, unused=unused, bare=not wanted and node.key is None)
         case plan.Sort(first=(Constant(int(first)), None)) if first <= _FEW_ROWS:
             return replace(node, input=_lightened(node.input, wanted | columns_of(expressions(node))))
         case plan.Sort() | plan.Filter(kept=True):

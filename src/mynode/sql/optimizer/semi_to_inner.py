@@ -22,15 +22,16 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.choose_joins import equated_sides
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.estimate import estimated_rows, table_rows
 from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.optimizer.selectivity import origin
+from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.optimizer.use_index import first_columns
 from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, substitute
 from mynode.sql.plan.parts import nodes, outer_columns
 
 _FEW: Final = 0.1
-"""The right side counts as small if it has at most this share of the rows that the left side reads."""
+"""The right side counts as small if it has at most this share of the left side's rows."""
 
 
 def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:
@@ -51,12 +52,21 @@ def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:
 def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
     """Whether the right side has few rows, and an index of a table on the left side begins with a compared column."""
     read = node.left.input if isinstance(node.left, plan.Filter) else node.left
-    if estimated_rows(node.right) > _FEW * estimated_rows(read):
+    if isinstance(read, plan.Scan) and _next_in_key(read) in keys:  # It may read far more rows than estimated.
+        return estimated_rows(node.right) <= _FEW * table_rows(read)
+    if estimated_rows(node.right) > _FEW * estimated_rows(node.left):
         return False
     copied = filter(None, (origin(key, (node.left,)) for key in keys))
     keys = keys | {ColumnValue(scan.table_columns[ordinal]) for scan, ordinal in copied}
     scans = (below for below in nodes(node.left) if isinstance(below, plan.Scan))
     return any(ColumnValue(column) in keys for scan in scans for column in first_columns(scan))
+
+
+def _next_in_key(scan: plan.Scan) -> Expression | None:
+    """For a scan of the rows with the same first columns of a path, such as those of one tenant: the next column."""
+    if scan.path is None or not isinstance(scan.access, plan.KeyPoints) or len(scan.access.keys) > 1:
+        return None
+    return next(iter(keys_of(scan, scan.path)[len(scan.access.keys[0]) :]), None)
 
 
 def _is_run_again(node: plan.Join) -> bool:
