@@ -7,7 +7,9 @@ import trio
 
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.machine.commands import encode_command
+from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
+from mynode.session.session import Session
 from mynode.transactions.gate import Unapplied
 from tests.support.crowd import crowd_on, watch_shortcut
 
@@ -101,3 +103,22 @@ async def test_only_conflicting_claims_of_others_are_skipped(first, second, foun
     async with crowd_on(1) as crowd:
         await crowd.script(0, f"{FILL}; BEGIN; {first}")
         assert (await crowd.script(1, f"BEGIN; {second}; {second}"))[1:] == [[(found,)]] * 2
+
+
+async def test_long_statements_that_conflict_wait_for_each_other(monkeypatch, autojump_clock):
+    runs, run = [], Autocommit._run
+    monkeypatch.setattr(Autocommit, "_run", lambda *arguments: runs.append(1) or run(*arguments))
+    monkeypatch.setattr(Session, "run_short", lambda *_: (yield from ()))
+    sql, workers = TAKE.replace("ORDER BY id", "ORDER BY -id"), range(6)
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, "INSERT INTO t SELECT generate_series(1, 90), 0")
+        await crowd.open(len(workers))
+        runs.clear()
+        crowd.connection.submit([crowd.request(session, sql) for session in workers])
+        taken = []
+        while len(taken) < 60:
+            for reply in await crowd.connection.replies():
+                taken += reply.rows
+                crowd.connection.submit([crowd.request(int.from_bytes(reply.session_id), sql)])
+        assert len(set(taken)) == len(taken)
+        assert len(runs) < 90

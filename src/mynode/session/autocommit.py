@@ -13,7 +13,8 @@ Why they are strictly serializable:
 
   After a conflict, or if the gate turns the entry away, the statement runs again: on a fresh view, at the session's
   level, and with locks (`transactions.coordinator`). At SERIALIZABLE, a statement that loses even then fences the
-  tables that it uses (`transactions.gate`). The client does not notice any of this.
+  tables that it uses (`transactions.gate`), and similar ones do so at once (`session.fence_queues`). The client does
+  not notice any of this.
 - **Writes that propose nothing**, because they found no row or failed, ran on a view that is not proved to be current.
   So a fresh view is opened. The result counts only if everything that was read is the same there; otherwise it is a
   conflict.
@@ -57,6 +58,7 @@ from mynode.session import index_build
 from mynode.session.api import StatementRequest
 from mynode.session.as_of import view_as_of
 from mynode.session.effects import OpenFreshView, OpenView
+from mynode.session.fence_queues import FenceQueues
 from mynode.session.runner import Collected, Runner, as_of
 from mynode.session.settings import HISTORY_RETENTION
 from mynode.session.steps import Steps, Write, WriteResult, conclusively, encode_result, is_forgotten, open_view
@@ -100,9 +102,10 @@ _Outcome: TypeAlias = _Done | Committed | Refused | SessionForgottenError
 class Autocommit:
     """Runs the statements of one session that are outside an explicit transaction."""
 
-    __slots__ = ("_random", "_runner")
+    __slots__ = ("_queues", "_random", "_runner")
 
-    def __init__(self, runner: Runner, random: Random) -> None:
+    def __init__(self, runner: Runner, random: Random, queues: FenceQueues) -> None:
+        self._queues = queues
         self._runner = runner
         self._random = random
 
@@ -139,7 +142,7 @@ class Autocommit:
                 segment.start = segment.end
                 data.end_segment()
                 if writer is self and outcome.has_committed:
-                    writer = Autocommit(self._runner.under_new_id(), self._random)
+                    writer = Autocommit(self._runner.under_new_id(), self._random, self._queues)
                 if writer is not self:
                     own = replace(own, sequence=own.sequence + 1, floor=outcome.version, is_retry=False)
                     data.locks.session, data.locks.sequence = writer._runner.session_id, own.sequence
@@ -169,6 +172,8 @@ class Autocommit:
             return forgotten
         finally:
             runner.data.locks.release_all()
+            if write.queue is not None:
+                self._queues.leave(write.queue)
 
     def _reply(self, request: StatementRequest, outcome: _Outcome) -> Steps[None]:
         runner = self._runner
@@ -206,11 +211,18 @@ class Autocommit:
         numbers, level = data.last_numbers, Level.SERIALIZABLE
         is_weaker = runner.level_of(data.isolation) is not Level.SERIALIZABLE
         only_locks = isinstance(query := write.parsed.ast, ast.Query) and bool(query.locking)
-        for attempt in count(2 if is_weaker and only_locks else 1):  # Such a query needs a fresh view and locks anyway.
+        first = 2 if is_weaker and only_locks else 1  # Such a query needs a fresh view and locks anyway.
+        queue = data.user, data.state.settings.effective, (write.parsed.general or write.parsed).text
+        if not is_weaker and (touched := self._queues.follow(queue)) is not None:
+            write.touched, write.queue, first = touched, queue, 3
+        for attempt in count(first):
             if attempt > 1:
                 if is_weaker:
                     level = Level.READ_COMMITTED  # One statement has one view anyway.
                 elif attempt > 2:
+                    if write.queue is None:
+                        write.queue = queue
+                        self._queues.lead(queue, write.touched)
                     yield from data.locks.acquire(fences(write.touched))
                 view = yield from open_view(OpenFreshView())
             data.last_numbers = numbers

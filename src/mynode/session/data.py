@@ -45,6 +45,7 @@ from mynode.relation.roles import FIRST_IDENTITY, ROW_SECURITY, SUPERUSER, Ident
 from mynode.session.api import ColumnInfo, Completion, TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
+from mynode.session.fence_queues import FenceQueues
 from mynode.session.own_tables import cursor_rows, prepared_rows
 from mynode.session.settings import (
     AUTHORIZATION,
@@ -104,6 +105,7 @@ class SessionRegistry:
         self.traced: Callable[[Trace, str], None] = lambda trace, sql: None
         self.statistics = Statistics(measures or Measures())
         self.shared = Shared()
+        self.fence_queues = FenceQueues()
         self.claims: dict[bytes, HeldLocks] = {}
         self._all: set[SessionData] = set()
         self.backends = Backends(node_id, self.statistics)

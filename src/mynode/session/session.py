@@ -90,7 +90,7 @@ class Session:
         self.data = registry.new(user, user_id)
         runner = Runner(session_id, engine=engine, now=now, random=random, data=self.data)
         self._runner = runner
-        self._autocommit = Autocommit(runner, random)
+        self._autocommit = Autocommit(runner, random, registry.fence_queues)
         self._explicit = ExplicitTransactions(runner)
         self._cursors = CursorControl(runner, engine)
         self._short = ShortStatements(runner, self._explicit, self._run, engine, registry.shared, random)

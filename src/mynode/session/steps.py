@@ -40,6 +40,7 @@ class Write:
         submission: what is known about its attempts.
         touched: where its last attempt has read and written, if that attempt lost a conflict.
         runs: how often this session has run it.
+        queue: the name of the queue for fences that it has joined; see `session.fence_queues`.
     """
 
     request: StatementRequest
@@ -47,6 +48,7 @@ class Write:
     submission: Submission
     touched: Collection[bytes] = ()
     runs: int = 0
+    queue: object = None
 
     @property
     def is_retry(self) -> bool:
