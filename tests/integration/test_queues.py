@@ -66,6 +66,29 @@ async def test_a_batch_respects_the_lock_on_a_row_that_it_does_not_write(short, 
         assert await crowd.answers(1) == [[]]
 
 
+async def test_a_batch_does_not_deadlock_those_who_lock_in_order(autojump_clock):
+    lock = "SELECT FROM t WHERE id = {} FOR UPDATE"
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, f"{FILL}; BEGIN; {lock.format(2)}")
+        both = "UPDATE t SET n = 1 WHERE id IN (SELECT id FROM t WHERE id <= 2 ORDER BY id FOR UPDATE)"
+        crowd.connection.submit([crowd.request(1, both)])
+        await trio.sleep(1)
+        await crowd.other.execute("BEGIN")
+        await crowd.other.execute(lock.format(1))
+        await crowd.script(0, "ROLLBACK")
+        await trio.sleep(1)
+        await crowd.other.execute(lock.format(2))
+        await crowd.other.execute("COMMIT")
+        assert await crowd.answers(1) == [[]]
+
+
+async def test_a_batch_does_not_skip_what_its_session_has_just_released(monkeypatch, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, f"{FILL}; BEGIN; {NEXT}")
+        monkeypatch.setattr(StateAccess, "unlock", lambda *_: None)
+        assert await crowd.script(0, f"ROLLBACK; {TAKE}") == [[], [(1,)]]
+
+
 async def test_the_next_holder_of_such_a_lock_sees_the_batch(monkeypatch, autojump_clock):
     commands, command = [], Batch.command
     monkeypatch.setattr(Batch, "command", lambda self: commands.append(command(self)) or commands[-1])

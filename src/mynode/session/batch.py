@@ -26,7 +26,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
 from datetime import datetime
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import islice
 from operator import attrgetter
 from random import Random
@@ -113,8 +113,8 @@ class Batches:
         self._shortcut = Shortcut(engine, Shared(), now, random)
         self._contexts: RecentlyUsed[bytes, SessionData] = RecentlyUsed(BATCH_CONTEXTS)
 
-    def begin(self, view: ReadView, held: Callable[[bytes], Modes] | None = None) -> Batch:
-        """An empty batch on this view. `held` returns the modes in which a row is locked."""
+    def begin(self, view: ReadView, held: Callable[[SessionId, bytes], Modes] | None = None) -> Batch:
+        """An empty batch on this view. `held` returns the modes in which others than a session lock a row."""
         return Batch(Transaction(view), self._now(), self._shortcut, self._engine, self._data, held)
 
     def _data(self, context: bytes) -> SessionData:
@@ -138,7 +138,7 @@ class Batch:
         shortcut: Shortcut,
         engine: SqlEngine,
         data_of: Callable[[bytes], SessionData],
-        held: Callable[[bytes], Modes] | None,
+        held: Callable[[SessionId, bytes], Modes] | None,
     ) -> None:
         self._held = held
         self._may_pause = False
@@ -319,7 +319,8 @@ class Batch:
         transaction = self._transaction
         writes, present = transaction.writes, self._reads.present
         numbers, known = Numbers(self._engine.numbers), len(present)
-        savepoint, transaction.notes = writes.savepoint(), LockNotes(claimed=self._held)
+        transaction.notes = LockNotes(claimed=None if self._held is None else partial(self._held, job.session))
+        savepoint = writes.savepoint()
         try:
             result = self._result(job, numbers, savepoint)
             asked = (

@@ -25,7 +25,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import SHORT_PARAMETER_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
 from mynode.base.pausing import without_pause
 from mynode.base.sql_errors import DeadlockError, SqlError
-from mynode.mvcc.keyspace import NOTIFICATIONS
+from mynode.mvcc.keyspace import NOTIFICATIONS, TABLE_BYTES
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import changes_catalog
@@ -275,7 +275,12 @@ class ShortStatements:
         locks = self._data.locks
         try:
             while isinstance(answer, Blocked):
-                yield from locks.acquire(answer.locks, again=True, is_batched=True)
+                wanted = answer.locks
+                if locks.held and not wanted.keys() <= locks.held.keys():
+                    # Waiting with some of its rows, in any order, could deadlock others who keep to one order.
+                    wanted = dict(sorted((locks.held | wanted).items(), key=_tables_first))
+                    locks.release_all()
+                yield from locks.acquire(wanted, again=True, is_batched=True)
                 answer = yield from _in_batch(job, submission)
         except DeadlockError:
             return None
@@ -358,6 +363,10 @@ class ShortStatements:
             data.locks.release_all(is_committed=answer.numbers is not None)
         data.use(data.end_block())
         return self._runner.reply(request, COMMITTED, version)
+
+
+def _tables_first(lock: tuple[bytes, object]) -> tuple[bool, bytes]:
+    return len(lock[0]) != TABLE_BYTES, lock[0]
 
 
 def _is_immediate(control: object) -> bool:

@@ -19,7 +19,7 @@ from collections.abc import Collection, Iterator
 from itertools import islice, pairwise
 from typing import Final
 
-from mynode.base.ids import NodeId
+from mynode.base.ids import NodeId, SessionId
 from mynode.base.invariant import invariant
 from mynode.base.limits import BUSY_KEYS_TOLD
 from mynode.mvcc.keyspace import ROWS, TABLE_BYTES
@@ -141,11 +141,14 @@ class LockTable:
                     self._take(owner, *owner.steps.popleft())
                     self._advance(owner, owner.request)
 
-    def held_against_batches(self, key: bytes) -> Modes:
-        """The modes in which a key is held, except by those who only wait to join a batch."""
+    def held_against_batches(self, session: SessionId, key: bytes) -> Modes:
+        """The modes in which other sessions hold a key, except those that only wait to join a batch.
+
+        The session's own release may still be on its way.
+        """
         found = 0
         for other, held in self._holders.get(key, {}).items():
-            found |= 0 if other.holder.is_batched else held
+            found |= 0 if other.holder.is_batched or other.holder.session == session else held
         return found
 
     def is_in_the_way(self, key: bytes, modes: Modes, owners: Collection[Owner], *, is_batch: bool) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from mynode.base.ids import Term
+from mynode.base.ids import SessionId, Term
 from mynode.mvcc.locks import Modes
 
 
@@ -24,4 +24,4 @@ class ClearGate:
 
     def __init__(self) -> None:
         self.term: Term | None = None
-        self.held: Callable[[bytes], Modes] | None = None
+        self.held: Callable[[SessionId, bytes], Modes] | None = None
