@@ -14,6 +14,7 @@ With 1,000 rows in each table, the sub-query runs 1,000 times and tests 1,000,00
 These sub-queries stay as they are:
 
 - EXISTS that uses no column of `t`: it runs only once anyway;
+- those with a volatile function, except for an IN that runs only once, like `IN (SELECT … ORDER BY random() LIMIT 5)`;
 - sub-queries below an OR or a CASE, because a join would drop rows that the rest of the condition keeps;
 - NOT IN with values that can be NULL: an anti join would treat `1 NOT IN (NULL)` as TRUE, but it is NULL;
 - `> ANY`, `< ALL` and the like: `execution.subqueries` computes them from the least and greatest value.
@@ -81,8 +82,12 @@ def _joined(node: plan.QueryNode, conditions: list[Expression], used_above: set[
 def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
     outer = frozenset(node.input.columns)
     is_correlated = bool(outer_columns(node.subquery) & outer)
-    if node.column.deferred or (is_volatile_plan(node.subquery) and (is_correlated or not only_locks(node.subquery))):
+    if node.column.deferred:
         return None
+    if is_volatile_plan(node.subquery) and (is_correlated or not only_locks(node.subquery)):
+        if negated or outer_columns(node.subquery):
+            return None
+        node = replace(node, subquery=plan.Shared(node.subquery, -node.column.id))  # Later rules leave it whole.
     tests: tuple[Expression, ...] = ()
     source = _only_existence(node.subquery)
     if isinstance(node.question, plan.AnyMatch):
