@@ -33,7 +33,7 @@ _OF_LIBRARIES: Final = """
     structlog.stdlib structlog.threadlocal tempfile"""
 _OWN: Final = """
     backup.extraction mvcc.spill postgres.copying postgres.function_calls session.index_build session.together
-    sql.binding.definition_text sql.binding.ordered_sets
+    sql.binding.definition_text sql.binding.ordered_sets sql.execution.alter_table
     sql.binding.partial_assignments sql.catalog.facts sql.catalog.view_definition sql.execution.access_changes
     sql.execution.frames sql.execution.subqueries sql.execution.windows sql.plan.explain sql.schema.alter_relation
     sql.schema.alter_table sql.schema.comments sql.schema.schemas sql.schema.types sql.syntax.parser.alter

@@ -73,6 +73,7 @@ from mynode.sql.optimizer.costs import estimates_of
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import (
     AggregateCall,
+    Call,
     Case,
     ColumnValue,
     Constant,
@@ -82,8 +83,9 @@ from mynode.sql.plan.expressions import (
     WindowCall,
     conjunction,
     is_volatile,
+    walk,
 )
-from mynode.sql.plan.parts import inputs, is_volatile_plan, looked_up, nodes_read_whole, outer_columns
+from mynode.sql.plan.parts import expressions, inputs, is_volatile_plan, looked_up, nodes_read_whole, outer_columns
 from mynode.sql.syntax.ast.windows import FrameMode
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
@@ -97,6 +99,8 @@ else:
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
 """Types with values that are equal but not the same, such as 0.0 and -0.0, or 1.0 and 1.00."""
 _MANY_OPERATORS: Final = 100
+_MAY_RUN_AHEAD: Final = ("random", "clock_timestamp", "gen_random_uuid", "lock_row")
+"""Volatile functions for which it does no harm to get rows that the query will not return."""
 _NO_PARTITIONS: Final = Catalog(0, {})
 _NO_ROW_COUNT: Final = Constant(None, BIGINT)
 _COUNTED: Final = Constant(True, BOOLEAN)
@@ -126,6 +130,7 @@ class Builder:
         "_measures",
         "_partitioned",
         "_read_whole",
+        "_stored_whole",
         "tables",
         "uses_routines",
     )  # fmt: skip
@@ -140,6 +145,8 @@ class Builder:
         self._chosen: dict[int, list[plan.Scan]] = {}
         """The nodes that may run on vectors, by `id()`, with their large scans."""
         self._read_whole: set[int] = set()
+        self._stored_whole: set[int] = set()
+        """Likewise for the rows of an INSERT, whose scans keep their small batches."""
         """The nodes of a query that will run to their end, by `id()`."""
         self._among_changes = self._in_merge = False
         self._is_deep = False
@@ -163,6 +170,8 @@ class Builder:
             return schema_changes.change_catalog(node)
         if isinstance(node, plan.Select | plan.Update | plan.Delete):
             self._read_whole.update(map(id, nodes_read_whole(node.input)))
+        elif isinstance(node, plan.Insert | plan.CreateTableAs):
+            self._stored_whole.update(map(id, nodes_read_whole(node.input)))
         if isinstance(node, plan.ChangePlan) and node.table.partitioning is not None:
             return self._routed(node)
         if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
@@ -420,7 +429,7 @@ class Builder:
 
     def _sources(self, node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
         """The nodes whose operators feed this node's operator."""
-        if not isinstance(node, plan.Project):
+        if not isinstance(node, plan.Project) or self._is_on_demand(node):
             return inputs(node)
         source = self._below_filter(node.input)[0]
         return inputs(source) if self._is_merged(source) else (source,)
@@ -432,9 +441,16 @@ class Builder:
 
     def _below_filter(self, node: plan.QueryNode) -> tuple[plan.QueryNode, Expression | None]:
         """For an ordinary filter, its input and its condition; for other nodes, the node and None."""
-        if isinstance(node, plan.Filter) and not node.kept and id(node) not in self._chosen:
+        if isinstance(node, plan.Filter) and not (node.kept or id(node) in self._chosen or self._is_on_demand(node)):
             return node.input, node.condition
         return node, None
+
+    def _is_on_demand(self, node: plan.Filter | plan.Project) -> bool:
+        """Whether its functions must not see rows in advance: `WHERE pg_try_advisory_lock(id) LIMIT 1`."""
+        if id(node) in self._read_whole or id(node) in self._stored_whole:
+            return False
+        functions = (part.function for each in expressions(node) for part in walk(each) if isinstance(part, Call))
+        return any(function.volatile and function.name not in _MAY_RUN_AHEAD for function in functions)
 
     def _measured(self, node: plan.QueryNode) -> Batches:
         operator = self._operator(node)
@@ -486,6 +502,8 @@ class Builder:
                 return self._scan(node)
             case plan.Filter(kept=True):
                 return self._kept_filter(node)
+            case plan.Filter() | plan.Project() if self._is_on_demand(node):
+                return operators.computed(operators.row_by_row(self.query(node.input)), _computed(node))
             case plan.Filter():
                 return operators.computed(self.query(node.input), _computed(node))
             case plan.Project():

@@ -177,6 +177,11 @@ def computed(source: Batches, compute: RowsFunction) -> Batches:
     return run
 
 
+def row_by_row(source: Batches) -> Batches:
+    """The same rows in batches of one, so that the next operator computes none that a LIMIT will drop."""
+    return lambda context: ([row] for batch in source(context) for row in with_pauses(batch))
+
+
 def computed_at_once(source: RowsOf, compute: RowsFunction) -> RowsOf:
     """Like `computed`, for a source that returns a few rows at once."""
 

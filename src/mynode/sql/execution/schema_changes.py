@@ -40,7 +40,7 @@ from mynode.relation.rows import TableRows
 from mynode.relation.schema import Check, ForeignKey, Index, Partitioning, Schema, Sequence, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.privileges import current_role
-from mynode.sql.execution.alter_table import alter_table
+from mynode.sql.execution import alter_table
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.functions.sequences import continued
@@ -264,7 +264,7 @@ def _with_oids(transaction: Transaction, new: UserType) -> UserType:
 
 def change_types(node: plan.ChangeTypes) -> Execute:
     """CREATE, ALTER and DROP of types. New types get their oids."""
-    alterations = list(map(alter_table, node.tables))
+    alterations = list(map(alter_table.alter_table, node.tables))
 
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
