@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final
 
-from mynode.base.sql_errors import SqlError
+from mynode.base.sql_errors import NumericOutOfRangeError, SqlError, StringTooLongError
 from mynode.relation.names import qualified
 from mynode.relation.schema import Column, Table
 from mynode.sql import plan
@@ -22,18 +22,28 @@ from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.sequences import next_number
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn
+from mynode.sql.plan.expressions import Call, Coalesce, ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.types import ANY, BOOLEAN, SqlType
+from mynode.values.types import ANY, BOOLEAN, UNKNOWN, SqlType
 
 _IS_COMPUTED: Final = Function("is_computed", (ANY,), BOOLEAN, lambda _: True, strict=False)
 """A domain raises its own errors, so its rule holds if the value can be computed."""
 
 
 def bind_default(node: ast.Expression, type_: SqlType, column_name: str, ids: ColumnIds) -> Expression:
-    """The value of a DEFAULT, cast to the type of its column. Raises `SqlError`."""
-    return Binder(Scope(), ParameterTypes({}), ids, "DEFAULT expressions").assigned(node, type_, column_name)
+    """The value of a DEFAULT, cast to the type of its column. Raises `SqlError`.
+
+    As in PostgreSQL, a constant that does not fit is an error only for the rows that get it.
+    """
+    binder = Binder(Scope(), ParameterTypes({}), ids, "DEFAULT expressions")
+    value = binder.bind(node)
+    try:
+        return binder.assigned_value(value, type_, column_name, node.position)
+    except (StringTooLongError, NumericOutOfRangeError):
+        if value.type is UNKNOWN:
+            value = binder.assigned_value(value, type_.base, column_name, node.position)
+        return binder.assigned_value(Coalesce((value,), value.type), type_, column_name, node.position)
 
 
 def default_of(column: Column, ids: ColumnIds) -> Expression:
