@@ -99,7 +99,11 @@ class AccessPath(Frozen):
     def rows(self, transaction: Transaction, low: bytes, high: bytes, *, reverse: bool) -> Iterator[Item]:
         """The keys and records of the rows whose keys in the path are in the range, in the order of the path."""
         found = transaction.scan(low, high, reverse=reverse)
-        return found if self.is_primary else _records(transaction, [(key for _, key in found)])
+        return found if self.is_primary else self.fetched(transaction, found)
+
+    def fetched(self, transaction: Transaction, entries: Iterable[Item]) -> Iterator[Item]:
+        """For an index: the keys and records of the rows that these entries refer to."""
+        return _records(transaction, [(key for _, key in entries)])
 
     def rows_with(
         self, transaction: Transaction, prefixes: Iterable[bytes], *, reverse: bool = False, ahead: int

@@ -17,7 +17,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Final, assert_never
 
 from mynode.base.pausing import with_pauses
-from mynode.base.process.imports import LargeLateModule
+from mynode.base.process.imports import LargeLateModule, LateModule
 from mynode.relation.catalog import Catalog, relation_keys
 from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, search_path
 from mynode.relation.paths import AccessPath
@@ -91,8 +91,10 @@ from mynode.values.compare import has_equal_forms
 from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
 
 if TYPE_CHECKING:
+    from mynode.sql.execution import grid_scan
     from mynode.sql.execution.vectors import build as vectors
 else:
+    grid_scan = LateModule("mynode.sql.execution.grid_scan", "scans of several columns of an index")
     vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
 
 
@@ -581,6 +583,8 @@ class Builder:
                 return scan(rows, path, _limits(path, node.access), give)
             case plan.KeyRanges(ranges):
                 return key_ranges(rows, path, [_limits(path, each) for each in ranges], give)
+            case plan.KeyGrid():
+                return grid_scan.grid_scan(rows, path, node.access, give)
         assert_never(node.access)
 
     def _kept_filter(self, node: plan.Filter) -> Batches:
@@ -833,6 +837,8 @@ def _reads_at_once(node: plan.QueryNode) -> bool:
             return False
         case plan.Scan(access=plan.KeyPoints(keys)):
             return len(keys) == 1
+        case plan.Scan(access=plan.KeyRanges() | plan.KeyGrid()):
+            return False
         case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows():
             return True
     return False

@@ -63,14 +63,15 @@ def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         low, high = limits(context)
         if low < high:
-            yield from _between(rows, path, low, high, give, context.transaction.for_scan(is_locked=give.is_locked))
+            yield from rows_between(rows, path, low, high, give, context.transaction.for_scan(is_locked=give.is_locked))
 
     return run
 
 
-def _between(
+def rows_between(
     rows: TableRows, path: AccessPath | None, low: bytes, high: bytes, give: Given, transaction: Transaction
 ) -> Iterator[list[Row]]:
+    """The result of `scan` for these keys."""
     if give.reads_exactly(transaction) and transaction.record_reads:
         items = (
             transaction.scan(low, high, reverse=give.reverse)
@@ -92,6 +93,17 @@ def _between(
     else:
         runs = _looked_up(path.rows(transaction, low, high, reverse=give.reverse), give)
     return _batches(rows, runs, give, transaction)
+
+
+def rows_of_keys(
+    rows: TableRows, path: AccessPath, items: Iterator[Item], give: Given, transaction: Transaction, *, is_exact: bool
+) -> Iterator[list[Row]]:
+    """The rows for keys of a path, which come with their values. If `is_exact`, none is read in advance."""
+    if not (path.is_primary or give.bare):
+        items = path.fetched(transaction, items)
+    runs = runs_of(items, 1, 1) if is_exact else runs_of(items, give.first_lookups, ROWS_PER_BATCH)
+    decoded = runs if give.bare else ((keys, give.decoder.decode(records)) for keys, records in runs if keys)
+    return _batches(rows, decoded, give, transaction)
 
 
 def _looked_up(items: Iterator[Item], give: Given) -> Iterator[Run]:
@@ -192,7 +204,7 @@ def key_points(
             yield from _batches(rows, _looked_up(items, give), give, transaction)
             return
         for prefix in wanted(context):
-            yield from _between(rows, path, prefix, prefix + ABOVE, give, transaction)
+            yield from rows_between(rows, path, prefix, prefix + ABOVE, give, transaction)
 
     return run
 

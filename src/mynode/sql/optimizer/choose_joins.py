@@ -192,6 +192,8 @@ def _is_by_key(scan: plan.Scan, left: Set[PlanColumn]) -> bool:
     ranges = scan.access.ranges if isinstance(scan.access, plan.KeyRanges) else (scan.access,)
     if any(isinstance(each, plan.KeyRange) and not each.prefix for each in ranges):
         return False
+    if isinstance(scan.access, plan.KeyGrid) and not scan.access.listed:
+        return False
     return bool(outer_columns(scan) & left)
 
 

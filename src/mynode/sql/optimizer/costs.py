@@ -10,11 +10,12 @@ other. Row counts come from `estimate`. For example, to join 10,000 rows with 10
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import Final
 
 from mynode.relation.paths import AccessPath
 from mynode.sql import plan
-from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, has_statistics
+from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, has_statistics, keys_in
 from mynode.sql.optimizer.rewriting import change_top
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import Constant, Expression
@@ -37,6 +38,10 @@ SORTED: Final = 0.5
 UNEVEN: Final = 2
 """The rows that pass a filter are seldom spread evenly, so the first ones take this much longer to find."""
 
+_SIFTED: Final = 0.5
+"""Testing one key of a grid."""
+_JUMP: Final = 60.0
+"""Finding the next combination of a grid's first columns, and its keys that pass the next test."""
 _ASKED: Final = 1.5
 """Giving one row the result of a sub-query, which need not run again."""
 _READ_BLINDLY: Final = 2.5
@@ -56,6 +61,8 @@ def cost_of(node: plan.QueryNode) -> float:
             return RUN + estimated_rows(node) * FETCHED
         case plan.Scan(path=None) if not has_statistics(node):
             return RUN + node.table_rows * _READ_BLINDLY
+        case plan.Scan(access=plan.KeyGrid() as grid):
+            return RUN + _cost_of_sifting(node, grid) + estimated_rows(node) * row_cost(node.path)
         case plan.Scan():
             return RUN + estimated_rows(node) * row_cost(node.path)
         case plan.CatalogRows():
@@ -80,6 +87,22 @@ def cost_of(node: plan.QueryNode) -> float:
         case plan.Aggregation() | plan.Distinct():
             return cost_of(node.input) + estimated_rows(node.input) * HASHED
     return sum(map(cost_of, inputs(node))) + estimated_rows(node) * PAIRED
+
+
+def _cost_of_sifting(scan: plan.Scan, grid: plan.KeyGrid) -> float:
+    """It tests the keys up to some column, and jumps once for each combination of the columns before that one."""
+    if len(grid.tests) <= grid.listed + 1 and not grid.distinct:
+        return 0
+    sizes = [keys_in(scan, grid, width) for width in range(grid.listed, max(len(grid.tests), grid.distinct) + 2)]
+    costs = [combinations * _JUMP + keys * _SIFTED for (_, combinations), (keys, _) in pairwise(sizes)]
+    if len(grid.tests) <= grid.distinct + 1 and grid.distinct:
+        costs.append(estimated_rows(scan) * _JUMP)
+    return min(costs)
+
+
+def cost_of_start(scan: plan.Scan) -> float:
+    """The part of a scan's cost that comes before its first row."""
+    return RUN * (scan.access.ranges if isinstance(scan.access, plan.KeyGrid) and scan.access.merged else 1)
 
 
 def _cost_of_more_rows(node: plan.LookupJoin) -> float:
@@ -120,7 +143,8 @@ def reads_most_rows(scan: plan.Scan) -> bool:
         return False
     if not has_statistics(scan) or scan.table_rows < _SMALL_TABLE or outer_columns(scan):
         return False
-    return estimated_rows(scan) >= scan.table_rows * _MOST_ROWS
+    tested = _cost_of_sifting(scan, scan.access) / _SIFTED if isinstance(scan.access, plan.KeyGrid) else 0
+    return max(estimated_rows(scan), tested) >= scan.table_rows * _MOST_ROWS
 
 
 def matching_cost(left_rows: float, right_rows: float, *, hashed: bool) -> float:

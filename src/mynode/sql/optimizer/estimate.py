@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 from math import prod
 from typing import Final, assert_never
 
@@ -150,6 +151,10 @@ def _scanned(scan: plan.Scan) -> float:
             share = _share_of_range(scan, scan.access)
         case plan.KeyRanges(ranges):
             share = sum(_share_of_range(scan, each) for each in ranges)
+        case plan.KeyGrid(tests, distinct=distinct):
+            share = _share_of_tests(scan, tests)
+            if distinct:
+                share = min(share, keys_in(scan, scan.access, distinct)[1] / max(1, rows))
         case _:
             assert_never(scan.access)
     partial = next((computed.conditions for computed in scan.computed if computed.path == scan.path), ())
@@ -184,14 +189,53 @@ def _share_of_range(scan: plan.Scan, access: plan.KeyRange) -> float:
     share = prod(_share_of_values(scan, number, (value,)) for number, value in enumerate(access.prefix))
     if access.low is not None and access.low.inclusive and access.low == access.high:
         return share * _share_of_values(scan, len(access.prefix), (access.low.value,))
-    column = _key_column(scan, len(access.prefix))
-    bounds = [(symbol, bound) for symbol, bound in ((">", access.low), ("<", access.high)) if bound is not None]
+    return share * _share_between(scan, len(access.prefix), access.low, access.high)
+
+
+def _share_between(scan: plan.Scan, number: int, low: plan.Bound | None, high: plan.Bound | None) -> float:
+    column = _key_column(scan, number)
+    bounds = [(symbol, bound) for symbol, bound in ((">", low), ("<", high)) if bound is not None]
     if column is None:
-        return share * RANGE ** max(1, len(bounds))
+        return RANGE ** max(1, len(bounds))
     if not bounds:
-        return share * (1 - column.statistics.values.null_share)
+        return 1 - column.statistics.values.null_share
     operators = [symbol + "=" * bound.inclusive for symbol, bound in bounds]
-    return share * column.share(operators, [bound.value for _, bound in bounds])
+    return column.share(operators, [bound.value for _, bound in bounds])
+
+
+def _share_of_test(scan: plan.Scan, number: int, test: plan.KeyTest | None) -> float:
+    if test is None:
+        return 1
+    if test.is_null and (column := _key_column(scan, number)) is not None:
+        return column.statistics.values.null_share
+    if test.values:
+        return min(1, _share_of_values(scan, number, test.values))
+    return _share_between(scan, number, test.low, test.high)
+
+
+def _share_of_tests(scan: plan.Scan, tests: Sequence[plan.KeyTest | None]) -> float:
+    return prod(_share_of_test(scan, number, test) for number, test in enumerate(tests))
+
+
+def rows_in_reach(scan: plan.Scan) -> float:
+    """The rows in the ranges that a scan reads. Without statistics, nothing shows that a grid's tests leave fewer."""
+    grid = scan.access
+    if isinstance(grid, plan.KeyGrid):
+        return estimated_rows(replace(scan, access=plan.KeyGrid(grid.tests[: grid.listed + 1])))
+    return estimated_rows(scan)
+
+
+def keys_in(scan: plan.Scan, grid: plan.KeyGrid, width: int) -> tuple[float, float]:
+    """The number of keys that pass the grid's first `width` tests, and of their combinations of these columns."""
+    keys, combinations = table_rows(scan) * _share_of_tests(scan, grid.tests[:width]), 1.0
+    for number, test in enumerate((*grid.tests, *(None,) * width)[:width]):
+        if test is not None and test.values:
+            combinations *= len(test.values)
+        elif (column := _key_column(scan, number)) is not None:
+            combinations *= max(1, column.statistics.values.distinct * _share_of_test(scan, number, test))
+        else:
+            return keys, keys
+    return keys, min(keys, combinations)
 
 
 def _filtered(node: plan.Filter) -> float:

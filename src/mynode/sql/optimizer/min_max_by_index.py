@@ -27,6 +27,8 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet, rows_worth
 from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.estimate import finds_single_rows
+from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.plan.expressions import AggregateCall, Constant, Expression, conjuncts, is_nullable, is_volatile
 from mynode.sql.plan.parts import looked_up
@@ -86,8 +88,10 @@ def _ordered(
     so its rows come in the order of `b`.
     """
     fixed = _fixed_columns(scan.access)
-    if fixed is None or scan.search is not None:
+    if scan.search is not None:
         return None
+    if fixed is None:
+        return _of_grid(scan, value, descending=descending)
     if scan.path is not None:
         paths = [(scan.path, keys_of(scan, scan.path))]
     else:
@@ -100,6 +104,20 @@ def _ordered(
             reverse = path.columns[len(fixed)].descending != descending
             return replace(scan, path=path, access=access, reverse=reverse, is_ordered=True)
     return None
+
+
+def _of_grid(scan: plan.Scan, value: Expression, *, descending: bool) -> plan.Scan | None:
+    """Likewise if the columns before the value have several values, which are listed, or later ones have tests."""
+    keys = () if scan.path is None or finds_single_rows(scan) else keys_of(scan, scan.path)
+    if scan.path is None or value not in keys or (grid := key_grids.as_grid(scan)) is None:
+        return None
+    number = keys.index(value)
+    tests = [*grid.tests, None][: max(len(grid.tests), number + 1)]
+    if number > grid.listed or (test := tests[number] or plan.KeyTest(())).is_null:
+        return None
+    tests[number] = test
+    access = plan.KeyGrid(tuple(tests), merged=number if number > grid.fixed else 0)
+    return replace(scan, access=access, reverse=scan.path.columns[number].descending != descending, is_ordered=True)
 
 
 def _fixed_columns(access: plan.Access) -> tuple[Expression, ...] | None:

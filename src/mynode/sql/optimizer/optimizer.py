@@ -34,6 +34,7 @@ from mynode.sql.optimizer.push_down_subqueries import push_down_subqueries
 from mynode.sql.optimizer.reduce_groups import reduce_groups
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
+from mynode.sql.optimizer.skip_duplicates import skip_duplicates
 from mynode.sql.optimizer.skip_index import skip_index
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.top_n import top_n
@@ -71,6 +72,7 @@ RULES: Final[tuple[Rule, ...]] = (
     keep_filtered,  # where neither an index nor a join helps
     top_n,
     min_max_by_index,
+    skip_duplicates,
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
     skip_index,  # after sort_by_index, which may need the index for its order
     keep_results,  # last: the other rules do not look into kept results

@@ -64,9 +64,12 @@ def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
 
 def _next_in_key(scan: plan.Scan) -> Expression | None:
     """For a scan of the rows with the same first columns of a path, such as those of one tenant: the next column."""
-    if scan.path is None or not isinstance(scan.access, plan.KeyPoints) or len(scan.access.keys) > 1:
-        return None
-    return next(iter(keys_of(scan, scan.path)[len(scan.access.keys[0]) :]), None)
+    match scan:
+        case plan.Scan(path=path, access=plan.KeyPoints((key,))) if path is not None:
+            return next(iter(keys_of(scan, path)[len(key) :]), None)
+        case plan.Scan(path=path, access=plan.KeyGrid() as grid) if path is not None and grid.fixed:
+            return next(iter(keys_of(scan, path)[grid.fixed :]), None)
+    return None
 
 
 def _is_run_again(node: plan.Join) -> bool:

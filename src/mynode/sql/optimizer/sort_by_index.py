@@ -21,8 +21,9 @@ replaces the search of an inverted index, in the executions whose terms are comm
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import takewhile
 from math import sqrt
 from typing import Final
@@ -32,8 +33,9 @@ from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
 from mynode.sql.binding.late import inverted
 from mynode.sql.optimizer.bets import bet, rows_worth
-from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, wanted_rows
-from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
+from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, cost_of_start, wanted_rows
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
+from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.push_down_limits import first_rows
 from mynode.sql.optimizer.selectivity import are_known_at_start, known, passing_share
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
@@ -99,7 +101,8 @@ def _without_sort(node: plan.Sort) -> plan.QueryNode:
     elif ordered is None and isinstance(below, plan.Filter) and below.kept:
         ordered = next(_whole_paths(scan, conjuncts(below.condition), node.keys), None) if node.first else None
     elif ordered is None:
-        return node if finds_single_rows(scan) else _by_other_path(node, scan) or node
+        is_chosen = finds_single_rows(scan) or (isinstance(scan.access, plan.KeyGrid) and scan.access.distinct)
+        return node if is_chosen else _by_other_path(node, scan) or node
     if ordered is None:
         return node
     return replace(below, input=ordered) if isinstance(below, plan.Filter) else ordered
@@ -132,27 +135,36 @@ def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
     table, conditions = (whole.input, conjuncts(whole.condition)) if isinstance(whole, plan.Filter) else (whole, ())
     if not isinstance(table, plan.Scan):
         return None
-    ways = _ordered_ways(table, conditions, node.keys)
+    ways = _ordered_ways(table, conditions, node.keys, may_merge=node.first is not None)
     if not ways or not conditions:
         return ways[0] if ways else None
     if has_statistics(scan):
         rows = estimated_rows(node.input)
         part = 1 if node.first is None else min(1, UNEVEN * wanted_rows(*node.first) / max(rows, 1))
-        best = min(ways, key=cost_of)
-        is_better = RUN + (cost_of(best) - RUN) * part <= cost_of(node)
+        best = min(ways, key=partial(_cost_of_part, part))
+        is_better = _cost_of_part(part, best) <= cost_of(node)
     else:
-        best = min(ways, key=estimated_rows)
-        is_better = node.first is not None if scan.path is None else estimated_rows(best) < 2 * estimated_rows(scan)
+        best = min(ways, key=lambda way: (rows_in_reach(way), estimated_rows(way)))
+        is_better = node.first is not None if scan.path is None else rows_in_reach(best) < 2 * rows_in_reach(scan)
     ordered = Use(best).filtered(conditions)
     if is_better and node.first is not None and ordered is not best:
         return bet(ordered, rows_worth(ordered, cost_of(node)))
     return ordered if is_better else None
 
 
-def _ordered_ways(table: plan.Scan, conditions: Sequence[Expression], keys: Sequence[plan.SortKey]) -> list[plan.Scan]:
-    parts = (use.scan for use in uses(table, conditions))
-    ways = [ordered for part in parts if part.path and (ordered := _ordered_by(part, part.path, keys))]
-    return [*ways, *_whole_paths(table, conditions, keys)]
+def _cost_of_part(part: float, scan: plan.Scan) -> float:
+    return cost_of_start(scan) + (cost_of(scan) - RUN) * part
+
+
+def _ordered_ways(
+    table: plan.Scan, conditions: Sequence[Expression], keys: Sequence[plan.SortKey], *, may_merge: bool = False
+) -> list[plan.Scan]:
+    ways = (
+        _ordered_by(use.scan, use.scan.path, keys) or (_merged_by(use.scan, keys) if may_merge else None)
+        for use in uses(table, conditions)
+        if use.scan.path is not None
+    )
+    return [*filter(None, ways), *_whole_paths(table, conditions, keys)]
 
 
 def _whole_paths(
@@ -166,16 +178,40 @@ def _whole_paths(
 
 def _ordered_by(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey]) -> plan.Scan | None:
     """The scan by the path, forwards or backwards; None if neither is the order of the keys."""
-    fixed, not_null = _fixed_and_not_null(scan)
-    values = keys_of(scan, path)
-    order = list(zip(values[fixed:], path.columns[fixed:], strict=True))
+    if (reverse := is_reversed(scan, path, keys)) is None:
+        return None
+    is_table_order = scan.path is None and path.is_primary and not reverse
+    return replace(scan, path=None if is_table_order else path, reverse=reverse, is_ordered=True)
+
+
+def _merged_by(scan: plan.Scan, keys: Sequence[plan.SortKey]) -> plan.Scan | None:
+    """The scan in the order of the keys, by merging the ranges of its listed values; None if that is not possible."""
+    is_listed = isinstance(scan.access, plan.KeyPoints) and len(scan.access.keys) > 1
+    if scan.path is None or not (is_listed or isinstance(scan.access, plan.KeyGrid)) or finds_single_rows(scan):
+        return None
+    grid = key_grids.as_grid(scan)
+    widths = () if grid is None else range(grid.fixed + 1, grid.listed + 1)
+    ways = (_ordered_by(replace(scan, access=replace(grid, merged=width)), scan.path, keys) for width in widths if grid)
+    return next(filter(None, ways), None)
+
+
+def is_reversed(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey], *, fixed: int = 0) -> bool | None:
+    """Whether the path must be read backwards for the order of the keys; None if neither way has it.
+
+    Args:
+        fixed: only rows with the same values in so many first columns need this order.
+    """
+    access, values = scan.access, keys_of(scan, path)
+    fixed, not_null = max(fixed, _fixed(access)), _not_null(access)
+    first = max(fixed, access.merged if isinstance(access, plan.KeyGrid) else 0)
+    order = list(zip(values[first:], path.columns[first:], strict=True))
     wanted = [key for key in keys if key.value not in values[:fixed]]
-    finds_nulls = isinstance(scan.access, plan.KeyPoints) and bool(scan.access.null_ordinals)
-    is_total = path.is_unique and not finds_nulls and not any(is_nullable(value) for value, _ in order)
+    finds_nulls = any(is_nullable(value) and number not in not_null for number, value in enumerate(values[:fixed]))
+    is_total = path.is_unique and first == fixed and not (finds_nulls or any(is_nullable(each) for each, _ in order))
     primary = primary_path(scan.table)
-    if not is_total and primary is not None:
+    if not is_total and primary is not None and (first == fixed or not path.is_unique):
         last = zip(keys_of(scan, primary), primary.columns, strict=True)
-        order += [(value, column) for value, column in last if value not in values]
+        order += [(value, column) for value, column in last if value not in (*values[:fixed], *values[first:])]
         is_total = True
     if is_total:
         wanted = _without_redundant(wanted, [value for value, _ in order])
@@ -184,28 +220,39 @@ def _ordered_by(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey])
     for reverse in (False, True):
         fits = [
             key.value == value
-            and _same_order(key, key_column, is_nullable(value) and number >= not_null, reverse=reverse)
-            for number, (key, (value, key_column)) in enumerate(zip(wanted, order, strict=False))
+            and _same_order(key, key_column, is_nullable(value) and number not in not_null, reverse=reverse)
+            for number, (key, (value, key_column)) in enumerate(zip(wanted, order, strict=False), first)
         ]
         if all(fits):
-            is_table_order = scan.path is None and path.is_primary and not reverse
-            return replace(scan, path=None if is_table_order else path, reverse=reverse, is_ordered=True)
+            return reverse
     return None
 
 
-def _fixed_and_not_null(scan: plan.Scan) -> tuple[int, int]:
-    """The number of leading path columns that are constant, and of columns after them that are never NULL."""
-    match scan.access:
+def _fixed(access: plan.Access) -> int:
+    """The number of the path's first columns that have one value."""
+    match access:
         case plan.KeyRange(prefix):
-            return len(prefix), 1
+            return len(prefix)
         case plan.KeyRanges(ranges):
             columns = zip(*(each.prefix for each in ranges), strict=False)
-            return sum(1 for _ in takewhile(lambda values: len(set(values)) == 1, columns)), 1
-        case plan.KeyPoints(keys) if len(keys) == 1:
-            return len(keys[0]), 0
+            return sum(1 for _ in takewhile(lambda values: len(set(values)) == 1, columns))
+        case plan.KeyPoints((key,)):
+            return len(key)
+        case plan.KeyGrid():
+            return access.fixed
+    return 0
+
+
+def _not_null(access: plan.Access) -> Container[int]:
+    """The numbers of the path's columns that are never NULL."""
+    match access:
+        case plan.KeyRange() | plan.KeyRanges():
+            return range(_fixed(access) + 1)
         case plan.KeyPoints(keys, null_ordinals):
-            return 0, min(null_ordinals, default=len(keys[0]))
-    return 0, 0
+            return set(range(len(keys[0]))).difference(null_ordinals)
+        case plan.KeyGrid(tests):
+            return {number for number, test in enumerate(tests) if test is not None and not test.is_null}
+    return ()
 
 
 def _same_order(key: plan.SortKey, column: KeyColumn, nullable: bool, *, reverse: bool) -> bool:

@@ -15,7 +15,7 @@ An access path is the primary key or an index. With the path (a, b), conditions 
     a = 1 AND b > 5                     the range from (1, 5), exclusive, to the end of (1)
     (a, b) > (1, 5), written as an OR   the ranges from (1, 5) to the end of (1), and after (1)
     a LIKE 'x%'                         the range from ('x') to ('y'), exclusive; see `loose_bounds`
-    b = 2                               nothing: rows with the same b are spread over the whole path
+    b = 2, or a IN (1, 3) AND b > 5     a grid; see `key_grids`
 
 If several paths fit, the rule takes the cheapest (see `costs`). Without statistics, it takes the one with the fewest
 rows, and the primary key if it is as good, because an index needs a second look-up for each row.
@@ -37,7 +37,8 @@ from mynode.relation.paths import AccessPath, access_paths
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.costs import cost_of
-from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
+from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.plan.expressions import (
@@ -46,6 +47,8 @@ from mynode.sql.plan.expressions import (
     Expression,
     Or,
     PlanColumn,
+    columns_in,
+    columns_of,
     conjunction,
     conjuncts,
     is_nullable,
@@ -94,22 +97,39 @@ def use_index(node: plan.QueryNode) -> plan.QueryNode:
 
 def uses(scan: plan.Scan, conditions: Sequence[Expression]) -> list[Use]:
     """All ways to read only a part of the table for these conditions."""
-    return [use for path in usable_paths(scan, conditions) for use in _uses(scan, path, conditions)]
+    paths = list(usable_paths(scan, conditions))
+    found = [use for path in paths for use in _uses(scan, path, conditions)]
+    if scan.table.partitioning is None and not any(map(_is_obvious, found)):
+        named = columns_of(conditions)
+        for path in paths:
+            later = path.keys[1:] if named.isdisjoint(columns_in(path.keys[0])) else _longest(scan, path).keys[1:]
+            if not named.isdisjoint(columns_of(later)):
+                found += (Use(each, path.is_partial) for each in key_grids.grid_scans(scan, path, conditions))
+    return found
+
+
+def _longest(scan: plan.Scan, path: UsablePath) -> UsablePath:
+    return with_primary_key(scan, path) or path
+
+
+def _is_obvious(use: Use) -> bool:
+    access = use.scan.access
+    return finds_single_rows(use.scan) and isinstance(access, plan.KeyPoints) and len(access.keys) == 1
 
 
 def _best(found: Sequence[Use]) -> Use:
     """The first one wins a tie. An obvious choice needs no estimate, and so holds for all data and parameters."""
     for use in found:
-        if (
-            finds_single_rows(use.scan)
-            and isinstance(use.scan.access, plan.KeyPoints)
-            and len(use.scan.access.keys) == 1
-        ):
+        if _is_obvious(use):
             return use
     if len(found) == 1:
         return found[0]
-    measure = cost_of if has_statistics(found[0].scan) else estimated_rows
-    return min(found, key=lambda use: (measure(use.scan), not use.is_partial))
+    measure = cost_of if has_statistics(found[0].scan) else rows_in_reach
+    return min(found, key=lambda use: (measure(use.scan), not use.is_partial, not _is_grid(use.scan)))
+
+
+def _is_grid(scan: plan.Scan) -> bool:
+    return isinstance(scan.access, plan.KeyGrid)
 
 
 def without_index(node: plan.QueryNode) -> plan.QueryNode:

@@ -456,7 +456,25 @@ def _scan(scan: plan.Scan) -> _Shown:
             return _Shown(title, (f"Index Cond: {_range(names, scan.access)}",), facts=facts)
         case plan.KeyRanges(ranges):
             return _Shown(title, (f"Index Cond: ({' OR '.join(_range(names, each) for each in ranges)})",), facts=facts)
+        case plan.KeyGrid():
+            return _Shown(title, tuple(_grid(names, scan.access)), facts=facts)
     assert_never(scan.access)
+
+
+def _grid(names: Sequence[str], grid: plan.KeyGrid) -> Iterator[str]:
+    tests = [
+        _points([name], plan.KeyPoints(tuple((value,) for value in test.values), (0,) * test.is_null))[1:-1]
+        if test.values
+        else _range([name], plan.KeyRange((), test.low, test.high))[1:-1]
+        for name, test in zip(names, grid.tests, strict=False)
+        if test is not None
+    ]
+    if tests:
+        yield f"Index Cond: ({' AND '.join(tests)})"
+    if grid.merged:
+        yield f"Merged Across: {', '.join(names[: grid.merged])}"
+    if grid.distinct:
+        yield f"First of Each: {', '.join(names[: grid.distinct])}"
 
 
 def _points(names: Sequence[str], points: plan.KeyPoints) -> str:

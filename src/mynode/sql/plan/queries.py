@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from enum import Enum
+from math import prod
 from typing import Any, Final, Protocol, TypeAlias
 
 from mynode.base.frozen import Frozen
@@ -79,7 +80,49 @@ class KeyRanges(Frozen):
     ranges: tuple[KeyRange, ...]
 
 
-Access: TypeAlias = FullScan | KeyPoints | KeyRange | KeyRanges
+class KeyTest(Frozen):
+    """A column has one of the `values` or, without them, a value within the bounds. NULL passes only if `is_null`."""
+
+    values: tuple[Expression, ...]
+    low: Bound | None = None
+    high: Bound | None = None
+    is_null: bool = False
+
+    @property
+    def operands(self) -> tuple[Expression, ...]:
+        """The values, or those of the bounds."""
+        return self.values or tuple(bound.value for bound in (self.low, self.high) if bound is not None)
+
+
+class KeyGrid(Frozen):
+    """The rows whose first columns in the path each pass their test, if they have one; see `optimizer.key_grids`.
+
+    Attributes:
+        merged: the order of the rows leaves out so many first columns, at most those that are `listed`.
+        distinct: of the rows with the same values in so many first columns, all but the first may be left out.
+    """
+
+    tests: tuple[KeyTest | None, ...]
+    merged: int = 0
+    distinct: int = 0
+
+    @property
+    def listed(self) -> int:
+        """The number of first columns whose tests list their values."""
+        return next((at for at, test in enumerate(self.tests) if not (test and test.values)), len(self.tests))
+
+    @property
+    def fixed(self) -> int:
+        """The number of first columns with one value."""
+        return next((at for at, test in enumerate(self.tests) if not test or len(test.values) != 1), len(self.tests))
+
+    @property
+    def ranges(self) -> int:
+        """The number of combinations of the listed values."""
+        return prod(len(test.values) for test in self.tests[: self.listed] if test)
+
+
+Access: TypeAlias = FullScan | KeyPoints | KeyRange | KeyRanges | KeyGrid
 
 
 class ComputedPath(Frozen):

@@ -1,0 +1,127 @@
+"""Uses the conditions on the later columns of a path, which make neither points nor a range (`plan.KeyGrid`).
+
+With the path (a, b, c):
+
+    a IN (1, 3) AND b > 5               a range for each `a`
+    a = 1 AND c = 7                     the entries of (1) are tested, so only the matching rows are fetched
+    b = 2                               jumps from one `a` to the next, if statistics show that there are few
+    a IN (1, 3) ORDER BY b LIMIT 10     the ranges are merged, so that only their first entries are read
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import prod
+from typing import Final
+
+from mynode.sql import plan
+from mynode.sql.optimizer.comparisons import IS_NOT_NULL, IS_NULL, Comparison, comparisons
+from mynode.sql.optimizer.costs import READ, cost_of
+from mynode.sql.optimizer.estimate import has_statistics
+from mynode.sql.optimizer.loose_bounds import loose_bounds
+from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
+from mynode.sql.plan.expressions import Expression, OuterValue, is_nullable, walk
+from mynode.values.key_parts import is_flat
+
+MOST_RANGES: Final = 2_000
+_MUCH_CHEAPER: Final = 4
+"""Vectors read a whole table faster than its cost says."""
+
+
+def grid_scans(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[plan.Scan]:
+    """The scans of this path that use more conditions than points or a range can."""
+    longer = with_primary_key(scan, usable) or usable
+    implied = list(loose_bounds(scan, longer.keys, parts))
+    found = _tests(longer.keys, [*comparisons(parts), *implied])
+    leading = plan.KeyGrid(tuple(test for test, _ in found)).listed + 1
+    for width in dict.fromkeys((min(leading, len(found)), len(found))):
+        grid = plan.KeyGrid(tuple(test for test, _ in found[:width]))
+        if not width or grid.tests[-1] is None or (width <= leading and not _needs_grid(grid)):
+            continue
+        sources = [each.source for _, used in found[:width] for each in used if all(each is not i for i in implied)]
+        path = longer.path if width > len(usable.keys) else usable.path
+        gridded = replace(scan, path=path, access=grid, settled=(*usable.settled, *sources))
+        if width <= leading or _may_sift(gridded, grid):
+            yield gridded
+
+
+def _needs_grid(grid: plan.KeyGrid) -> bool:
+    """Whether a grid without gaps is neither points nor a range."""
+    has_null = any(test is not None and test.is_null for test in grid.tests)
+    return grid.listed < len(grid.tests) and (grid.fixed < grid.listed or has_null)
+
+
+def _may_sift(scan: plan.Scan, grid: plan.KeyGrid) -> bool:
+    """Testing entries beats fetching their rows. But it beats reading rows in order only if it jumps far."""
+    if _has_outer_values(grid.tests) and not _has_outer_values(grid.tests[: grid.listed]):
+        return False  # A join would test the same entries again for each row.
+    if grid.tests[0] is None:
+        return has_statistics(scan) and cost_of(scan) < scan.table_rows * READ / _MUCH_CHEAPER
+    return scan.path is not None and (not scan.path.is_primary or has_statistics(scan))
+
+
+def _has_outer_values(tests: Sequence[plan.KeyTest | None]) -> bool:
+    operands = (each for test in tests if test is not None for each in test.operands)
+    return any(isinstance(part, OuterValue) for each in operands for part in walk(each))
+
+
+def _tests(
+    keys: Sequence[Expression], conditions: Sequence[Comparison]
+) -> list[tuple[plan.KeyTest | None, list[Comparison]]]:
+    """The test of each column up to the last that has one, with the conditions that it is made from."""
+    found: list[tuple[plan.KeyTest | None, list[Comparison]]] = []
+    for key in keys:
+        found.append(_test([each for each in conditions if each.operand == key], key))
+        if plan.KeyGrid(tuple(test for test, _ in found)).ranges > MOST_RANGES:
+            found.pop()
+            break
+        if not is_flat(key.type):
+            break
+    while found and found[-1][0] is None:
+        found.pop()
+    return found
+
+
+def _test(conditions: Sequence[Comparison], key: Expression) -> tuple[plan.KeyTest | None, list[Comparison]]:
+    def first(*operators: str) -> Comparison | None:
+        return next((each for each in conditions if each.operator in operators), None)
+
+    if equal := first("=") or (first(IS_NULL) if is_nullable(key) else None) or first("IN"):
+        return plan.KeyTest(equal.values, is_null=equal.operator == IS_NULL), [equal]
+    ends = first(">", ">="), first("<", "<=")
+    low, high = (None if each is None else plan.Bound(each.values[0], each.operator.endswith("=")) for each in ends)
+    used = [each for each in ends if each is not None]
+    return (plan.KeyTest((), low, high) if used or first(IS_NOT_NULL) else None), used
+
+
+def can_split(keys: Sequence[Expression]) -> bool:
+    """Whether a scan can find the end of these columns in a key."""
+    return all(is_flat(key.type) for key in keys)
+
+
+def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
+    """The scan's access as a grid; None if it is none."""
+    if scan.table.partitioning is not None or scan.search is not None:
+        return None
+    match scan.access:
+        case plan.KeyGrid():
+            return scan.access
+        case plan.FullScan():
+            return plan.KeyGrid(())
+        case plan.KeyRange(prefix, low, high):
+            return plan.KeyGrid((*(plan.KeyTest((value,)) for value in prefix), plan.KeyTest((), low, high)))
+        case plan.KeyPoints(keys, nulls) if len(keys) <= MOST_RANGES:
+            columns = [tuple(dict.fromkeys(values)) for values in zip(*keys, strict=True)]
+            if prod(map(len, columns)) == len(set(keys)):
+                return plan.KeyGrid(tuple(plan.KeyTest(each, is_null=at in nulls) for at, each in enumerate(columns)))
+    return None
+
+
+def whole_grids(scan: plan.Scan, parts: Sequence[Expression]) -> Iterator[tuple[plan.Scan, plan.KeyGrid]]:
+    """For a scan of a whole table: each path whose grid settles all the conditions."""
+    for usable in usable_paths(scan, parts) if as_grid(scan) else ():
+        found = _tests(usable.keys, list(comparisons(parts)))
+        settled = (*usable.settled, *(each.source for _, used in found for each in used))
+        if set(map(id, parts)) <= set(map(id, settled)):
+            yield replace(scan, path=usable.path, settled=settled), plan.KeyGrid(tuple(test for test, _ in found))

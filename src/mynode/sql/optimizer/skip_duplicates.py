@@ -1,0 +1,71 @@
+"""Reads only the first row of each group, if a path begins with the columns of the groups: a loose index scan.
+
+    SELECT DISTINCT ON (device) * FROM reading ORDER BY device, at DESC          with the path (device, at)
+
+The scan goes backwards, and jumps from the last entry of one device to that of the one before. The nodes above it stay.
+The rule also serves DISTINCT, and a GROUP BY whose only aggregate is `min` or `max`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from mynode.sql import plan
+from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.estimate import has_statistics
+from mynode.sql.optimizer.late import key_grids
+from mynode.sql.optimizer.sort_by_index import is_reversed
+from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
+from mynode.sql.optimizer.use_index import without_index
+from mynode.sql.plan.expressions import Expression, conjuncts, is_nullable
+from mynode.values.compare import has_labels
+
+_MUCH_CHEAPER: Final = 4
+"""Vectors make groups faster than their cost says."""
+
+
+def skip_duplicates(node: plan.QueryNode) -> plan.QueryNode:
+    match node:
+        case plan.FirstOfEach(input=plan.Sort() as sort):
+            order = [key for key in sort.keys if key.value not in node.keys]
+            firsts = _firsts(sort.input, node.keys, order, cost_of(sort))
+            return replace(node, input=replace(sort, input=firsts)) if firsts and sort.first is None else node
+        case plan.Distinct(input=plan.Project() as chosen):
+            firsts = _firsts(chosen.input, chosen.values, ())
+            return plan.Distinct(replace(chosen, input=firsts)) if firsts else node
+        case plan.Aggregation(more_keys=(), aggregates=()) if node.keys:
+            return replace(node, input=_firsts(node.input, node.keys, ()) or node.input)
+        case plan.Aggregation(more_keys=(), aggregates=(call,)) if node.keys and call.aggregate.name in ("min", "max"):
+            if call.filter is None and call.argument is not None and not is_nullable(call.argument):
+                order = [plan.SortKey(call.argument, call.aggregate.name == "max", False)]
+                return replace(node, input=_firsts(node.input, node.keys, order) or node.input)
+    return node
+
+
+def _firsts(
+    rows: plan.QueryNode, groups: Sequence[Expression], order: Sequence[plan.SortKey], most: float | None = None
+) -> plan.Scan | None:
+    """A scan that has the first row of each group in this order, if it costs less than `most`, or little."""
+    whole = without_index(rows)
+    table, conditions = (whole.input, conjuncts(whole.condition)) if isinstance(whole, plan.Filter) else (whole, ())
+    if not isinstance(table, plan.Scan) or table.key is not None or any(has_labels(key.value.type) for key in order):
+        return None
+    if not any(set(groups) <= set(path.keys) for path in usable_paths(table, conditions)) or not has_statistics(table):
+        return None
+    best = min(_scans(table, conditions, groups, order), key=cost_of, default=None)
+    return best if best and cost_of(best) < (most or cost_of(rows) / _MUCH_CHEAPER) else None
+
+
+def _scans(
+    table: plan.Scan, conditions: Sequence[Expression], groups: Sequence[Expression], order: Sequence[plan.SortKey]
+) -> Iterator[plan.Scan]:
+    for scan, grid in key_grids.whole_grids(table, conditions):
+        assert scan.path is not None
+        keys = keys_of(scan, scan.path)
+        width = len({*keys[: grid.fixed], *groups})
+        if set(keys[:width]) == {*keys[: grid.fixed], *groups} and key_grids.can_split(keys[:width]):
+            firsts = replace(scan, access=replace(grid, distinct=width), is_ordered=True)
+            if (reverse := is_reversed(firsts, scan.path, order, fixed=width)) is not None:
+                yield replace(firsts, reverse=reverse)
