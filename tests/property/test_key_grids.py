@@ -111,6 +111,8 @@ class Twins:
             f"SELECT {first}, {extreme} {source} GROUP BY {first} ORDER BY {first}",
             f"SELECT DISTINCT {first} {source} ORDER BY {first}",
             f"SELECT DISTINCT ON ({first}) * {source} ORDER BY {first}, {self.order(rest)}",
+            f"SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY {first} ORDER BY {self.order(rest)}) {source}) q"
+            " WHERE row_number = 1 ORDER BY id",
         ))  # fmt: skip
 
     def ordered_column(self, names):

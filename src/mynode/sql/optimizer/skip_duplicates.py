@@ -3,7 +3,7 @@
     SELECT DISTINCT ON (device) * FROM reading ORDER BY device, at DESC          with the path (device, at)
 
 The scan goes backwards, and jumps from the last entry of one device to that of the one before. The nodes above it stay.
-The rule also serves DISTINCT, and a GROUP BY whose only aggregate is `min` or `max`.
+The rule also serves DISTINCT, `row_number() … = 1`, and a GROUP BY whose only aggregate is `min` or `max`.
 """
 
 from __future__ import annotations
@@ -13,14 +13,16 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.sort_by_index import is_reversed
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import without_index
-from mynode.sql.plan.expressions import Expression, conjuncts, is_nullable
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conjuncts, is_nullable
 from mynode.values.compare import has_labels
+from mynode.values.types import BIGINT
 
 _MUCH_CHEAPER: Final = 4
 """Vectors make groups faster than their cost says."""
@@ -32,6 +34,10 @@ def skip_duplicates(node: plan.QueryNode) -> plan.QueryNode:
             order = [key for key in sort.keys if key.value not in node.keys]
             firsts = _firsts(sort.input, node.keys, order, cost_of(sort))
             return replace(node, input=replace(sort, input=firsts)) if firsts and sort.first is None else node
+        case plan.Filter(input=plan.Windowed(input=plan.Sort(first=None) as sort) as numbered):
+            groups, keys = numbered.calls[0].window.partition, numbered.calls[0].window.order
+            if _keeps_first(node, numbered) and (firsts := _firsts(sort.input, groups, keys, cost_of(sort))):
+                return replace(node, input=replace(numbered, input=replace(sort, input=firsts)))
         case plan.Distinct(input=plan.Project() as chosen):
             firsts = _firsts(chosen.input, chosen.values, ())
             return plan.Distinct(replace(chosen, input=firsts)) if firsts else node
@@ -42,6 +48,13 @@ def skip_duplicates(node: plan.QueryNode) -> plan.QueryNode:
                 order = [plan.SortKey(call.argument, call.aggregate.name == "max", False)]
                 return replace(node, input=_firsts(node.input, node.keys, order) or node.input)
     return node
+
+
+def _keeps_first(node: plan.Filter, numbered: plan.Windowed) -> bool:
+    if [call.function.name for call in numbered.calls] != ["row_number"]:
+        return False
+    tests = (each for each in comparisons(conjuncts(node.condition)) if each.operand == ColumnValue(*numbered.results))
+    return any(each.operator in ("=", "<=") and each.values == (Constant(1, BIGINT),) for each in tests)
 
 
 def _firsts(
