@@ -211,6 +211,38 @@ def test_lookups_that_were_not_expected_become_a_scan(decodings, monkeypatch, re
 
 
 @pytest.fixture
+def tenants(monkeypatch):
+    """A table in which a tenant has a tenth of the rows."""
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, tenant INT, n INT)")
+    database.execute("INSERT INTO t SELECT g, g % 10, g % 10 FROM generate_series(1, 5000) g")
+    database.execute("CREATE INDEX ON t (tenant, n)")
+    database.execute("ANALYZE t")
+    return database
+
+
+@pytest.mark.parametrize("condition", ["tenant = 2", "tenant IN (2, 77)", "tenant = 2 AND n > 0 AND 4 / n = 2"])
+def test_an_index_that_leads_to_many_rows_gives_way_to_a_scan(tenants, decodings, condition):
+    sql, expected = f"SELECT count(id), sum(n) FROM t WHERE {condition}", [(500, 1000)]
+    assert "Index Scan" in str(tenants.rows(f"EXPLAIN {sql}"))
+    for _ in range(5):
+        assert tenants.run(Transaction(tenants.view), sql).rows == expected
+    assert not decodings
+    for _ in range(5):
+        assert tenants.rows(sql) == expected
+        assert tenants.rows(sql.replace("2", "88", 1)) == [(0, None)]
+    assert sum(decodings) == 5000
+
+
+def test_columns_that_are_always_lost_again_are_seldom_decoded(tenants, decodings):
+    for number in range(60):
+        tenants.execute("UPDATE t SET n = 0 WHERE id = 10")
+        assert tenants.rows("SELECT sum(n) FROM t WHERE tenant = 2") == [(1000,)], number
+    assert 0 < sum(decodings) <= 5 * 5000
+
+
+@pytest.fixture
 def long(monkeypatch):
     """A table with several stretches."""
     monkeypatch.setattr("mynode.mvcc.stretches.TWIGS", 1)

@@ -39,6 +39,7 @@ from mynode.sql.execution import (
     set_operations,
     subqueries,
     windows,
+    with_changes,
 )
 from mynode.sql.execution.analyze import B, Source, analyzed, measured
 from mynode.sql.execution.compiler import Compiler, RowsFunction
@@ -64,8 +65,16 @@ from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
 from mynode.sql.execution.sort import SortPass, sorted_rows
 from mynode.sql.execution.variants import staked
-from mynode.sql.execution.vectors.choice import chosen_parts, if_large, is_large, picked_columns, until_many
-from mynode.sql.execution.with_changes import Step, as_before, checking_unique, merged, with_changes
+from mynode.sql.execution.vectors.choice import (
+    chosen_parts,
+    fetches_many,
+    if_large,
+    if_many_entries,
+    is_large,
+    picked_columns,
+    ranges_of,
+    until_many,
+)
 from mynode.sql.execution.with_queries import shared
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import RANGE_OFFSETS
@@ -162,7 +171,7 @@ class Builder:
         if isinstance(node, plan.SchemaPlan):
             execute = schema_changes.when_settled(schema_changes.when_upgraded(execute, node))
         elif isinstance(node, plan.DataPlan) and not isinstance(node, plan.Select):
-            execute = checking_unique(execute, self.tables.values())
+            execute = with_changes.checking_unique(execute, self.tables.values())
         if self._keeps_rows:
             execute = letting_go(execute)
         return typed_if_deep(execute) if self._is_deep else execute
@@ -202,10 +211,10 @@ class Builder:
                 self._among_changes = True
                 steps = [(change.returned.id, self._step(change.change)) for change in common]
                 is_query = isinstance(statement, plan.Select)
-                return with_changes(steps, self._step(statement), is_query=is_query)
+                return with_changes.with_changes(steps, self._step(statement), is_query=is_query)
             case plan.Merge(changes=merges):
                 self._among_changes = self._in_merge = True
-                return merged(list(map(self._step, merges)))
+                return with_changes.merged(list(map(self._step, merges)))
             case plan.CreateTableAs():
                 return schema_changes.create_table_as(node, self.query(node.input))
             case plan.AlterTable():
@@ -268,7 +277,7 @@ class Builder:
             partitions.change(node, self._partitioned, source, self._returning(node), new_rows, self._guards(node)),
         )
 
-    def _step(self, node: plan.Select | plan.ChangePlan) -> Step:
+    def _step(self, node: plan.Select | plan.ChangePlan) -> with_changes.Step:
         return id(node), self._statement(node)
 
     def _insert(self, node: plan.Insert) -> Execute:
@@ -397,7 +406,7 @@ class Builder:
     def _found(self, node: plan.QueryNode, key_ordinal: int | None = None) -> Batches:
         """The rows that a statement changes. They are collected first if it could otherwise read its own writes."""
         if self._among_changes:
-            return as_before(self.query(node), key_ordinal, in_merge=self._in_merge)
+            return with_changes.as_before(self.query(node), key_ordinal, in_merge=self._in_merge)
         if (rows_of := self._at_once(node)) is not None:
             return operators.value_rows(rows_of)
         return self.query(node) if _reads_at_once(node) else operators.gathered(self.query(node))
@@ -456,7 +465,13 @@ class Builder:
 
     def _measured(self, node: plan.QueryNode) -> Batches:
         operator = self._operator(node)
-        if (scans := self._chosen.get(id(node))) is not None:
+        scans = self._chosen.get(id(node), [])
+        if scans and (path := scans[0].path) is not None and fetches_many(scans[0]):
+            entries = [_limits(path, each) for each in ranges_of(scans[0].access)]
+            if not self._measures:  # EXPLAIN ANALYZE runs the plan that it shows.
+                by_vectors = cache(lambda: vectors.instead_of_index(node, self._fresh()))
+                operator = if_many_entries(scans[0], entries, by_vectors, operator)
+        elif scans:
             is_whole = any(isinstance(each.access, plan.FullScan) for each in scans)
             ranges = [] if is_whole else list(map(self.limits, scans))
             operator = if_large(ranges, cache(lambda: vectors.as_rows(node, self._fresh())), operator)

@@ -21,13 +21,15 @@ from mynode.sql.execution.joins import Joining, lookup_joined
 from mynode.sql.execution.operators import behind
 from mynode.sql.execution.scan import Limits
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
-from mynode.sql.execution.vectors.choice import has_vector_form, lookup_of
+from mynode.sql.execution.vectors.choice import Instead, has_vector_form, lookup_of
 from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, Objects, Vectors, portions, repeated, vector_of
 from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
-from mynode.sql.execution.vectors.scan import ColumnScan, Sieve
+from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
 from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.rewriting import change_inputs
+from mynode.sql.optimizer.use_index import without_index
 from mynode.sql.plan.expressions import (
     AggregateCall,
     ColumnValue,
@@ -68,6 +70,19 @@ def as_rows(node: plan.QueryNode, builder: RowBuilder) -> Batches:
     """An operator on rows for a node with a vector form. Columns that nothing uses are NULL."""
     source = _Builder(builder).operator(node, _used(node))
     return lambda context: _rows(source(context), node.columns)
+
+
+def instead_of_index(node: plan.QueryNode, builder: RowBuilder) -> Instead:
+    """Like `as_rows`, for a part that `choice.fetches_many` rows. It reads their whole table."""
+    whole, vectors = _from_table(node), _Builder(builder)
+    source = vectors.operator(whole, _used(node))
+    choice = ScanChoice(*vectors.scans[0])
+    return lambda us, context: _rows(source(context), node.columns) if choice.is_worth(us, context) else None
+
+
+def _from_table(node: plan.QueryNode) -> plan.QueryNode:
+    whole = without_index(node)
+    return change_inputs(node, _from_table) if whole is node else whole
 
 
 def joining_rows(node: plan.LookupJoin, builder: RowBuilder) -> Joining:
@@ -124,6 +139,8 @@ class _Builder:
     def __init__(self, rows: RowBuilder) -> None:
         self._rows = rows
         self._sieves: dict[int, Sieve] = {}
+        self.scans: list[tuple[ColumnScan, float]] = []
+        """Each with the rows of its table."""
 
     def _input(self, node: plan.QueryNode, needed: Set[PlanColumn]) -> Vectors:
         wanted = needed & set(node.columns)
@@ -138,6 +155,7 @@ class _Builder:
             case plan.Scan():
                 scan, limits = self._scan(node, wanted), self._rows.limits(node)
                 sieve = self._sieves.get(id(node))
+                self.scans.append((scan, node.table_rows))
                 return lambda context: scan.batches(limits(context), context, sieve)
             case plan.Barrier():
                 return behind(node, self._input(node.input, wanted))

@@ -8,6 +8,7 @@ A part reaches down as far as `has_vector_form`. It is chosen if
 - it does not depend on an outer row, and calls nothing whose order of calls could matter.
 
 The estimates for joins are often far too low. So a join by look-ups also changes to vectors once it has met many rows.
+Likewise, a part whose index leads to many rows can read the columns of the whole table instead (`if_many_entries`).
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from dataclasses import replace
 from functools import cache
 from itertools import chain
 from math import inf
-from typing import Final
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.mvcc.transaction import Transaction
@@ -28,10 +29,13 @@ from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.scan import Limits
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.optimizer.barriers import computes_keys
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression
 from mynode.sql.plan.parts import are_read_whole, inputs, is_volatile_plan, nodes, outer_columns
 from mynode.values.types import INTEGERS, NUMERIC, Row, has_rows
+
+Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[list[Row]] | None]
+"""Takes the µs that another operator would need. Returns the same rows, or None if it would not be faster."""
 
 LARGE_ROWS = plan.UNKNOWN_ROWS
 """A scan of more rows than this is worth numpy's memory and its time to begin. Tests lower it."""
@@ -61,20 +65,74 @@ _AGGREGATES: Final = frozenset(
 
 def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[plan.Scan]]]:
     """The top node of each part that may run on vectors, with its scans of large tables."""
-    if not any(map(_large_scan, nodes(top))) or _is_too_deep(top):
+    if not any(_large_scan(each) or fetches_many(each) for each in nodes(top)) or _is_too_deep(top):
         return
     waiting = [(top, True)]
     while waiting:
         node, is_read_whole = waiting.pop()
         if is_read_whole or isinstance(node, plan.Aggregation):
             part = list(_part(node))
-            scans = [scan for each in part if (scan := _large_scan(each)) is not None]
+            scans = [scan for each in part if (scan := _large_scan(each)) is not None] or _fetching(node)
             has_work = not all(isinstance(each, _WITHOUT_WORK) for each in part) or all(map(_uses_few_columns, scans))
             if scans and has_work and not outer_columns(node) and not is_volatile_plan(node):
                 yield node, scans
-                waiting += [(below, True) for each in part for below in _inputs(each) if not has_vector_form(below)]
+                others = (below for each in part for below in _inputs(each) if not has_vector_form(below))
+                waiting += [(below, True) for below in others if below is not scans[0]]
                 continue
         waiting += zip(inputs(node), are_read_whole(node, is_read_whole), strict=False)
+
+
+def _fetching(node: plan.QueryNode) -> list[plan.Scan]:
+    """The scan that `fetches_many`, if it is the only source of a part."""
+    while isinstance(node, plan.Filter | plan.Project | plan.Aggregation | plan.Distinct) and has_vector_form(node):
+        node = node.input
+    return [node] if isinstance(node, plan.Scan) and fetches_many(node) else []
+
+
+def fetches_many(node: plan.QueryNode) -> bool:
+    """Whether the node is the scan of an index, and might be slower than that of its table's columns."""
+    if not isinstance(node, plan.Scan) or node.table_rows <= LARGE_ROWS or node.path is None or node.path.is_primary:
+        return False
+    if node.is_ordered or node.bare or node.key is not None or not _is_stored(node) or not ranges_of(node.access):
+        return False
+    if finds_single_rows(node) or node.path not in access_paths(node.table):
+        return False
+    return estimated_rows(node) * _ESTIMATE_ERROR > _most_entries(node)
+
+
+def ranges_of(access: plan.Access) -> list[plan.KeyRange]:
+    """The ranges that the access reads; empty unless they are few and simple."""
+    if isinstance(access, plan.KeyPoints) and len(access.keys) <= _FEW_LOOKUPS and not access.null_ordinals:
+        return [plan.KeyRange(key[:-1], *(plan.Bound(key[-1], inclusive=True),) * 2) for key in access.keys]
+    return [access] if isinstance(access, plan.KeyRange) else []
+
+
+def _most_entries(scan: plan.Scan) -> float:
+    return _scan_us(scan) / _FOUND_ROW_US
+
+
+def _scan_us(scan: plan.Scan) -> float:
+    return LARGE_ROWS * _ROW_US + scan.table_rows * KEPT_ROW_US
+
+
+def if_many_entries(
+    scan: plan.Scan, ranges: Sequence[Limits], by_vectors: Callable[[], Instead], by_rows: Batches
+) -> Batches:
+    """An operator that reads the whole table in the executions in which that pays.
+
+    A transaction that records its searches keeps to the index, because a scan would conflict with any write.
+    """
+    most = _most_entries(scan)
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        transaction = context.transaction
+        if transaction.for_search().record_reads:
+            return by_rows(context)
+        limits = [each(context) for each in ranges]
+        count = sum(transaction.view.tree.estimated_count(low, high) for low, high in limits if low < high)
+        return (by_vectors()(count * _FOUND_ROW_US, context) if count > most else None) or by_rows(context)
+
+    return run
 
 
 def _uses_few_columns(scan: plan.Scan) -> bool:
@@ -141,7 +199,7 @@ def _most_lookups(node: plan.LookupJoin) -> float:
         return inf
     if lookup.scan.table_rows <= LARGE_ROWS:
         return LARGE_ROWS
-    return (LARGE_ROWS * _ROW_US + lookup.scan.table_rows * KEPT_ROW_US) / lookup.cost_us()
+    return _scan_us(lookup.scan) / lookup.cost_us()
 
 
 def is_large(transaction: Transaction, limits: KeyLimits) -> bool:

@@ -12,7 +12,7 @@ import numpy as np
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors.choice import KEPT_ROW_US, Lookup
+from mynode.sql.execution.vectors.choice import Lookup
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
@@ -24,16 +24,13 @@ from mynode.sql.execution.vectors.columns import (
 )
 from mynode.sql.execution.vectors.expressions import Evaluate, Test
 from mynode.sql.execution.vectors.keys import KeyIndex
-from mynode.sql.execution.vectors.scan import ColumnScan
+from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice
 from mynode.sql.execution.vectors.spilling import NUMBER, Held, merged, numbered, read, spread, without_numbers
 from mynode.sql.plan import ONE_SIDED, JoinKind
 from mynode.values.types import SqlType
 
 _FIRST_KEY: Final = -2
 """The values of the keys are columns with the ids -2, -3 and so on."""
-
-_DECODED_ROW_US: Final = 0.8
-"""The approximate cost of scanning a row that is not in the cache."""
 
 
 class Side(Frozen):
@@ -228,27 +225,13 @@ def scanned_or_looked_up(
 ) -> Callable[[Iterable[Batch], ExecutionContext], Iterator[Batch]]:
     """A join that the plan does by looking up the partners of each row. One scan of their table can cost much less.
 
-    If the table's columns are not in the cache, it is scanned once look-ups have wasted as much time as decoding them
-    takes. So the time is at most twice that of the better choice, whatever follows.
-
     A transaction that records its searches always looks up, because a scan would conflict with any write to the table.
     """
-    wasted_us, lookup_us, table_rows = 0.0, lookup.cost_us(), lookup.scan.table_rows
-
-    def is_worth_a_scan(rows: int, context: ExecutionContext) -> bool:
-        nonlocal wasted_us
-        saved_us = rows * lookup_us - table_rows * KEPT_ROW_US
-        if saved_us <= 0 or context.transaction.for_search().record_reads:
-            return False
-        wasted_us += saved_us
-        if wasted_us < table_rows * right.missing_share(context) * _DECODED_ROW_US:
-            return False
-        wasted_us = 0
-        return True
+    choice, lookup_us = ScanChoice(right, lookup.scan.table_rows), lookup.cost_us()
 
     def run(left: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         for batch in enlarged(left, rows=4 * BATCH_ROWS):
-            if is_worth_a_scan(len(batch), context):
+            if not context.transaction.for_search().record_reads and choice.is_worth(len(batch) * lookup_us, context):
                 yield from join.run(
                     [batch], join.narrowed(batch, right.batches(right.whole, context), context), context
                 )

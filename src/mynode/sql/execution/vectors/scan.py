@@ -18,6 +18,7 @@ from mynode.mvcc.stretches import COLUMN_CACHE, Sized, Stretch, stretches
 from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.vectors.choice import KEPT_ROW_US
 from mynode.sql.execution.vectors.columns import BATCH_ROWS, Batch, joined
 from mynode.sql.execution.vectors.decoding import decoded
 from mynode.sql.execution.vectors.expressions import Test
@@ -27,6 +28,9 @@ _RUN: Final = ROWS_PER_BATCH
 _DECODED_ROWS: Final = 8_192
 _DECODED_BYTES: Final = 2 * MIB
 """So many records are decoded at once, which takes about a millisecond for each column."""
+_DECODED_ROW_US: Final = 0.8
+"""The approximate cost of scanning a row that is not in the cache."""
+_MOST_PATIENCE: Final = 16
 _STRETCH_BYTES: Final = 16 * MIB
 """A stretch whose vectors are larger is returned in parts, and is not kept."""
 
@@ -133,6 +137,35 @@ class ColumnScan:
             COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(length)}, began)
         yield from filter(None, [batch])
         return self._is_kept(stretch)
+
+
+class ScanChoice:
+    """Decides, time and again, whether to scan a table instead of fetching some of its rows.
+
+    If its columns are not in the cache, it is scanned once fetches have wasted as much time as decoding them takes. So
+    the time is at most twice that of the better choice, whatever follows. Each time that the columns are lost again
+    before their next use, as in a table with many updates, it waits twice as long.
+    """
+
+    def __init__(self, scan: ColumnScan, table_rows: float) -> None:
+        self._scan, self._table_rows = scan, table_rows
+        self._wasted_us, self._patience = 0.0, 1
+
+    def is_worth(self, fetches_us: float, context: ExecutionContext) -> bool:
+        """Whether to scan this time."""
+        saved_us = fetches_us - self._table_rows * KEPT_ROW_US
+        if saved_us <= 0:
+            return False
+        decoding_us = self._table_rows * self._scan.missing_share(context) * _DECODED_ROW_US
+        self._wasted_us += saved_us
+        if decoding_us <= saved_us:
+            self._patience = 1
+        elif self._wasted_us >= decoding_us * self._patience:
+            self._patience = min(2 * self._patience, _MOST_PATIENCE)
+        else:
+            return False
+        self._wasted_us = 0
+        return True
 
 
 def _records(stretch: Stretch) -> Iterator[Sequence[bytes]]:
