@@ -1,6 +1,7 @@
 """Scans that use several columns of a path find the rows that a table without indexes has, and notice all changes."""
 
 from collections import Counter
+from contextlib import nullcontext
 from random import Random
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from mynode.mvcc.transaction import Transaction
 from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
+from tests.support.vectors import vectors_everywhere
 
 ROWS = 1_500
 TYPES = {
@@ -104,6 +106,7 @@ class Twins:
         return random.choice((
             f"SELECT * {source} ORDER BY id",
             f"SELECT count(*) {source}",
+            f"SELECT count(a), sum(id) {source}",
             f"SELECT {first}, id {source} ORDER BY {self.order(self.path)}",
             f"SELECT * {source} ORDER BY {self.order(rest)} LIMIT {random.choice((1, 5, 50))}",
             f"SELECT * {source} ORDER BY {self.order(rest)} LIMIT 3 FOR UPDATE SKIP LOCKED",
@@ -137,7 +140,9 @@ def test_the_rows_are_those_of_a_table_without_indexes(group):
         twins = Twins(seed)
         for _ in range(40):
             query, rows = twins.query(), twins.database.rows
-            assert rows(query.format("t")) == rows(query.format("plain")), (seed, query)
+            with vectors_everywhere() if twins.random.random() < 0.3 else nullcontext():
+                found = rows(query.format("t"))
+            assert found == rows(query.format("plain")), (seed, query)
             used.update(kinds_of(str(rows(f"EXPLAIN {query.format('t')}"))))
     assert len(used) == 3
 

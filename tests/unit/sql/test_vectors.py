@@ -213,6 +213,7 @@ def test_lookups_that_were_not_expected_become_a_scan(decodings, monkeypatch, re
 @pytest.fixture
 def tenants(monkeypatch):
     """A table in which a tenant has a tenth of the rows."""
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
     database = SqlDatabase()
     database.execute("CREATE TABLE t (id INT PRIMARY KEY, tenant INT, n INT)")
@@ -233,6 +234,18 @@ def test_an_index_that_leads_to_many_rows_gives_way_to_a_scan(tenants, decodings
         assert tenants.rows(sql) == expected
         assert tenants.rows(sql.replace("2", "88", 1)) == [(0, None)]
     assert sum(decodings) == 5000
+
+
+def test_the_columns_of_a_key_prefix_are_kept(decodings, monkeypatch):
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (tenant INT, n INT, PRIMARY KEY (tenant, n))")
+    database.execute("INSERT INTO t SELECT g % 10, g / 10 FROM generate_series(0, 4999) g")
+    database.execute("ANALYZE t")
+    for _ in range(2):
+        assert database.rows("SELECT count(*), max(n + tenant) FROM t WHERE tenant IN (7, 2, 7)") == [(1000, 506)]
+    assert sum(decodings) == 1000
 
 
 def test_columns_that_are_always_lost_again_are_seldom_decoded(tenants, decodings):

@@ -62,7 +62,18 @@ from mynode.sql.execution.kept_filter import Lookup, kept_filter
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
 from mynode.sql.execution.recursion import recursive
 from mynode.sql.execution.row_checks import RowCheck, row_check
-from mynode.sql.execution.scan import Given, Limits, key_points, key_range, key_ranges, row_at, scan, whole
+from mynode.sql.execution.scan import (
+    Given,
+    Limits,
+    Ranges,
+    key_points,
+    key_range,
+    key_ranges,
+    row_at,
+    scan,
+    united,
+    whole,
+)
 from mynode.sql.execution.sort import SortPass, sorted_rows
 from mynode.sql.execution.variants import staked
 from mynode.sql.execution.vectors.choice import (
@@ -318,12 +329,12 @@ class Builder:
         if not isinstance(node, plan.Select) or (picked := picked_columns(node.input)) is None:
             return None
         (table, ordinals), long = picked, long_ordinals(node.input.columns)
-        rows, limits = self.tables[table.table.key], self.limits(table)
+        rows, ranges = self.tables[table.table.key], self.ranges(table)
 
         def run(context: ExecutionContext) -> Export | None:
-            transaction, keys = context.transaction.for_scan(), limits(context)
-            is_worth_it = keys[0] < keys[1] and is_large(transaction, keys)
-            return vectors.exported(rows, ordinals, long, transaction, keys) if is_worth_it else None
+            transaction, keys = context.transaction.for_scan(), ranges(context)
+            is_worth_it = len(keys) == 1 and is_large(transaction, keys)
+            return vectors.exported(rows, ordinals, long, transaction, keys[0]) if is_worth_it else None
 
         return run
 
@@ -466,14 +477,13 @@ class Builder:
     def _measured(self, node: plan.QueryNode) -> Batches:
         operator = self._operator(node)
         scans = self._chosen.get(id(node), [])
-        if scans and (path := scans[0].path) is not None and fetches_many(scans[0]):
-            entries = [_limits(path, each) for each in ranges_of(scans[0].access)]
+        if scans and fetches_many(scans[0]):
             if not self._measures:  # EXPLAIN ANALYZE runs the plan that it shows.
                 by_vectors = cache(lambda: vectors.instead_of_index(node, self._fresh()))
-                operator = if_many_entries(scans[0], entries, by_vectors, operator)
+                operator = if_many_entries(scans[0], self.ranges(scans[0]), by_vectors, operator)
         elif scans:
             is_whole = any(isinstance(each.access, plan.FullScan) for each in scans)
-            ranges = [] if is_whole else list(map(self.limits, scans))
+            ranges = [] if is_whole else list(map(self.ranges, scans))
             operator = if_large(ranges, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
         return self.measured(operator, node)
 
@@ -487,12 +497,12 @@ class Builder:
         builder._built, builder._chosen = {}, {}
         return builder
 
-    def limits(self, node: plan.Scan) -> Limits:
-        """The keys that a scan of a whole path or of one range reads."""
-        if node.path is None:
+    def ranges(self, node: plan.Scan) -> Ranges:
+        """The keys that a scan reads, if that is a whole path or `ranges_of` knows them."""
+        if node.path is None or isinstance(node.access, plan.FullScan):
             rows = self.tables[node.table.key]
-            return whole((rows.low, rows.high))
-        return _limits(node.path, node.access) if isinstance(node.access, plan.KeyRange) else whole(node.path.limits)
+            return united([whole((rows.low, rows.high) if node.path is None else node.path.limits)])
+        return united([_limits(node.path, each) for each in ranges_of(node.access)])
 
     def _operator(self, node: plan.QueryNode) -> Batches:
         match node:
@@ -596,8 +606,8 @@ class Builder:
                 return key_points(rows, path, Compiler().value_rows(keys), len(keys[0]), null_ordinals, give)
             case plan.KeyRange():
                 return scan(rows, path, _limits(path, node.access), give)
-            case plan.KeyRanges(ranges):
-                return key_ranges(rows, path, [_limits(path, each) for each in ranges], give)
+            case plan.KeyRanges():
+                return key_ranges(rows, path, self.ranges(node), give)
             case plan.KeyGrid():
                 return grid_scan.grid_scan(rows, path, node.access, give)
         assert_never(node.access)

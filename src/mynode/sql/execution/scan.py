@@ -17,6 +17,8 @@ from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
 from mynode.values.types import Row
 
 Limits: TypeAlias = Callable[[ExecutionContext], KeyLimits]
+Ranges: TypeAlias = Callable[[ExecutionContext], list[KeyLimits]]
+"""They are in ascending order, apart from each other, and not empty."""
 Keys: TypeAlias = Callable[[ExecutionContext], Sequence[Row]]
 
 _FIRST_STEP: Final = 16
@@ -164,17 +166,26 @@ def key_range(
     return limits
 
 
-def key_ranges(rows: TableRows, path: AccessPath, ranges: Sequence[Limits], give: Given) -> Batches:
-    """The rows in any of several ranges of a path, in its order. The ranges may overlap."""
+def united(ranges: Sequence[Limits]) -> Ranges:
+    """The keys in any of the ranges, which may overlap."""
 
-    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+    def run(context: ExecutionContext) -> list[KeyLimits]:
         merged: list[KeyLimits] = []
         for low, high in sorted(limits(context) for limits in ranges):
             if merged and low <= merged[-1][1]:
                 merged[-1] = merged[-1][0], max(merged[-1][1], high)
-            else:
+            elif low < high:
                 merged.append((low, high))
-        for limits in reversed(merged) if give.reverse else merged:
+        return merged
+
+    return run
+
+
+def key_ranges(rows: TableRows, path: AccessPath, ranges: Ranges, give: Given) -> Batches:
+    """The rows in several ranges of a path, in its order."""
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        for limits in ranges(context)[:: -1 if give.reverse else 1]:
             yield from scan(rows, path, whole(limits), give)(context)
 
     return run

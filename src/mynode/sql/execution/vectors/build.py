@@ -19,7 +19,7 @@ from mynode.sql.execution.analyze import B, Source
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining, lookup_joined
 from mynode.sql.execution.operators import behind
-from mynode.sql.execution.scan import Limits
+from mynode.sql.execution.scan import Ranges
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
 from mynode.sql.execution.vectors.choice import Instead, has_vector_form, lookup_of
 from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, Objects, Vectors, portions, repeated, vector_of
@@ -59,8 +59,8 @@ class RowBuilder(Protocol):
     def query(self, node: plan.QueryNode) -> Batches:
         """The operator of a node."""
 
-    def limits(self, node: plan.Scan) -> Limits:
-        """The range of keys that a scan reads."""
+    def ranges(self, node: plan.Scan) -> Ranges:
+        """The ranges of keys that a scan reads."""
 
     def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
@@ -153,10 +153,12 @@ class _Builder:
     def operator(self, node: plan.QueryNode, wanted: Set[PlanColumn]) -> Vectors:
         match node:
             case plan.Scan():
-                scan, limits = self._scan(node, wanted), self._rows.limits(node)
+                scan, ranges = self._scan(node, wanted), self._rows.ranges(node)
                 sieve = self._sieves.get(id(node))
                 self.scans.append((scan, node.table_rows))
-                return lambda context: scan.batches(limits(context), context, sieve)
+                return lambda context: (
+                    batch for each in ranges(context) for batch in scan.batches(each, context, sieve)
+                )
             case plan.Barrier():
                 return behind(node, self._input(node.input, wanted))
             case plan.Filter():
@@ -194,7 +196,8 @@ class _Builder:
     def _scan(self, node: plan.Scan, wanted: Set[PlanColumn], *, by_path: bool = True) -> ColumnScan:
         table = self._rows.tables[node.table.key]
         ordinals = {column.id: ordinal for ordinal, column in enumerate(node.table_columns) if column in wanted}
-        return ColumnScan(table, ordinals, node.path.limits if node.path and by_path else (table.low, table.high))
+        whole = node.path.limits if node.path and by_path else (table.low, table.high)
+        return ColumnScan(table, ordinals, whole, keeps_cuts=isinstance(node.access, plan.KeyPoints))
 
     def _project(self, node: plan.Project) -> Vectors:
         source = self._input(node.input, columns_of(node.values))

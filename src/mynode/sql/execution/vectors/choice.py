@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
-from itertools import chain
+from itertools import chain, product, starmap
 from math import inf
 from typing import Final, TypeAlias
 
@@ -26,7 +26,7 @@ from mynode.relation.paths import KeyLimits, access_paths
 from mynode.sql import plan
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining
-from mynode.sql.execution.scan import Limits
+from mynode.sql.execution.scan import Ranges
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.optimizer.barriers import computes_keys
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
@@ -102,9 +102,17 @@ def fetches_many(node: plan.QueryNode) -> bool:
 
 def ranges_of(access: plan.Access) -> list[plan.KeyRange]:
     """The ranges that the access reads; empty unless they are few and simple."""
-    if isinstance(access, plan.KeyPoints) and len(access.keys) <= _FEW_LOOKUPS and not access.null_ordinals:
-        return [plan.KeyRange(key[:-1], *(plan.Bound(key[-1], inclusive=True),) * 2) for key in access.keys]
-    return [access] if isinstance(access, plan.KeyRange) else []
+    match access:
+        case plan.KeyRange():
+            return [access]
+        case plan.KeyRanges(ranges):
+            return list(ranges)
+        case plan.KeyPoints(keys, ()) if len(keys) <= _FEW_LOOKUPS:
+            return [plan.KeyRange(key[:-1], *(plan.Bound(key[-1], inclusive=True),) * 2) for key in keys]
+        case plan.KeyGrid((*first, plan.KeyTest((), low, high)), 0, 0) if access.ranges <= _FEW_LOOKUPS:
+            listed = [test.values for test in first if test and test.values and not test.is_null]
+            return [plan.KeyRange(key, low, high) for key in product(*listed)] if len(listed) == len(first) else []
+    return []
 
 
 def _most_entries(scan: plan.Scan) -> float:
@@ -115,9 +123,7 @@ def _scan_us(scan: plan.Scan) -> float:
     return LARGE_ROWS * _ROW_US + scan.table_rows * KEPT_ROW_US
 
 
-def if_many_entries(
-    scan: plan.Scan, ranges: Sequence[Limits], by_vectors: Callable[[], Instead], by_rows: Batches
-) -> Batches:
+def if_many_entries(scan: plan.Scan, ranges: Ranges, by_vectors: Callable[[], Instead], by_rows: Batches) -> Batches:
     """An operator that reads the whole table in the executions in which that pays.
 
     A transaction that records its searches keeps to the index, because a scan would conflict with any write.
@@ -128,8 +134,7 @@ def if_many_entries(
         transaction = context.transaction
         if transaction.for_search().record_reads:
             return by_rows(context)
-        limits = [each(context) for each in ranges]
-        count = sum(transaction.view.tree.estimated_count(low, high) for low, high in limits if low < high)
+        count = _count(transaction, ranges(context))
         return (by_vectors()(count * _FOUND_ROW_US, context) if count > most else None) or by_rows(context)
 
     return run
@@ -160,8 +165,8 @@ def _is_large(scan: plan.Scan) -> bool:
     return isinstance(scan.access, plan.FullScan) or estimated_rows(scan) * _ESTIMATE_ERROR > LARGE_ROWS
 
 
-def if_large(ranges: Sequence[Limits], by_vectors: Callable[[], Batches], by_rows: Batches) -> Batches:
-    """An operator that uses vectors in the executions in which one of these ranges has many rows."""
+def if_large(ranges: Sequence[Ranges], by_vectors: Callable[[], Batches], by_rows: Batches) -> Batches:
+    """An operator that uses vectors in the executions in which one of these scans has many rows."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         has_many = not ranges or any(is_large(context.transaction, limits(context)) for limits in ranges)
@@ -202,9 +207,13 @@ def _most_lookups(node: plan.LookupJoin) -> float:
     return _scan_us(lookup.scan) / lookup.cost_us()
 
 
-def is_large(transaction: Transaction, limits: KeyLimits) -> bool:
-    """Whether there seem to be more than `LARGE_ROWS` rows between these keys."""
-    return transaction.view.tree.estimated_count(*limits) > LARGE_ROWS
+def is_large(transaction: Transaction, ranges: Sequence[KeyLimits]) -> bool:
+    """Whether there seem to be more than `LARGE_ROWS` rows in these ranges."""
+    return _count(transaction, ranges) > LARGE_ROWS
+
+
+def _count(transaction: Transaction, ranges: Sequence[KeyLimits]) -> float:
+    return sum(starmap(transaction.view.tree.estimated_count, ranges))
 
 
 def picked_columns(node: plan.QueryNode) -> tuple[plan.Scan, list[int]] | None:
@@ -244,7 +253,8 @@ def has_vector_form(node: plan.QueryNode) -> bool:
         case plan.Scan():
             is_in_order = node.path is None or node.path.is_primary or node.bare
             is_plain = node.key is None and not node.reverse and node.search is None and _is_stored(node)
-            return is_in_order and is_plain and isinstance(node.access, plan.FullScan | plan.KeyRange)
+            has_ranges = isinstance(node.access, plan.FullScan) or bool(ranges_of(node.access))
+            return is_in_order and is_plain and has_ranges and not finds_single_rows(node)
         case plan.Filter():
             return not node.kept
         case plan.Project():

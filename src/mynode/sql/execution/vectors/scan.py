@@ -61,9 +61,11 @@ class ColumnScan:
     Args:
         ordinals: for the id of each column that is wanted, its ordinal in the table.
         whole: the range of the table, or of the index whose entries are counted.
+        keeps_cuts: whether the ends of the ranges will come again, as those of a tenant's rows do.
     """
 
-    def __init__(self, table: TableRows, ordinals: Mapping[int, int], whole: KeyLimits) -> None:
+    def __init__(self, table: TableRows, ordinals: Mapping[int, int], whole: KeyLimits, *, keeps_cuts: bool) -> None:
+        self._keeps_cuts = keeps_cuts
         self._table = table
         self._ordinals = ordinals
         self.whole = whole
@@ -82,7 +84,7 @@ class ColumnScan:
             if transaction.record_reads:
                 transaction.reads.add_range(stretch.low, stretch.high)
             is_cut = any(edge in limits and edge not in self.whole for edge in (stretch.low, stretch.high))
-            part = replace(stretch, twigs=()) if is_cut else stretch
+            part = replace(stretch, twigs=()) if is_cut and not self._keeps_cuts else stretch
             if sieve is None or self._is_kept(part) or (has_room and part.twigs):
                 has_room &= yield from self._read(part, began)
             else:
