@@ -3,6 +3,9 @@
 import subprocess
 import sys
 from collections import Counter
+from contextvars import copy_context
+from datetime import UTC
+from zoneinfo import ZoneInfo
 
 import numpy as np
 import pytest
@@ -14,7 +17,9 @@ from mynode.sql.execution.context import Memory
 from mynode.sql.execution.vectors import scan
 from mynode.sql.execution.vectors.columns import Batch, Kind, Numbers, Objects
 from mynode.sql.execution.vectors.spilling import NUMBER, merged
+from mynode.sql.functions import dates
 from mynode.values.compare import exact
+from mynode.values.time_zones import use_session_zone
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
 from tests.support.vectors import vectors_everywhere
@@ -29,7 +34,9 @@ SETUP = (
         DATE '1969-06-01' + nullif(g * g % 900, 4), TIMESTAMP '1969-12-30' + nullif(g % 50, 9) * INTERVAL '97.5 min',
         TIMESTAMPTZ '2026-01-01Z' + g % 4 * INTERVAL '1 day', (ARRAY['A', 'é', '', NULL])[g % 4 + 1],
         repeat(md5((g % 60)::text), CASE g WHEN 20 THEN 9 WHEN 130 THEN 2100 ELSE g % 3 END), md5((g % 9)::text)::uuid,
-        CASE WHEN g > 200 THEN ARRAY[g % 3, NULL] END, g * 100 FROM generate_series(1, 300) g""",
+        CASE WHEN g = 290 THEN array_fill(1, ARRAY[16]) WHEN g = 7 THEN ARRAY[[1, 300], [NULL, 2]]
+            WHEN g % 50 = 8 THEN ARRAY[]::int[] WHEN g > 200 THEN ARRAY[g % 3, NULL] END,
+        g * 100 FROM generate_series(1, 300) g""",
     "ALTER TABLE t ADD COLUMN added INT DEFAULT 4",
     "UPDATE t SET added = id, f = 'NaN' WHERE id BETWEEN 100 AND 104",
     "UPDATE t SET day = 'infinity', at = '-infinity', zoned = 'infinity' WHERE id IN (11, 255)",
@@ -208,6 +215,56 @@ def test_lookups_that_were_not_expected_become_a_scan(decodings, monkeypatch, re
     assert not decodings
     assert database.rows(sql) == expected
     assert sum(decodings) == 3000
+
+
+TIMES = (
+    *(f"date_trunc('{unit}', {{}})" for unit in ("minute", "HOURS", "day", "week", "month", "second")),
+    *(f"extract({unit} FROM {{}})" for unit in ("minute", "hour", "dow", "year", "epoch")),
+    *(f"to_char({{}}, '{text}')" for text in ("YYYY-MM", "Dy DD Mon HH24:00", "HH24:MI", "DD OF", 'DD "MI"')),
+    "date_part('day', {})",
+    "{}::date",
+    "date_trunc('day', {}::timestamptz, 'Asia/Kathmandu')",
+    "date_trunc('day', {} AT TIME ZONE 'America/St_Johns')",
+    "date_bin('7 min', {}, '2007-01-01 00:00:01')",
+    "date_bin('0 min', {}, '2007-01-01')",
+    "date_trunc(NULL, {})",
+    "{} + INTERVAL '1 day 1 hour'",
+    "{} - INTERVAL '90 min'",
+    "{} + INTERVAL '1 month'",
+    "{} + INTERVAL '3000000 days'",
+    "{} - TIMESTAMP '2006-10-29'",
+)
+
+
+@pytest.mark.parametrize("zone", ["UTC", "America/St_Johns", "Australia/Lord_Howe", "Europe/Amsterdam"])
+def test_functions_of_times_have_the_same_results(zone, monkeypatch):
+    """The times lie around changes of the zones' offsets, some of which are at midnight or not whole minutes."""
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
+    database = SqlDatabase()
+    database.execute("""CREATE TABLE t AS SELECT nullif(start + g * INTERVAL '19 min 7.3 s', start) AS zoned,
+        (start + g * INTERVAL '61 s')::timestamp AS plain, g FROM generate_series(0, 150) g,
+        unnest('{2006-10-28 00:00Z, 2006-04-01 00:00Z, 1937-06-30 00:00Z}'::timestamptz[]) start""")
+
+    def check():
+        use_session_zone(ZoneInfo(zone) if "/" in zone else UTC)
+        values = [each.format(column) for each in TIMES for column in ("zoned", "plain")]
+        queries = [f"SELECT {value} FROM t WHERE g >= 0" for value in values]
+        for sql in (*queries, "SELECT zoned::date, avg(g / 7.0::float8), array_agg(g) FROM t GROUP BY 1"):
+            expected = answer(twin(database), sql)
+            with vectors_everywhere():
+                assert answer(twin(database), sql) == expected, sql
+
+    copy_context().run(check)
+
+
+def test_a_function_of_the_day_runs_once_for_each_day(monkeypatch):
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
+    database, calls = SqlDatabase(), []
+    database.execute("CREATE TABLE t AS SELECT now()::date + g * INTERVAL '1 min' at FROM generate_series(0, 2879) g")
+    monkeypatch.setitem(dates._DATE_PARTS, "day", lambda value: calls.append(value) or 1)
+    with vectors_everywhere():
+        assert database.rows("SELECT extract(day FROM at), sum(1.0::float8) FROM t GROUP BY 1") == [(1, 2880)]
+    assert len(calls) == 2
 
 
 @pytest.fixture

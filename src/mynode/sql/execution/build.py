@@ -85,6 +85,7 @@ from mynode.sql.execution.vectors.choice import (
     picked_columns,
     ranges_of,
     until_many,
+    with_keys_below,
 )
 from mynode.sql.execution.with_queries import shared
 from mynode.sql.functions.function import Aggregate
@@ -725,6 +726,10 @@ class Builder:
                 return None
             return Compiler(node.input.columns).known_values(call.argument or _COUNTED, call.filter, call.second)
 
+        if not (self._measures or self.uses_routines) and (lifted := with_keys_below(node)) is not None:
+            builder = self._fresh()
+            builder._chosen[id(lifted[0].input)] = lifted[1]
+            return builder.query(lifted[0])
         steps = [
             grouping.AggregateStep(
                 call.aggregate, values_of(call), call.distinct, _sort_passes(call.order, node.input.columns)

@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
     InvalidParameterValueError,
 )
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.intervals import justify_hours, negate
+from mynode.sql.functions.intervals import negate
 from mynode.sql.functions.series import returning
 from mynode.values.datetimes import DAY, MICROSECOND, midnight, shifted, since_midnight
 from mynode.values.infinite_times import (
@@ -67,7 +67,9 @@ def _months_later(value: datetime, months: int) -> datetime:
 
 def difference(left: datetime, right: datetime) -> Interval:
     """`left - right` in days and a time."""
-    return justify_hours(Interval(0, 0, (left - right) // MICROSECOND))
+    length = abs(left - right)
+    sign, microseconds = -1 if left < right else 1, length.seconds * MICROSECONDS_PER_SECOND + length.microseconds
+    return Interval(0, sign * length.days, sign * microseconds)
 
 
 def age(left: datetime, right: datetime) -> Interval:

@@ -28,11 +28,13 @@ from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.scan import Ranges
 from mynode.sql.functions.aggregates import AGGREGATES
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.optimizer.barriers import computes_keys
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
-from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression
+from mynode.sql.optimizer.rewriting import column_for
+from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Expression, columns_in, columns_of, walk
 from mynode.sql.plan.parts import are_read_whole, inputs, is_volatile_plan, nodes, outer_columns
-from mynode.values.types import INTEGERS, NUMERIC, Row, has_rows
+from mynode.values.types import DATE, INTEGERS, NUMERIC, TIMESTAMP, TIMESTAMPTZ, Row, has_rows
 
 Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[list[Row]] | None]
 """Takes the µs that another operator would need. Returns the same rows, or None if it would not be faster."""
@@ -53,6 +55,8 @@ _ROW_US: Final = 0.5
 _FEW_LOOKUPS: Final = 32
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply)
+_TO_DATE: Final = f"{CAST_SYMBOL}{DATE}"
+_OF_TIMES: Final = ("date_trunc", "date_part", "date_bin", "extract", "to_char", "timezone", "+", "-", _TO_DATE)
 _EXACT_SUMS: Final = (*INTEGERS, NUMERIC)
 _ORDERLESS: Final = frozenset(("count", "min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
 _AGGREGATES: Final = frozenset(
@@ -138,6 +142,27 @@ def if_many_entries(scan: plan.Scan, ranges: Ranges, by_vectors: Callable[[], In
         return (by_vectors()(count * _FOUND_ROW_US, context) if count > most else None) or by_rows(context)
 
     return run
+
+
+def time_argument(expression: Expression) -> int | None:
+    """For a call that `times` may compute: the ordinal of the time, which is its only argument that varies."""
+    if not isinstance(expression, Call) or expression.function.name not in _OF_TIMES or expression.function.routine:
+        return None
+    varying = [at for at, argument in enumerate(expression.arguments) if columns_in(argument)]
+    are_times = [at for at, type_ in enumerate(expression.function.parameters) if type_ in (TIMESTAMP, TIMESTAMPTZ)]
+    return varying[0] if varying and varying == are_times[:1] else None
+
+
+def with_keys_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[plan.Scan]] | None:
+    """An aggregation without a vector form, such as one of floats, over a part that computes its keys from times."""
+    if has_vector_form(node) or all(time_argument(part) is None for key in node.keys for part in walk(key)):
+        return None
+    scans = list(filter(None, map(_large_scan, _part(node.input))))
+    if not scans or node.more_keys or outer_columns(node) or is_volatile_plan(node) or _is_too_deep(node):
+        return None
+    used, keys = sorted(columns_of(node.aggregates), key=lambda each: each.id), tuple(map(column_for, node.keys))
+    below = plan.Project(node.input, (*node.keys, *map(ColumnValue, used)), (*keys, *used))
+    return replace(node, input=below, keys=tuple(map(ColumnValue, keys))), scans
 
 
 def _uses_few_columns(scan: plan.Scan) -> bool:

@@ -24,7 +24,7 @@ from numpy.typing import NDArray
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
-from mynode.values.datetimes import from_microseconds, microseconds_of
+from mynode.values.datetimes import EPOCH_UTC, from_microseconds, microseconds_of
 from mynode.values.infinite_times import Infinite, extreme, infinite_date, infinite_timestamp, sign_of_extreme
 from mynode.values.numeric import EXACT, scale_of
 from mynode.values.sizes import value_bytes
@@ -275,7 +275,9 @@ def may_be_infinite(times: Numbers) -> bool:
 
 def _times(times: Numbers) -> list[Any]:
     is_date, aware = times.kind is Kind.DATE, times.kind is Kind.TIMESTAMPTZ
-    if not aware and not may_be_infinite(times):
+    if not may_be_infinite(times):
+        if aware:
+            return list(map(EPOCH_UTC.__add__, times.wide.view("m8[us]").tolist()))
         found: list[Any] = ((times.wide - EPOCH_DAY).view("M8[D]") if is_date else times.wide.view("M8[us]")).tolist()
         return found
     numbers = times.data.tolist()

@@ -8,7 +8,7 @@ one step moves from a slot to the next in all records at once:
     slot 1           ▲                              ▲
     slot 2                    ▲                        ▲
 
-Whatever this cannot walk over, such as an array or a record from before ADD COLUMN, is decoded by the code for rows.
+Whatever this cannot walk over, such as a long array or a record from before ADD COLUMN, is left to the code for rows.
 """
 
 from __future__ import annotations
@@ -29,13 +29,15 @@ from mynode.sql.execution.vectors.columns import (
     Numbers,
     Objects,
     Vector,
+    as_numbers,
     kind_of,
-    vector_of,
 )
-from mynode.values.types import has_rows
+from mynode.values.types import Value, has_rows
 
 NIL: Final = 0xC0
 INTEGER_TAGS: Final = (*range(0x80), *range(0xE0, 0x100), *range(0xCC, 0xD4))
+_SHORT_ARRAY: Final = 0x90
+_SHORT_ARRAY_LENGTHS: Final = 16
 _ARRAY_16: Final = 0xDC
 _EXT_8: Final = 0xC7
 _WORD: Final = 8
@@ -105,8 +107,8 @@ class Buffer:
         """The words that begin at these offsets."""
         return self._words[offsets].view(">i8").astype(np.int64)
 
-    def ends(self, starts: Array) -> Array | None:
-        """Where the values end that begin at these offsets; None if one of them has parts."""
+    def ends(self, starts: Array, *, are_elements: bool = False) -> Array | None:
+        """Where the values end that begin at these offsets; None if one of them has many parts, or nested ones."""
         sizes = _SIZES.take(self.pairs[starts])
         ends: Array = starts + sizes
         if sizes.all():
@@ -115,6 +117,16 @@ class Buffer:
         for tag, (width, header) in _LONG.items():
             rows = np.flatnonzero(tags == tag)
             ends[rows] += header + (self.words(starts[rows] + 1 + width - _WORD) & (256**width - 1))
+        rows = np.flatnonzero(tags & 0xF0 == _SHORT_ARRAY)
+        if are_elements and len(rows):
+            return None
+        ends[rows] += 1
+        for passed in range(_SHORT_ARRAY_LENGTHS):
+            if not len(rows := rows[tags.take(rows) & 0x0F > passed]):
+                break
+            if (further := self.ends(ends.take(rows), are_elements=True)) is None:
+                return None
+            ends[rows] = further
         return ends if (ends > starts).all() else None
 
 
@@ -128,8 +140,14 @@ def decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int])
     if offsets is None or any(has_rows(column.type) for column in columns):
         rows = decode_records(records)
         rows = rows if table.arrange is None else list(map(table.arrange, rows))
-        return [vector_of([row[at] for row in rows], column.type) for at, column in zip(ordinals, columns, strict=True)]
+        return [_of_values([row[at] for row in rows], kind_of(table.table.columns[at].type)) for at in ordinals]
     return [_vector(buffer, offsets[each.slot], offsets[each.slot + 1], kind_of(each.type)) for each in columns]
+
+
+def _of_values(values: Sequence[Value], kind: Kind | None) -> Vector:
+    """Numbers if possible, or each query would convert the kept vector again."""
+    objects = Objects.of(values)
+    return (None if kind is None else as_numbers(objects, kind)) or objects
 
 
 def offsets_of(buffer: Buffer, records: Sequence[bytes], slots: int) -> list[Array] | None:

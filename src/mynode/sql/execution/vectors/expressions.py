@@ -7,6 +7,7 @@ Each part of an expression takes the first of these ways that applies to it:
 | uses no column | once for the batch |
 | uses only one column, which has no numbers: `lower(name) LIKE 'a%'` | by Python, for each of the vector's `values` |
 | a function with a kernel (see `arithmetic`) | by numpy, unless the kernel declines |
+| a function of a time and of constants (see `times`) | by numpy, or once for each day or hour |
 | AND, OR, CASE and the like | from their operands, each for the rows that still need it |
 | anything else | by Python: for each different value if it uses one column, or else for each row |
 
@@ -27,7 +28,9 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.vectors import times
 from mynode.sql.execution.vectors.arithmetic import COMPARISONS, Kernel, kernel_of, shortened
+from mynode.sql.execution.vectors.choice import time_argument
 from mynode.sql.execution.vectors.columns import (
     Batch,
     Kind,
@@ -59,6 +62,7 @@ from mynode.sql.plan.expressions import (
     rewrite,
     walk,
 )
+from mynode.values.types import TIMESTAMP
 
 Evaluate: TypeAlias = Callable[[Batch, ExecutionContext], Vector]
 """Computes a value for each row of a batch that is not empty."""
@@ -158,6 +162,8 @@ def _value(expression: Expression) -> Evaluate:
             pass
         case Call(function) if (kernel := kernel_of(function)) is not None:
             return _call(expression, kernel)
+        case Call() if (ordinal := time_argument(expression)) is not None:
+            return _of_times(expression, ordinal)
         case Case():
             return _case(expression)
         case Coalesce((*first, last)):
@@ -200,6 +206,24 @@ def _call(call: Call, kernel: Kernel) -> Evaluate:
         numbers = list(map(as_numbers, vectors, kinds))
         found = None if None in numbers else kernel(*numbers)
         return by_python(batch, context) if found is None else found
+
+    return run
+
+
+def _of_times(call: Call, ordinal: int) -> Evaluate:
+    argument, others = call.arguments[ordinal], call.arguments[:ordinal] + call.arguments[ordinal + 1 :]
+    operand, constants = _value(argument), cache(lambda: Compiler().values(others))
+    by_row, by_python = _by_row(call), _by_python(call)
+    kind = Kind.TIMESTAMP if argument.type.base is TIMESTAMP else Kind.TIMESTAMPTZ
+
+    def run(batch: Batch, context: ExecutionContext) -> Vector:
+        pause_if_due()
+        numbers, values = as_numbers(operand(batch, context), kind), constants()(context)
+        if numbers is None or any(each is None for each in values):
+            return by_python(batch, context)
+        if (found := times.periods(call.function, numbers, values)) is not None:
+            return by_row(batch.take(found[1]), context).take(found[0])
+        return times.moved(call.function, numbers, values) or by_python(batch, context)
 
     return run
 

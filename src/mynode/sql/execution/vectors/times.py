@@ -1,0 +1,122 @@
+"""Functions of many times at once.
+
+`date_trunc('month', at)`, `at::date` and the like have the same result for all times of one local day with the same
+offset from UTC. So the function itself runs once for each such **period**, and nothing here knows the calendar.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from datetime import UTC, timedelta, tzinfo
+from typing import Any, Final, TypeAlias
+
+import numpy as np
+
+from mynode.base.pausing import with_pauses
+from mynode.sql.execution.vectors.columns import Array, Kind, Numbers, Ordinals
+from mynode.sql.execution.vectors.keys import grouped
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Function
+from mynode.values.datetimes import MICROSECOND, from_microseconds, microseconds_of
+from mynode.values.infinite_times import Infinite
+from mynode.values.time_units import unit_named
+from mynode.values.time_zones import session_zone, to_local, zone_named
+from mynode.values.types import DATE, INTERVAL, TEXT, TIMESTAMP, TIMESTAMPTZ
+
+Others: TypeAlias = Sequence[Any]
+"""The arguments of a call besides the times. None of them is NULL."""
+
+_MINUTE: Final = 60_000_000
+_HOUR: Final = 60 * _MINUTE
+_DAY: Final = 24 * _HOUR
+_SAFE: Final = range(-700_000 * _DAY, 2_900_000 * _DAY)
+"""These times are far from the ends of the calendar."""
+_OF_DAYS: Final = "millennium century decade year isoyear quarter month week day doy dow isodow"
+_UNITS: Final = {"minute": _MINUTE, "hour": _HOUR, **dict.fromkeys(_OF_DAYS.split(), _DAY)}
+_TEMPLATE: Final = re.compile(r'(?i:I?YYYY|YY|IW|WW|MM|DD|Q|FM|Mon(?:th)?|Da?y|HH24|[-/ .,:_0]|"[^"\\]*"){1,32}')
+"""Templates of `to_char` that show no minutes."""
+_LEAST_ROWS_PER_DAY: Final = 4
+
+
+def periods(function: Function, times: Numbers, others: Others) -> tuple[Ordinals, Ordinals] | None:
+    """Groups of rows with the same result, as from `grouped`; None if this function has none."""
+    zone = zone_named(others[1]) if function.name == "date_trunc" and others[1:] else session_zone()
+    if (length := _length(function, others)) is None or (offsets := _offsets(times, zone)) is None:
+        return None
+    numbers = Numbers(Kind.INTEGER, (times.wide + offsets) // length, times.nulls)
+    return grouped([numbers, Numbers(Kind.INTEGER, offsets // 1_000_000)], len(times))
+
+
+def _length(function: Function, others: Others) -> int | None:
+    if function.name in ("date_trunc", "extract", "date_part"):
+        return _UNITS.get(unit_named(others[0]))
+    if function.name == "to_char" and _TEMPLATE.fullmatch(others[0]):
+        return _HOUR if "HH24" in others[0].upper() else _DAY
+    return _DAY if function.name == f"{CAST_SYMBOL}{DATE}" else None
+
+
+def _offsets(times: Numbers, zone: tzinfo) -> Array | None:
+    """The µs by which each local time is ahead. No zone changes twice on one day."""
+    if not _are_safe(times.wide):
+        return None
+    if zone is UTC or times.kind is Kind.TIMESTAMP:
+        return np.zeros(len(times), np.int64)
+
+    def at(moments: Array) -> Array:
+        local = (to_local(from_microseconds(each, aware=True), zone) for each in with_pauses(moments.tolist()))
+        found: Array = np.fromiter(map(microseconds_of, local), np.int64, len(moments)) - moments
+        return found
+
+    days = times.wide // _DAY
+    groups, firsts = grouped([Numbers(Kind.INTEGER, days)], len(days))
+    if _LEAST_ROWS_PER_DAY * len(firsts) > len(days):
+        return None
+    starts = days.take(firsts) * _DAY
+    early = at(starts)
+    offsets, changing = early.take(groups), np.flatnonzero((early != at(starts + _DAY)).take(groups))
+    offsets[changing] = at(times.wide.take(changing))
+    return offsets
+
+
+def _are_safe(times: Array) -> bool:
+    return int(times.min()) in _SAFE and int(times.max()) in _SAFE
+
+
+# --- functions that move each time ------------------------------------------------------------------------------------
+
+
+def moved(function: Function, times: Numbers, others: Others) -> Numbers | None:
+    """The results of a function that adds something to each time; None if this is none, or it cannot be sure."""
+    types = tuple(TIMESTAMP if each is TIMESTAMPTZ else each for each in function.parameters)
+    move = _MOVES.get((function.name, types))
+    by = None if move is None or not _are_safe(times.wide) else move(times, *others)
+    if by is None or not _are_safe(data := times.wide + by):
+        return None
+    return Numbers.of(Kind.TIMESTAMP if function.result is TIMESTAMP else Kind.TIMESTAMPTZ, data, times.nulls)
+
+
+def _length_of(times: Numbers, interval: Any, sign: int = 1) -> int | None:
+    months, days, microseconds = interval.parts
+    is_even = not months and (not days or times.kind is Kind.TIMESTAMP or session_zone() is UTC)
+    return sign * int(days * _DAY + microseconds) if is_even and abs(days) + abs(microseconds) // _DAY < 10**6 else None
+
+
+def _to_bin(times: Numbers, stride: Any, origin: Any) -> Array | None:
+    if stride.parts[0] or not timedelta() < stride < timedelta(10**6) or isinstance(origin, Infinite):
+        return None
+    length = timedelta(stride.days, stride.seconds, stride.microseconds) // MICROSECOND
+    back: Array = (times.wide - microseconds_of(origin)) % length
+    return -back
+
+
+def _to_zone(times: Numbers, name: str) -> Array | None:
+    return _offsets(times, zone_named(name)) if times.kind is Kind.TIMESTAMPTZ else None
+
+
+_MOVES: Final[dict[object, Callable[..., Array | int | None]]] = {
+    ("+", (TIMESTAMP, INTERVAL)): _length_of,
+    ("-", (TIMESTAMP, INTERVAL)): lambda times, interval: _length_of(times, interval, -1),
+    ("date_bin", (INTERVAL, TIMESTAMP, TIMESTAMP)): _to_bin,
+    ("timezone", (TEXT, TIMESTAMP)): _to_zone,
+}
