@@ -52,6 +52,8 @@ class Twins:
             self.database.execute(f"CREATE UNIQUE INDEX ON t ({listed}, id)")
         elif self.kind != "primary":
             self.database.execute(f"CREATE INDEX ON t ({listed})")
+        if random.random() < 0.5:
+            self.database.execute(f"CREATE INDEX ON t ({random.choice(NAMES)})")
         values = ", ".join(self.value(name, f"floor(random() * {self.sizes[name]} + i * 0)::int") for name in NAMES)
         self.database.execute(f"INSERT INTO t SELECT i, {values} FROM generate_series(1, {ROWS}) AS i")
         self.database.execute("DELETE FROM t WHERE id % 11 = 0")
@@ -97,10 +99,18 @@ class Twins:
 
     def query(self):
         """A query with `{}` for its table, whose rows have a defined order."""
+        if self.random.random() < 0.8:
+            return self.plain_query("")
+        name = self.random.choice(self.path)
+        outer = f"SELECT {name} FROM plain ORDER BY id LIMIT 3"
+        inner = self.plain_query(f" AND {name} {self.random.choice(('=', '>=', '<'))} v")
+        return f"SELECT ARRAY(SELECT q::text FROM ({inner}) q) FROM ({outer}) o (v)"
+
+    def plain_query(self, more):
         random = self.random
         cut = random.randint(1, len(self.path))
         condition = self.condition(self.path[: random.choice((0, 0, cut))])
-        source = "FROM {} WHERE " + condition.replace("{", "{{").replace("}", "}}")
+        source = "FROM {} WHERE " + condition.replace("{", "{{").replace("}", "}}") + more
         first, rest = ", ".join(self.path[:cut]), self.path[cut:]
         extreme = f"{random.choice(('min', 'max'))}({self.ordered_column(rest)})"
         return random.choice((
@@ -153,7 +163,7 @@ def test_a_change_of_the_answer_is_a_conflict(seed):
     database, random, changed = twins.database, twins.random, 0
     database.execute("CREATE TABLE log (n INTEGER)")
     for _ in range(25):
-        query, transaction = twins.query().format("t"), Transaction(database.view)
+        query, transaction = twins.plain_query("").format("t"), Transaction(database.view)
         before = database.run(transaction, query).rows
         database.run(transaction, "INSERT INTO log VALUES (1)")
         known = [row[0] for row in before if query.startswith("SELECT *") or " ON (" in query]
@@ -173,3 +183,12 @@ def test_a_statement_does_not_read_what_it_has_written_into_a_later_range(condit
     database.execute("INSERT INTO t SELECT 1, generate_series(1, 2000)")
     database.execute(f"INSERT INTO t SELECT a + 1, b FROM t WHERE {condition}")
     assert database.rows("SELECT a, count(*) FROM t GROUP BY a ORDER BY a") == [(1, 2000), (2, 2000)]
+
+
+def test_the_first_rows_in_a_sub_query_pass_the_conditions_of_another_index():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT g AS id, g % 3 a, g % 50 b, g % 7 c FROM generate_series(1, 9000) g")
+    for sql in ("CREATE INDEX ON t (c)", "CREATE INDEX ON t (a, id, b)", "ANALYZE t"):
+        database.execute(sql)
+    firsts = "SELECT DISTINCT ON (a) id FROM t WHERE c = 1 AND b > v ORDER BY a, id"
+    assert database.rows(f"SELECT ARRAY({firsts}) FROM generate_series(1, 2) v") == [((15, 22, 8),)] * 2

@@ -63,7 +63,9 @@ def _firsts(
     """A scan that has the first row of each group in this order, if it costs less than `most`, or little."""
     whole = without_index(rows)
     table, conditions = (whole.input, conjuncts(whole.condition)) if isinstance(whole, plan.Filter) else (whole, ())
-    if not isinstance(table, plan.Scan) or table.key is not None or any(has_labels(key.value.type) for key in order):
+    if not isinstance(table, plan.Scan) or table.path is not None:  # A kept filter holds on to its path.
+        return None
+    if table.key is not None or any(has_labels(key.value.type) for key in order):
         return None
     if not any(set(groups) <= set(path.keys) for path in usable_paths(table, conditions)) or not has_statistics(table):
         return None
