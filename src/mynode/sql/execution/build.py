@@ -34,6 +34,7 @@ from mynode.sql.execution import (
     frames,
     grouping,
     index_expressions,
+    insert_or,
     operators,
     schema_changes,
     set_operations,
@@ -56,7 +57,6 @@ from mynode.sql.execution.context import (
 )
 from mynode.sql.execution.foreign_keys import CascadedTable, ForeignKeys
 from mynode.sql.execution.function_rows import function_rows
-from mynode.sql.execution.insert_or import insert_or
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_joined, lookup_joined
 from mynode.sql.execution.kept_filter import Lookup, kept_filter
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
@@ -298,7 +298,9 @@ class Builder:
             return _looking_back(node, changes.insert(target, source, returning))
         new_rows = self._upsert(node)
         constraints, with_xmax = node.on_conflict.constraints, node.xmax is not None
-        return _looking_back(node, insert_or(target, source, constraints, new_rows, returning, with_xmax=with_xmax))
+        return _looking_back(
+            node, insert_or.insert_or(target, source, constraints, new_rows, returning, with_xmax=with_xmax)
+        )
 
     def insert_all(self, node: plan.Plan) -> changes.BulkInsert | None:
         """For an INSERT of one row of VALUES: the way to execute it for many rows of parameters at once.

@@ -15,6 +15,7 @@ from typing import Final, TypeAlias, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
+from mynode.sql.optimizer.late import fetch_late
 from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.parts import expressions, is_volatile_plan, outer_columns
 from mynode.values.types import SHORT_TYPES
@@ -43,6 +44,8 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
                 node = replace(node, key=None)
             unused = frozenset(ordinal for ordinal, column in enumerate(node.table_columns) if column not in wanted)
             return replace(node, unused=unused, bare=not wanted and node.key is None)
+        case plan.Limit(input=plan.Sort() as sort) if (late := _fetched_late(node, sort, wanted)) is not None:
+            return late
         case plan.Sort(first=(Constant(int(first)), None)) if first <= _FEW_ROWS:
             return replace(node, input=_lightened(node.input, wanted | columns_of(expressions(node))))
         case plan.Sort() | plan.Filter(kept=True):
@@ -81,6 +84,14 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
         case plan.InitPlan():
             return replace(node, input=_pruned(node.input, wanted), result=prune_columns(node.result))
     assert_never(node)
+
+
+def _fetched_late(node: plan.Limit, sort: plan.Sort, wanted: Wanted) -> plan.QueryNode | None:
+    scan = sort.input.input if isinstance(sort.input, plan.Filter) else sort.input
+    if sort.first is None or not isinstance(scan, plan.Scan) or scan.table_rows <= plan.UNKNOWN_ROWS:
+        return None
+    joined = fetch_late.fetch_late(node, sort, scan, wanted)
+    return joined and _pruned(plan.Project(joined, tuple(map(ColumnValue, node.columns)), node.columns), wanted)
 
 
 def _project(node: plan.Project, wanted: Wanted) -> plan.QueryNode:

@@ -88,7 +88,7 @@ def _reduced(
             scans = (each for each in nodes(source) if isinstance(each, plan.Scan))
             columns = {column: column_for(ColumnValue(column)) for each in scans for column in each.table_columns}
             condition = replace(equality, arguments=(key, ColumnValue(columns[scan.table_columns[ordinal]])))
-            joined = plan.Join(plan.JoinKind.SEMI, costly.input, _copied(source, columns), condition)
+            joined = plan.Join(plan.JoinKind.SEMI, costly.input, copied(source, columns), condition)
             candidates.append(replace(costly, input=joined))
     return min(candidates, key=final_cost) if len(candidates) > 1 else costly
 
@@ -114,7 +114,7 @@ def _is_plain(node: plan.QueryNode) -> bool:
     return False
 
 
-def _copied(node: plan.QueryNode, columns: Mapping[PlanColumn, PlanColumn]) -> plan.QueryNode:
+def copied(node: plan.QueryNode, columns: Mapping[PlanColumn, PlanColumn]) -> plan.QueryNode:
     """A plain node with new columns, because a column belongs to one place in a plan."""
 
     def renamed(*expressions: Expression) -> tuple[Expression, ...]:
@@ -125,11 +125,11 @@ def _copied(node: plan.QueryNode, columns: Mapping[PlanColumn, PlanColumn]) -> p
 
     if isinstance(node, plan.Join):
         condition = None if node.condition is None else renamed(node.condition)[0]
-        return plan.Join(node.kind, _copied(node.left, columns), _copied(node.right, columns), condition)
+        return plan.Join(node.kind, copied(node.left, columns), copied(node.right, columns), condition)
     scan = node.input if isinstance(node, plan.Filter) else node
     if not isinstance(scan, plan.Scan):
         assert isinstance(node, plan.Filter)
-        return plan.Filter(_copied(scan, columns), renamed(node.condition)[0])
+        return plan.Filter(copied(scan, columns), renamed(node.condition)[0])
     computed = (replace(path, keys=renamed(*path.keys), conditions=renamed(*path.conditions)) for path in scan.computed)
     table = replace(scan, table_columns=tuple(map(columns.__getitem__, scan.table_columns)), computed=tuple(computed))
     table = replace(table, path=None, access=plan.FullScan(), settled=(), search=None, is_ordered=False, reverse=False)

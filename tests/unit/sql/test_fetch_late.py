@@ -1,0 +1,49 @@
+"""A page of a large sort fetches its rows at the end, and has the same rows in the same order."""
+
+import pytest
+
+from mynode.sql.optimizer.prune_columns import prune_columns
+from tests.support.sql_database import SqlDatabase
+
+
+@pytest.fixture(scope="module")
+def database():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (a INT, b TEXT, kind INT, n INT, body TEXT, PRIMARY KEY (b, a))")
+    database.execute("INSERT INTO t SELECT g, g % 3, g % 6, nullif(g % 997, 5), g FROM generate_series(1, 15000) g")
+    database.execute("CREATE INDEX ON t (kind)")
+    database.execute("ANALYZE t")
+    return database
+
+
+def is_late(database, sql):
+    return "Index Cond: (b = " in str(database.rows(f"EXPLAIN {sql}"))
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT * FROM t ORDER BY n DESC LIMIT 20",
+        "SELECT body FROM t WHERE a % 2 = 0 ORDER BY n % 10, -a LIMIT 20 / 2 OFFSET 3000",
+        "SELECT * FROM t WHERE kind = 2 ORDER BY n, a LIMIT 5",
+        "SELECT max(body) FROM (SELECT * FROM t ORDER BY n LIMIT 30) q JOIN generate_series(0, 1) n USING (n)",
+    ],
+)
+def test_the_page_is_the_same(database, sql):
+    plain = SqlDatabase(without_rule=prune_columns)
+    plain.view = database.view
+    assert is_late(database, sql)
+    assert database.rows(sql) == plain.rows(sql)
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT a, b, kind FROM t ORDER BY n LIMIT 20",
+        "SELECT * FROM t ORDER BY n LIMIT 2000",
+        "SELECT * FROM t WHERE n = 7 ORDER BY kind + 1 LIMIT 1",
+        "SELECT * FROM t ORDER BY n LIMIT 20 FOR UPDATE",
+    ],
+)
+def test_narrow_rows_long_pages_and_small_sorts_need_no_fetches(database, sql):
+    assert not is_late(database, sql)
