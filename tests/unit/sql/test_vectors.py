@@ -177,6 +177,23 @@ def test_a_scan_can_replace_lookups(loaded, monkeypatch, sql):
             assert Counter(answer(twin(loaded), sql)) == expected
 
 
+@pytest.mark.parametrize(
+    "rest",
+    [
+        "WHERE s IN (SELECT s FROM t WHERE n < 2)",
+        "WHERE NOT EXISTS (SELECT FROM t WHERE n < 2 AND t.s = u.s)",
+        "JOIN t ON t.s = u.s AND id IN (1, 2, 5, 8)",
+    ],
+)
+def test_a_text_that_only_rejected_rows_have_is_no_partner(rest):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT g id, g % 4 n, 'x' || g % 4 s FROM generate_series(1, 40) g")
+    database.execute("CREATE TABLE u AS SELECT g, 'x' || g % 4 s FROM generate_series(1, 200) g")
+    expected = Counter(twin(database).rows(sql := f"SELECT g FROM u {rest}"))
+    with vectors_everywhere():
+        assert Counter(twin(database).rows(sql)) == expected
+
+
 def test_lookups_that_find_many_rows_become_a_scan(decodings, monkeypatch):
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
     database = SqlDatabase()

@@ -18,6 +18,7 @@ from mynode.sql.execution.vectors.columns import (
     Array,
     Kind,
     Numbers,
+    Objects,
     Ordinals,
     Vector,
     as_numbers,
@@ -148,8 +149,10 @@ class _Column:
             self._finder = _Finder(numbers.wide)
         else:
             by_value = self._by_value
-            objects = as_objects(known)
-            objects.mapped(lambda values: [by_value.setdefault(key, len(by_value)) for key in _hashable(values)], int)
+            objects = as_objects(known).trimmed()
+            values = objects.values.take(np.flatnonzero(np.bincount(objects.codes)))  # A filter leaves unused ones.
+            used = Objects(np.arange(len(values)), values)
+            used.mapped(lambda values: [by_value.setdefault(key, len(by_value)) for key in _hashable(values)], int)
             by_value.pop(None, None)
 
     def places(self, wanted: Vector) -> Array:
