@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from mynode.values.types import Row
+from tests.support.large_comparison import compare
 from tests.support.postgres_comparison import Comparison, own_postgres
 from tests.support.random_cases import Mismatch, Tally
 from tests.support.sql_database import SqlDatabase
@@ -27,3 +28,9 @@ def test_queries_answer_as_in_postgresql(monkeypatch: pytest.MonkeyPatch) -> Non
         monkeypatch.setattr(SqlDatabase, "rows", wrong)
         with pytest.raises(Mismatch, match=r"(?s)CREATE TABLE t .* here: .*42.*PostgreSQL: "):
             comparison.run_case(2, tally)
+
+
+@pytest.mark.skipif(shutil.which("postgres") is None, reason="PostgreSQL is not installed")
+def test_queries_on_large_tables_answer_as_in_postgresql() -> None:
+    with own_postgres() as connection:
+        compare(connection, 150, seed=1)

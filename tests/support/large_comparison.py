@@ -1,0 +1,134 @@
+"""Compares random queries on large, analyzed tables with PostgreSQL. Small tables never get these plans.
+
+    python -m tests.support.large_comparison [QUERIES [SEED]]
+
+It starts a PostgreSQL of its own in a temporary folder. If none is installed, it says so and does nothing.
+"""
+
+import sys
+from collections import Counter
+from random import Random
+
+from tests.support.postgres_comparison import own_postgres
+from tests.support.random_cases import Mismatch
+from tests.support.sql_database import SqlDatabase
+
+SETUP = """
+    CREATE TABLE f (id INT PRIMARY KEY, a INT, b TEXT, c TIMESTAMPTZ, d NUMERIC NOT NULL, e INT NOT NULL, w TEXT,
+        x INT[], y FLOAT8);
+    INSERT INTO f SELECT i, nullif(i * 7 % 6, 5), CASE WHEN i % 41 > 0 THEN 'k' || i * i % 13 END,
+        CASE WHEN i % 29 > 0 THEN TIMESTAMPTZ '2026-03-01Z' + i * 37 % 9001 * INTERVAL '11 min' END, i * 3 % 50 / 4.0,
+        i * 11 % 300, md5(i::text), ARRAY[i % 3], i % 17 FROM generate_series(1, 24000) i;
+    CREATE INDEX ON f (a, c DESC, b);
+    CREATE INDEX ON f (b, e);
+    CREATE INDEX ON f (e);
+    CREATE INDEX ON f (d, a, e) WHERE e < 200;
+    CREATE TABLE g (LIKE f, PRIMARY KEY (a, e, id), UNIQUE (b, c, id));
+    INSERT INTO g SELECT id, coalesce(a, 9), b, c, d, e, w, x, y FROM f WHERE id % 2 = 0;
+    CREATE TABLE h AS SELECT i AS k, i % 7 AS a, i * 13 % 300 AS e, 'k' || i % 14 AS b FROM generate_series(1, 8) i;
+    ANALYZE"""
+ORDERS = ("acb", "be", "ae", "bc", "dae", "c", "e", "cb")
+VALUES = (
+    ("@a", "@e % 7", "coalesce(@a, -1)", "length(@b)", "@x[1]", "CASE WHEN @a > 2 THEN @e % 4 END"),
+    ("@b", "@b", "upper(@b)", "left(@w, 1)", "coalesce(@b, 'k1')", "'k' || @a"),
+    ("date_trunc('day', @c)", "date_trunc('month', @c + INTERVAL '5 h')", "date_bin('3 days', @c, '2026-01-01Z')"),
+    ("@d", "round(@d)", "@a::numeric", "extract(dow FROM @c)"),
+    ("@y", "@y / 2", "@a::float8"),
+)
+"""Expressions by their type. `@` stands for a table."""
+
+
+class Queries:
+    def __init__(self, random):
+        self.random, self.choice = random, random.choice
+
+    def constant(self, name):
+        number = self.random.randrange(300)
+        time = f"'2026-0{3 + number % 3}-{10 + number % 19} 01:00Z'"
+        return {"a": number % 7, "b": f"'k{number % 14}'", "c": time, "d": number % 50 / 4, "e": number}[name]
+
+    def test(self, name):
+        first, second = self.constant(name), self.constant(name)
+        forms = (f"= {first}", f"IN ({first}, {second})", f"< {first}", f"BETWEEN {first} AND {second}", "IS NULL")
+        others = ("@b LIKE 'k1%'", "@e < 200", "@id % 7 = 1", "@y > 11", f"(@{name} = {first} OR @{name} > {second})")
+        return self.choice(others) if self.random.random() < 0.2 else f"@{name} {self.choice(forms[:2] + forms)}"
+
+    def source(self, alias):
+        tests = map(self.test, self.random.sample("abcde", self.random.randint(0, 3)))
+        return f"{self.choice('ffg')} {alias} WHERE {' AND '.join(tests) or 'true'}".replace("@", f"{alias}.")
+
+    def order(self, names):
+        usual = self.choice(("", " DESC"))
+        endings = (usual,) * 9 + (" DESC", " NULLS FIRST")
+        return ", ".join(f"t.{name}{self.choice(endings)}" for name in (*names, "id"))
+
+    def of_indexes(self, more=""):
+        source, names = f"FROM {self.source('t')}{more}", self.choice(ORDERS)
+        cut = self.random.randint(1, len(names))
+        groups, extreme = ", ".join(names[:cut]), f"{self.choice(('min', 'max'))}(t.{self.choice(names[cut:] + 'e')})"
+        numbered = f"SELECT id, row_number() OVER (PARTITION BY {groups} ORDER BY {self.order(names[cut:])}) {source}"
+        return self.choice((
+            f"SELECT id, w, c, d {source} ORDER BY {self.order(names)} LIMIT 7 OFFSET {self.choice((0, 30))}",
+            f"SELECT count(*), sum(d), min(c) {source}",
+            f"SELECT {extreme} {source}",
+            f"SELECT DISTINCT {groups} {source}",
+            f"SELECT {groups}, {extreme} {source} GROUP BY {groups}",
+            f"SELECT DISTINCT ON ({groups}) id {source} ORDER BY {self.order(names)}",
+            f"SELECT id FROM ({numbered}) q WHERE row_number = 1",
+            f"SELECT c::date, sum(y) {source} GROUP BY 1",
+        ))  # fmt: skip
+
+    def value(self, alias, forms=None):
+        return self.choice(forms or self.choice(VALUES)).replace("@", f"{alias}.")
+
+    def aggregate(self, alias):
+        return self.choice(("count({})", "count(DISTINCT {})", "min({})", "max({})")).format(self.value(alias))
+
+    def of_joins(self):
+        forms, source, other = self.choice(VALUES), self.source("t"), self.source("u")
+        left, right, start = self.value("t", forms), self.value("u", forms), f"SELECT {self.value('t')}"
+        join, negation = self.choice(("JOIN", "LEFT JOIN")), self.choice(("", "NOT"))
+        small, equal = f"(SELECT * FROM {other} AND id < 40) u", f"{left} = {right}"
+        return self.choice((
+            f"{start}, count(*) FROM {source} AND {negation} EXISTS (SELECT FROM {other} AND {equal}) GROUP BY 1",
+            f"SELECT {self.aggregate('t')} FROM {source} AND {left} {negation} IN (SELECT {right} FROM {other})",
+            f"{start}, {self.aggregate('u')} FROM (SELECT * FROM {source}) t {join} {small} ON {equal} GROUP BY 1",
+            f"SELECT {left} FROM {source} {self.choice(('UNION', 'INTERSECT', 'EXCEPT'))} SELECT {right} FROM {other}",
+        ))  # fmt: skip
+
+    def query(self):
+        if self.random.random() < 0.1:
+            name = self.choice("abe")
+            inner = self.of_indexes(f" AND t.{name} {self.choice('=>')} h.{name}")
+            return f"SELECT k, q.* FROM h LEFT JOIN LATERAL ({inner}) q ON true WHERE k < 3"
+        return self.choice((self.of_indexes, self.of_joins))()
+
+
+def compare(connection, count, seed):
+    """Raises `Mismatch` for the first query with other rows."""
+    database, queries = SqlDatabase(), Queries(Random(seed))
+    connection.execute("SET TIME ZONE 'UTC'")
+    for sql in SETUP.split(";"):
+        connection.execute(sql)
+        database.execute(sql)
+    for _ in range(count):
+        sql = queries.query()
+        arrange = list if sql.startswith("SELECT id, w") else Counter
+        ours, theirs = arrange(database.rows(sql)), arrange(connection.execute(sql).fetchall())
+        if ours != theirs:
+            raise Mismatch(f"{sql}\n  here: {ours!s:.400}\n  PostgreSQL: {theirs!s:.400}")
+
+
+def main(count="10000", seed=None):
+    seed = Random().randrange(2**32) if seed is None else int(seed)
+    with own_postgres() as connection:
+        if connection is None:
+            sys.stdout.write("no comparison with PostgreSQL: `postgres` is not installed\n")
+            return
+        sys.stdout.write(f"seed {seed}\n")
+        compare(connection, int(count), seed)
+    sys.stdout.write(f"{count} queries on large tables had PostgreSQL's rows\n")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
