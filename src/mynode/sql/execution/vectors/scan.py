@@ -145,8 +145,8 @@ class ScanChoice:
     """Decides, time and again, whether to scan a table instead of fetching some of its rows.
 
     If its columns are not in the cache, it is scanned once fetches have wasted as much time as decoding them takes. So
-    the time is at most twice that of the better choice, whatever follows. Each time that the columns are lost again
-    before their next use, as in a table with many updates, it waits twice as long.
+    a wrong choice at most doubles the time. Each time that the columns are lost again before their next use, as in a
+    table with many updates, it waits twice as long.
     """
 
     def __init__(self, scan: ColumnScan, table_rows: float) -> None:

@@ -34,7 +34,9 @@ _SAFE: Final = range(-700_000 * _DAY, 2_900_000 * _DAY)
 """These times are far from the ends of the calendar."""
 _OF_DAYS: Final = "millennium century decade year isoyear quarter month week day doy dow isodow"
 _UNITS: Final = {"minute": _MINUTE, "hour": _HOUR, **dict.fromkeys(_OF_DAYS.split(), _DAY)}
-_TEMPLATE: Final = re.compile(r'(?i:I?YYYY|YY|IW|WW|MM|DD|Q|FM|Mon(?:th)?|Da?y|HH24|[-/ .,:_0]|"[^"\\]*"){1,32}')
+_TEMPLATE: Final = re.compile(
+    r'(?is)(?!.*MI)(?>I?YYYY|YY|IW|WW|MM|DD|Q|FM|Mon(?:th)?|Da?y|HH24|[-/ .,:_0]|"\w*"){1,32}'
+)
 """Templates of `to_char` that show no minutes."""
 _LEAST_ROWS_PER_DAY: Final = 4
 
