@@ -44,7 +44,7 @@ SET_UP = [
     "ALTER TABLE t ADD PRIMARY KEY (n), DROP COLUMN gone",
     "CREATE TABLE grown AS SELECT n FROM generate_series(1, 200) AS n",
     "ALTER TABLE grown ADD COLUMN added text DEFAULT 'old'",
-    "CREATE TABLE shrunk AS SELECT ARRAY[n] AS gone, n FROM generate_series(1, 200) AS n",
+    "CREATE TABLE shrunk AS SELECT ARRAY[[n]] AS gone, n FROM generate_series(1, 200) AS n",
     "ALTER TABLE shrunk DROP COLUMN gone",
     "SET timezone = 'Asia/Tokyo'",
 ]
