@@ -278,7 +278,7 @@ def test_a_function_of_the_day_runs_once_for_each_day(monkeypatch):
     monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
     database, calls = SqlDatabase(), []
     database.execute("CREATE TABLE t AS SELECT now()::date + g * INTERVAL '1 min' at FROM generate_series(0, 2879) g")
-    monkeypatch.setitem(dates._DATE_PARTS, "day", lambda value: calls.append(value) or 1)
+    monkeypatch.setitem(dates.DATE_PARTS, "day", lambda value: calls.append(value) or 1)
     with vectors_everywhere():
         assert database.rows("SELECT extract(day FROM at), sum(1.0::float8) FROM t GROUP BY 1") == [(1, 2880)]
     assert len(calls) == 2

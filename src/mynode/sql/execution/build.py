@@ -168,9 +168,9 @@ class Builder:
         self._chosen: dict[int, list[plan.Scan]] = {}
         """The nodes that may run on vectors, by `id()`, with their large scans."""
         self._read_whole: set[int] = set()
+        """The nodes of a query that will run to their end, by `id()`."""
         self._stored_whole: set[int] = set()
         """Likewise for the rows of an INSERT, whose scans keep their small batches."""
-        """The nodes of a query that will run to their end, by `id()`."""
         self._among_changes = self._in_merge = False
         self._is_deep = False
         self._keeps_rows = False

@@ -41,7 +41,7 @@ def days_between(left: date, right: date) -> int:
 
 # --- parts ----------------------------------------------------------------------------------------------------------
 
-_DATE_PARTS: Final[dict[str, Callable[[date], int]]] = {
+DATE_PARTS: Final[dict[str, Callable[[date], int]]] = {
     "millennium": lambda value: (value.year + 999) // 1000,
     "century": lambda value: (value.year + 99) // 100,
     "decade": lambda value: value.year // 10,
@@ -93,7 +93,7 @@ def _of_infinite(field: str, value: Infinite, type_: SqlType) -> Decimal | None:
     unit = unit_named(field)
     if unit in ("millennium", "century", "decade", "year", "isoyear", "epoch", "julian"):
         return Decimal("Infinity") * value.sign
-    is_known = unit in _DATE_PARTS or (type_ is not DATE and (unit in _TIME_PARTS or unit in ZONE_PARTS))
+    is_known = unit in DATE_PARTS or (type_ is not DATE and (unit in _TIME_PARTS or unit in ZONE_PARTS))
     return None if is_known else refused(field, type_)
 
 
@@ -106,15 +106,15 @@ def extract_from_timestamp(field: str, value: datetime) -> Decimal | None:
         return Decimal(ZONE_PARTS[unit](round(offset_at(value).total_seconds())))
     if value.tzinfo is not None and unit != "epoch":
         return extract_from_timestamp(unit, to_local(value)) if _is_known(unit) else refused(field, TIMESTAMPTZ)
-    if unit in _DATE_PARTS:
-        return Decimal(_DATE_PARTS[unit](value))
+    if unit in DATE_PARTS:
+        return Decimal(DATE_PARTS[unit](value))
     if unit in _TIME_PARTS:
         return Decimal(_TIME_PARTS[unit](value))
     return refused(field, TIMESTAMP)
 
 
 def _is_known(unit: str) -> bool:
-    return unit in _DATE_PARTS or unit in _TIME_PARTS
+    return unit in DATE_PARTS or unit in _TIME_PARTS
 
 
 def refused(field: str, type_: SqlType) -> NoReturn:
@@ -127,8 +127,8 @@ def extract_from_date(field: str, value: date) -> Decimal | None:
     if isinstance(value, Infinite):
         return _of_infinite(field, value, DATE)
     unit = unit_named(field)
-    if unit in _DATE_PARTS:
-        return Decimal(_DATE_PARTS[unit](value))
+    if unit in DATE_PARTS:
+        return Decimal(DATE_PARTS[unit](value))
     if unit == "epoch":
         return Decimal(days_between(value, EPOCH) * _SECONDS_PER_DAY)
     if unit == "julian":

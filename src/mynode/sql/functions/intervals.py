@@ -90,13 +90,13 @@ def make_interval(
 def justify_hours(value: Interval) -> Interval:
     """24 hours become a day. The days and the time get the same sign."""
     months, days, microseconds = value.parts
-    return Interval(months, *_carried(days, microseconds, MICROSECONDS_PER_DAY))
+    return Interval(months, *carried(days, microseconds, MICROSECONDS_PER_DAY))
 
 
 def justify_days(value: Interval) -> Interval:
     """30 days become a month. The months and the days get the same sign."""
     months, days, microseconds = value.parts
-    return Interval(*_carried(months, days, DAYS_PER_MONTH), microseconds)
+    return Interval(*carried(months, days, DAYS_PER_MONTH), microseconds)
 
 
 def justify_interval(value: Interval) -> Interval:
@@ -109,7 +109,7 @@ def justify_interval(value: Interval) -> Interval:
     return Interval(sign * months, sign * days, sign * microseconds)
 
 
-def _carried(larger: int, smaller: int, size: int) -> tuple[int, int]:
+def carried(larger: int, smaller: int, size: int) -> tuple[int, int]:
     """Carry each full `size` of the smaller unit into the larger unit, and give both numbers the same sign."""
     total = larger * size + smaller
     sign = -1 if total < 0 else 1

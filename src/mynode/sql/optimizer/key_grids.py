@@ -16,12 +16,13 @@ from math import prod
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.comparisons import IS_NOT_NULL, IS_NULL, Comparison, comparisons
+from mynode.sql.optimizer.comparisons import IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.costs import READ, cost_of
 from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
-from mynode.sql.plan.expressions import Expression, OuterValue, is_nullable, walk
+from mynode.sql.optimizer.use_index import equality_of, range_of
+from mynode.sql.plan.expressions import Expression, is_steady
 from mynode.values.key_parts import is_flat
 
 MOST_RANGES: Final = 2_000
@@ -62,8 +63,7 @@ def _may_sift(scan: plan.Scan, grid: plan.KeyGrid) -> bool:
 
 
 def _has_outer_values(tests: Sequence[plan.KeyTest | None]) -> bool:
-    operands = (each for test in tests if test is not None for each in test.operands)
-    return any(isinstance(part, OuterValue) for each in operands for part in walk(each))
+    return not all(is_steady(each) for test in tests if test is not None for each in test.operands)
 
 
 def _tests(
@@ -72,7 +72,7 @@ def _tests(
     """The test of each column up to the last that has one, with the conditions that it is made from."""
     found: list[tuple[plan.KeyTest | None, list[Comparison]]] = []
     for key in keys:
-        found.append(_test([each for each in conditions if each.operand == key], key))
+        found.append(_test(key, conditions))
         if plan.KeyGrid(tuple(test for test, _ in found)).ranges > MOST_RANGES:
             found.pop()
             break
@@ -83,16 +83,10 @@ def _tests(
     return found
 
 
-def _test(conditions: Sequence[Comparison], key: Expression) -> tuple[plan.KeyTest | None, list[Comparison]]:
-    def first(*operators: str) -> Comparison | None:
-        return next((each for each in conditions if each.operator in operators), None)
-
-    if equal := first("=") or (first(IS_NULL) if is_nullable(key) else None) or first("IN"):
-        return plan.KeyTest(equal.values, is_null=equal.operator == IS_NULL), [equal]
-    ends = first(">", ">="), first("<", "<=")
-    low, high = (None if each is None else plan.Bound(each.values[0], each.operator.endswith("=")) for each in ends)
-    used = [each for each in ends if each is not None]
-    return (plan.KeyTest((), low, high) if used or first(IS_NOT_NULL) else None), used
+def _test(key: Expression, conditions: Sequence[Comparison]) -> tuple[plan.KeyTest | None, list[Comparison]]:
+    if (equal := equality_of(key, conditions)) is None:
+        return range_of(key, conditions)
+    return plan.KeyTest(equal.values, is_null=equal.operator == IS_NULL), [equal]
 
 
 def can_split(keys: Sequence[Expression]) -> bool:
@@ -101,16 +95,12 @@ def can_split(keys: Sequence[Expression]) -> bool:
 
 
 def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
-    """The scan's access as a grid; None if it is none."""
-    if scan.table.partitioning is not None or scan.search is not None:
+    """The scan's grid, or its points as one if they are all combinations of their values; otherwise None."""
+    if scan.table.partitioning is not None:
         return None
     match scan.access:
         case plan.KeyGrid():
             return scan.access
-        case plan.FullScan():
-            return plan.KeyGrid(())
-        case plan.KeyRange(prefix, low, high):
-            return plan.KeyGrid((*(plan.KeyTest((value,)) for value in prefix), plan.KeyTest((), low, high)))
         case plan.KeyPoints(keys, nulls) if len(keys) <= MOST_RANGES:
             columns = [tuple(dict.fromkeys(values)) for values in zip(*keys, strict=True)]
             if prod(map(len, columns)) == len(set(keys)):
@@ -120,7 +110,9 @@ def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
 
 def whole_grids(scan: plan.Scan, parts: Sequence[Expression]) -> Iterator[tuple[plan.Scan, plan.KeyGrid]]:
     """For a scan of a whole table: each path whose grid settles all the conditions."""
-    for usable in usable_paths(scan, parts) if as_grid(scan) else ():
+    if scan.table.partitioning is not None or scan.search is not None:
+        return
+    for usable in usable_paths(scan, parts):
         found = _tests(usable.keys, list(comparisons(parts)))
         settled = (*usable.settled, *(each.source for _, used in found for each in used))
         if set(map(id, parts)) <= set(map(id, settled)):

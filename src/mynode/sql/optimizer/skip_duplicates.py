@@ -30,10 +30,10 @@ _MUCH_CHEAPER: Final = 4
 
 def skip_duplicates(node: plan.QueryNode) -> plan.QueryNode:
     match node:
-        case plan.FirstOfEach(input=plan.Sort() as sort):
+        case plan.FirstOfEach(input=plan.Sort(first=None) as sort):
             order = [key for key in sort.keys if key.value not in node.keys]
             firsts = _firsts(sort.input, node.keys, order, cost_of(sort))
-            return replace(node, input=replace(sort, input=firsts)) if firsts and sort.first is None else node
+            return replace(node, input=replace(sort, input=firsts)) if firsts else node
         case plan.Filter(input=plan.Windowed(input=plan.Sort(first=None) as sort) as numbered):
             groups, keys = numbered.calls[0].window.partition, numbered.calls[0].window.order
             if _keeps_first(node, numbered) and (firsts := _firsts(sort.input, groups, keys, cost_of(sort))):

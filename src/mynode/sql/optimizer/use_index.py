@@ -197,12 +197,25 @@ def _first(conditions: Sequence[Comparison], key: Expression, operators: Sequenc
     return next((test for test in with_pauses(conditions) if test.operator in operators and test.operand == key), None)
 
 
+def equality_of(key: Expression, conditions: Sequence[Comparison]) -> Comparison | None:
+    """The narrowest `=`, IS NULL or IN condition on a column of a path."""
+    operators = ("=", IS_NULL, "IN") if is_nullable(key) else EQUALITIES
+    return next(filter(None, (_first(conditions, key, (operator,)) for operator in operators)), None)
+
+
+def range_of(key: Expression, conditions: Sequence[Comparison]) -> tuple[plan.KeyTest | None, list[Comparison]]:
+    """The bounds of a column of a path, if it has any or is not NULL, and the conditions that give them."""
+    low, high = (_first(conditions, key, operators) for operators in ((">", ">="), ("<", "<=")))
+    if low is None and high is None and _first(conditions, key, (IS_NOT_NULL,)) is None:
+        return None, []
+    return plan.KeyTest((), _bound(low), _bound(high)), [test for test in (low, high) if test is not None]
+
+
 def _equalities(keys: Sequence[Expression], conditions: Sequence[Comparison]) -> list[Comparison]:
     """An `=`, IN or IS NULL condition for each leading column of the path, up to the first column that has none."""
     chosen: list[Comparison] = []
     for key in keys:
-        operators = ("=", IS_NULL, "IN") if is_nullable(key) else EQUALITIES
-        equality = next(filter(None, (_first(conditions, key, (operator,)) for operator in operators)), None)
+        equality = equality_of(key, conditions)
         if equality is None or prod(len(each.values) for each in (*chosen, equality)) > MAX_POINTS:
             break
         chosen.append(equality)
@@ -232,11 +245,11 @@ def _range(
         prefix.append(equal)
     if len(prefix) == len(keys):
         return None, []
-    low, high = (_first(conditions, keys[len(prefix)], operators) for operators in ((">", ">="), ("<", "<=")))
-    if low is None and high is None and _first(conditions, keys[len(prefix)], (IS_NOT_NULL,)) is None:
+    last, ends = range_of(keys[len(prefix)], conditions)
+    if last is None:
         return None, []
-    used = [test.source for test in (*prefix, low, high) if test is not None]
-    return plan.KeyRange(tuple(test.values[0] for test in prefix), _bound(low), _bound(high)), used
+    used = [test.source for test in (*prefix, *ends)]
+    return plan.KeyRange(tuple(test.values[0] for test in prefix), last.low, last.high), used
 
 
 def _bound(condition: Comparison | None) -> plan.Bound | None:

@@ -55,8 +55,8 @@ _ROW_US: Final = 0.5
 _FEW_LOOKUPS: Final = 32
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply)
-_TO_DATE: Final = f"{CAST_SYMBOL}{DATE}"
-_OF_TIMES: Final = ("date_trunc", "date_part", "date_bin", "extract", "to_char", "timezone", "+", "-", _TO_DATE)
+TO_DATE: Final = f"{CAST_SYMBOL}{DATE}"
+_OF_TIMES: Final = ("date_trunc", "date_part", "date_bin", "extract", "to_char", "timezone", "+", "-", TO_DATE)
 _EXACT_SUMS: Final = (*INTEGERS, NUMERIC)
 _ORDERLESS: Final = frozenset(("count", "min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
 _AGGREGATES: Final = frozenset(

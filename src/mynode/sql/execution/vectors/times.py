@@ -14,15 +14,16 @@ from typing import Any, Final, TypeAlias
 import numpy as np
 
 from mynode.base.pausing import with_pauses
+from mynode.sql.execution.vectors.choice import TO_DATE
 from mynode.sql.execution.vectors.columns import Array, Kind, Numbers, Ordinals
 from mynode.sql.execution.vectors.keys import grouped
-from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.dates import DATE_PARTS
 from mynode.sql.functions.function import Function
 from mynode.values.datetimes import MICROSECOND, from_microseconds, microseconds_of
 from mynode.values.infinite_times import Infinite
 from mynode.values.time_units import unit_named
 from mynode.values.time_zones import session_zone, to_local, zone_named
-from mynode.values.types import DATE, INTERVAL, TEXT, TIMESTAMP, TIMESTAMPTZ
+from mynode.values.types import INTERVAL, TEXT, TIMESTAMP, TIMESTAMPTZ
 
 Others: TypeAlias = Sequence[Any]
 """The arguments of a call besides the times. None of them is NULL."""
@@ -32,8 +33,7 @@ _HOUR: Final = 60 * _MINUTE
 _DAY: Final = 24 * _HOUR
 _SAFE: Final = range(-700_000 * _DAY, 2_900_000 * _DAY)
 """These times are far from the ends of the calendar."""
-_OF_DAYS: Final = "millennium century decade year isoyear quarter month week day doy dow isodow"
-_UNITS: Final = {"minute": _MINUTE, "hour": _HOUR, **dict.fromkeys(_OF_DAYS.split(), _DAY)}
+_UNITS: Final = {"minute": _MINUTE, "hour": _HOUR, **dict.fromkeys(DATE_PARTS, _DAY)}
 _TEMPLATE: Final = re.compile(
     r'(?is)(?!.*MI)(?>I?YYYY|YY|IW|WW|MM|DD|Q|FM|Mon(?:th)?|Da?y|HH24|[-/ .,:_0]|"\w*"){1,32}'
 )
@@ -55,7 +55,7 @@ def _length(function: Function, others: Others) -> int | None:
         return _UNITS.get(unit_named(others[0]))
     if function.name == "to_char" and _TEMPLATE.fullmatch(others[0]):
         return _HOUR if "HH24" in others[0].upper() else _DAY
-    return _DAY if function.name == f"{CAST_SYMBOL}{DATE}" else None
+    return _DAY if function.name == TO_DATE else None
 
 
 def _offsets(times: Numbers, zone: tzinfo) -> Array | None:
