@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from decimal import Decimal
-from functools import cache, partial
+from functools import cache, lru_cache, partial
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.base.limits import MAX_ARRAY_ELEMENTS
+from mynode.base.limits import MAX_ARRAY_ELEMENTS, PORTION
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
@@ -32,12 +32,15 @@ from mynode.values.json_texts import (
     fold,
     kind_of,
     quoted,
+    tokens,
     unquoted,
     written_array,
     written_object,
 )
 from mynode.values.portions import joined, too_long
 from mynode.values.types import BOOLEAN, INTEGER, JSON, JSONB, TEXT, TEXT_ARRAY, Value
+
+_SHORT_CHARS: Final = 200
 
 # --- comparison ------------------------------------------------------------------------------------------------------
 
@@ -46,12 +49,22 @@ def contains(outer: Jsonb, inner: Jsonb) -> bool:
     """Whether `outer` contains all members and elements of `inner`, at the same places. An array also contains single
     values: `[1, 2] @> 1`.
     """
+    if len(inner.text) <= _SHORT_CHARS and len(outer.text) <= PORTION:
+        for string in _strings_in(inner.text):
+            if string not in outer.text:
+                return False
     if kind_of(outer.text) == "array" and kind_of(inner.text) in SCALARS:
         return _comparable(inner.text) in set(map(_comparable, elements(outer.text)))
     try:
         return _contains(outer.text, inner.text)
     except RecursionError:
         raise StatementTooComplexError("stack depth limit exceeded") from None
+
+
+@lru_cache(64)
+def _strings_in(text: str) -> list[str]:
+    """The keys and strings of a document, the last one first. Equal strings have the same text in all JSONB."""
+    return [token for token, _ in tokens(text) if token[0] == '"'][::-1]
 
 
 def _contains(outer: str, inner: str) -> bool:
@@ -83,6 +96,8 @@ def _keys(document: Jsonb) -> set[str]:
 
 
 def _has_key(document: Jsonb, key: str) -> bool:
+    if len(document.text) <= PORTION and quoted(key) not in document.text:
+        return False
     return member(document.text, key) is not None if document.text[0] == "{" else quoted(key) in _keys(document)
 
 
