@@ -84,6 +84,12 @@ def interval_of(duration: timedelta) -> Interval:
     return Interval(0, duration.days, duration.seconds * MICROSECONDS_PER_SECOND + duration.microseconds)
 
 
+def of_microseconds(count: int) -> Interval:
+    """The interval in days and a time, as in a difference of two times."""
+    whole = multiple(count, MICROSECONDS_PER_DAY)
+    return Interval(0, whole // MICROSECONDS_PER_DAY, count - whole)
+
+
 def last_unit(fields: int) -> str:
     """The smallest unit that an INTERVAL with these `FIELDS` can have, such as `minute`."""
     return _LAST_UNITS[fields]

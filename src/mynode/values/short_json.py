@@ -25,6 +25,10 @@ _VALUES: Final[json.Decoder[Any]] = json.Decoder(float_hook=Raw)
 def _decoded(decoder: json.Decoder[T], text: str) -> T | None:
     if len(text) > MAX_JSON_DEPTH and (len(text) > _LONGEST or text.count("[") + text.count("{") > MAX_JSON_DEPTH):
         return None
+    return _attempted(decoder, text)
+
+
+def _attempted(decoder: json.Decoder[T], text: str) -> T | None:
     pause_if_due()
     try:
         return decoder.decode(text.encode())  # A `str` would keep a copy of itself in UTF-8.
@@ -46,6 +50,17 @@ def members(text: str) -> dict[str, Raw] | None:
 def elements(text: str) -> list[Raw] | None:
     """The elements of an array."""
     return _decoded(_ELEMENTS, text)
+
+
+def each(decoder: json.Decoder[list[T]], texts: list[str]) -> list[T] | None:
+    """Many documents, read as the elements of one array."""
+    if sum(map(len, texts)) > _LONGEST:
+        half = len(texts) // 2
+        first = each(decoder, texts[:half]) if half else None
+        second = first and each(decoder, texts[half:])
+        return first + second if first and second else None
+    text = f"[{','.join(texts)}]"
+    return None if "\\u0000" in text else _attempted(decoder, text)
 
 
 def value_of(text: str) -> Any:

@@ -10,7 +10,6 @@ from zoneinfo import ZoneInfo
 import numpy as np
 import pytest
 
-from mynode.base.sql_errors import SqlError
 from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.execution.context import Memory
@@ -18,11 +17,10 @@ from mynode.sql.execution.vectors import scan
 from mynode.sql.execution.vectors.columns import Batch, Kind, Numbers, Objects
 from mynode.sql.execution.vectors.spilling import NUMBER, merged
 from mynode.sql.functions import dates
-from mynode.values.compare import exact
 from mynode.values.time_zones import use_session_zone
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
-from tests.support.vectors import vectors_everywhere
+from tests.support.vectors import answer, twin, vectors_everywhere
 
 SETUP = (
     """CREATE TABLE t (id INT PRIMARY KEY, k INT, big BIGINT, price NUMERIC(9, 2), free NUMERIC, odd NUMERIC, f FLOAT,
@@ -69,6 +67,7 @@ QUERIES = (
     "SELECT free, odd, f, count(*) FROM t GROUP BY 1, 2, 3 HAVING count(*) < 3",
     "SELECT big, at, u, list, sum(100 / k) FILTER (WHERE k <> 0) FROM t GROUP BY 1, 2, 3, 4",
     "SELECT flag, count(DISTINCT free), sum(DISTINCT free) FROM t GROUP BY flag",
+    "SELECT avg(trunc(k * 0.0, 21)) FROM t",
     "SELECT DISTINCT s, b FROM t",
     "SELECT sum(f), string_agg(flag, '') FROM t WHERE id <> 102 AND f < 9",
     "SELECT a.id, b.id, b.s FROM t a JOIN t b ON a.price = b.free AND a.k < b.k",
@@ -86,6 +85,12 @@ QUERIES = (
     "SELECT a, sum(b) FROM (SELECT k, price, s FROM t UNION ALL SELECT last, odd, flag FROM t"
     " UNION ALL SELECT NULL, 1.5, '') u (a, b, c) GROUP BY a",
     "SELECT flag FROM t UNION SELECT s FROM t",
+    "SELECT flag, sum(f), avg(f::real), stddev(f), corr(f, k), var_pop(odd), count(k), max(s) FROM t GROUP BY flag",
+    "SELECT k % 3, array_agg(price * 2), sum(100 / k) FILTER (WHERE k <> 0) FROM t GROUP BY 1 ORDER BY 1",
+    "SELECT a.id, b.id, b.s FROM t a JOIN t b ON a.k > b.k + 37 AND a.price < b.free",
+    "SELECT g, t.id FROM generate_series(-9, 40, 7) g LEFT JOIN t ON added >= g AND added < g + 7 AND b",
+    "SELECT id FROM t a WHERE EXISTS (SELECT FROM t b WHERE b.last > a.last + 9000 * a.k) AND id + 0 < 40",
+    "SELECT id FROM t a WHERE NOT EXISTS (SELECT FROM t b WHERE b.last > a.last + 9000 * a.k) AND id + 0 < 40",
     "SELECT k, rank() OVER (ORDER BY price) FROM t",
 )
 LOOKUPS = (
@@ -108,20 +113,6 @@ def _small_batches(monkeypatch):
     for name in ("scan._RUN", "scan._DECODED_ROWS", "scan.BATCH_ROWS", "joins.BATCH_ROWS", "spilling._MERGED_ROWS"):
         monkeypatch.setattr(f"mynode.sql.execution.vectors.{name}", 60)
     monkeypatch.setattr("mynode.sql.execution.vectors.columns._ENLARGED_BYTES", 0)
-
-
-def twin(database):
-    """The same data, without the plans."""
-    other = SqlDatabase()
-    other.view = database.view
-    return other
-
-
-def answer(database, sql):
-    try:
-        return [(exact(row), tuple(map(type, row))) for row in database.rows(sql)]
-    except SqlError as error:
-        return error.message
 
 
 @pytest.fixture

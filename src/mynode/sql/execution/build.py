@@ -85,7 +85,7 @@ from mynode.sql.execution.vectors.choice import (
     picked_columns,
     ranges_of,
     until_many,
-    with_keys_below,
+    with_values_below,
 )
 from mynode.sql.execution.with_queries import shared
 from mynode.sql.functions.function import Aggregate
@@ -728,7 +728,7 @@ class Builder:
                 return None
             return Compiler(node.input.columns).known_values(call.argument or _COUNTED, call.filter, call.second)
 
-        if not (self._measures or self.uses_routines) and (lifted := with_keys_below(node)) is not None:
+        if not (self._measures or self.uses_routines) and (lifted := with_values_below(node)) is not None:
             builder = self._fresh()
             builder._chosen[id(lifted[0].input)] = lifted[1]
             return builder.query(lifted[0])

@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
     InvalidParameterValueError,
 )
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.intervals import carried, negate
+from mynode.sql.functions.intervals import negate
 from mynode.sql.functions.series import returning
 from mynode.values.datetimes import DAY, MICROSECOND, midnight, shifted, since_midnight
 from mynode.values.infinite_times import (
@@ -23,11 +23,11 @@ from mynode.values.infinite_times import (
 )
 from mynode.values.interval_texts import format_interval
 from mynode.values.intervals import (
-    MICROSECONDS_PER_DAY,
     MICROSECONDS_PER_SECOND,
     MONTHS_PER_YEAR,
     Interval,
     multiple,
+    of_microseconds,
 )
 from mynode.values.time_zones import to_local, to_moment
 from mynode.values.types import DATE, INTERVAL, TIMESTAMP, TIMESTAMPTZ
@@ -68,7 +68,7 @@ def _months_later(value: datetime, months: int) -> datetime:
 
 def difference(left: datetime, right: datetime) -> Interval:
     """`left - right` in days and a time."""
-    return Interval(0, *carried(0, (left - right) // MICROSECOND, MICROSECONDS_PER_DAY))
+    return of_microseconds((left - right) // MICROSECOND)
 
 
 def age(left: datetime, right: datetime) -> Interval:

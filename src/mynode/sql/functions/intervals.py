@@ -5,7 +5,7 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from functools import partial, reduce
+from functools import partial
 from typing import Final
 
 from mynode.base.sql_errors import DatetimeOverflowError, DivisionByZeroError
@@ -192,12 +192,16 @@ def truncate_interval(field: str, value: Interval) -> Interval:
 
 
 def _sum(total: Interval | None, values: Sequence[Interval]) -> Interval | None:
-    return reduce(add, values, Interval() if total is None else total) if values else total
+    return _plus(Interval() if total is None else total, values) if values else total
+
+
+def _plus(total: Interval, values: Sequence[Interval]) -> Interval:
+    return Interval(*map(sum, zip(total.parts, *[value.parts for value in values], strict=True)))
 
 
 def _add_to_mean(mean: tuple[Interval, int], values: Sequence[Interval]) -> tuple[Interval, int]:
     total, count = mean
-    return reduce(add, values, total), count + len(values)
+    return _plus(total, values), count + len(values)
 
 
 def _merge_sums(left: Interval | None, right: Interval | None) -> Interval | None:

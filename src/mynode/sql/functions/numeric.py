@@ -32,7 +32,7 @@ from mynode.values.types import BIGINT, INTEGER, INTEGERS, NUMERIC, SqlType
 
 SIGNIFICANT_DIGITS: Final = 16
 _MAX_RESULT_SCALE: Final = 1_000
-_GROUP_DIGITS: Final = 4
+GROUP_DIGITS: Final = 4
 """PostgreSQL stores digits in groups of four, on which its scales depend."""
 
 
@@ -82,7 +82,7 @@ def _quotient_scale(dividend: Decimal, divisor: Decimal) -> int:
     weights = _weight(dividend) - _weight(divisor)
     if _first_group(dividend) <= _first_group(divisor):
         weights -= 1
-    return bounded_scale(SIGNIFICANT_DIGITS - weights * _GROUP_DIGITS, dividend, divisor)
+    return bounded_scale(SIGNIFICANT_DIGITS - weights * GROUP_DIGITS, dividend, divisor)
 
 
 def bounded_scale(wanted: int, *operands: Decimal) -> int:
@@ -92,14 +92,14 @@ def bounded_scale(wanted: int, *operands: Decimal) -> int:
 
 def _weight(value: Decimal) -> int:
     """The number of the first group of four digits that is not zero: 0 for the one before the point, -1 after it."""
-    return value.adjusted() // _GROUP_DIGITS if value else 0
+    return value.adjusted() // GROUP_DIGITS if value else 0
 
 
 def _first_group(value: Decimal) -> int:
     """The value of the first group of four digits that is not zero."""
     if not value:
         return 0
-    return abs(int(value.scaleb(-_GROUP_DIGITS * _weight(value), EXACT)))
+    return abs(int(value.scaleb(-GROUP_DIGITS * _weight(value), EXACT)))
 
 
 # --- roundings ------------------------------------------------------------------------------------------------------
@@ -138,7 +138,7 @@ def square_root(value: Decimal) -> Decimal:
         raise InvalidArgumentForPowerError("cannot take square root of a negative number")
     if not value.is_finite():
         return value
-    scale = bounded_scale(SIGNIFICANT_DIGITS + 1 - (_weight(value) + 1) * _GROUP_DIGITS // 2, value)
+    scale = bounded_scale(SIGNIFICANT_DIGITS + 1 - (_weight(value) + 1) * GROUP_DIGITS // 2, value)
     return root_to_scale(value, scale)
 
 

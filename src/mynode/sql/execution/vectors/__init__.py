@@ -19,9 +19,12 @@ that: whatever has no exact form for vectors is left to the code for rows, be it
 | `choice` | which parts of a plan run here, and when; the only module that is loaded without numpy |
 | `columns` | vectors and batches |
 | `decoding`, `scan` | from records to vectors |
-| `expressions`, `arithmetic` | values and conditions |
+| `expressions` | values and conditions |
+| `kernels`, `arithmetic`, `floats`, `times` | the functions that numpy computes |
+| `documents` | members of JSON documents |
 | `keys` | numbers for equal keys, which take the place of hash tables |
 | `joins`, `aggregation`, `spilling` | the operators that hold rows |
+| `partials` | the aggregates |
 | `export` | records as the result of a plain scan |
 | `build` | from plan nodes to operators |
 """

@@ -5,59 +5,45 @@ collected, and are reduced again in the same way whenever they have doubled. So 
 
     k  a b a    b b c          k      a b    b c          k      a b c
     v  1 2 3    4 5 6    ─►    sum    4 2    9 6    ─►    sum    4 11 6
+
+A sum of floats would get other last digits in this way. With such an aggregate, the first step leaves each row in a
+group of its own. The second step then adds the values to the earlier result one by one, as the code for rows does.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing
-from dataclasses import replace
-from functools import partial
 from itertools import chain
-from typing import Any, Final, TypeAlias
+from typing import Final
 
 import numpy as np
 
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
-    LIMIT,
     Batch,
     Kind,
+    Mask,
     Numbers,
     Objects,
     Ordinals,
     Vector,
     Vectors,
-    as_numbers,
-    as_objects,
     enlarged,
     joined,
-    kind_of,
     only_nulls,
-    vector_of,
 )
 from mynode.sql.execution.vectors.expressions import Evaluate, Test
 from mynode.sql.execution.vectors.keys import grouped
+from mynode.sql.execution.vectors.partials import Partial, finished, pairs_of, partials_of
 from mynode.sql.execution.vectors.spilling import NUMBER, Held, merged, numbered, read, spread, without_numbers
-from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.function import Aggregate
-from mynode.values.types import BIGINT, NUMERIC, SqlType
+from mynode.values.types import SqlType
 
-Reduce: TypeAlias = Callable[[Vector, Ordinals, int], Vector]
-"""From values, the group of each, and the number of groups: one value for each group."""
-
-_SUMS: Final = {kind_of(each.parameter): each for each in AGGREGATES if each.name == "sum" and each.parameter}
 _FIRST_PARTIAL: Final = -2
-
-
-class Partial(Frozen):
-    """A partial result: how it is computed from values, and from other partial results."""
-
-    first: Reduce
-    again: Reduce
 
 
 class Call(Frozen):
@@ -67,97 +53,7 @@ class Call(Frozen):
     argument: Evaluate | None
     filter: Test | None
     column: int
-
-
-# --- reducing ---------------------------------------------------------------------------------------------------------
-
-
-def _count(vector: Vector, groups: Ordinals, count: int) -> Vector:
-    has_nulls = not isinstance(vector, Numbers) or vector.nulls is not None
-    counts = np.bincount(groups[~vector.are_null()] if has_nulls else groups, minlength=count)
-    return Numbers(Kind.INTEGER, counts, None, len(groups))
-
-
-def _known(numbers: Numbers, groups: Ordinals) -> tuple[Numbers, Ordinals]:
-    if numbers.nulls is None:
-        return numbers, groups
-    rows = np.flatnonzero(~numbers.nulls)
-    return replace(numbers, nulls=None).take(rows), groups.take(rows)
-
-
-def _sum(kind: Kind, vector: Vector, groups: Ordinals, count: int) -> Vector:
-    numbers = as_numbers(vector, kind)
-    if numbers is None or (numbers.most * len(numbers) >= LIMIT and np.abs(numbers.data / 1).sum() >= 0.99 * LIMIT):
-        return _by_python(_SUMS[kind], vector, groups, count)
-    is_complete = numbers.nulls is None
-    numbers, groups = _known(numbers, groups)
-    totals, scales = np.zeros(count, np.int64), None
-    if count == 1:
-        totals[0] = numbers.data.sum(dtype=np.int64)
-    else:
-        np.add.at(totals, groups, numbers.wide)
-    if numbers.scales is not None:
-        scales = np.zeros(count, np.int8)
-        np.maximum.at(scales, groups, numbers.scales)
-    nulls = None if is_complete else np.bincount(groups, minlength=count) == 0
-    return Numbers.of(kind, totals, nulls, numbers.scale, scales)
-
-
-def _extreme(aggregate: Aggregate, vector: Vector, groups: Ordinals, count: int) -> Vector:
-    """`min` or `max`. Of equal values, such as 1.0 and 1.00, the first one is the result."""
-    kind = kind_of(aggregate.result)
-    numbers = None if kind is None else as_numbers(vector, kind)
-    if numbers is None:
-        return _by_python(aggregate, vector, groups, count)
-    numbers, groups = _known(numbers, groups)
-    if not len(numbers):
-        return only_nulls(count)
-    data, is_min = numbers.data, aggregate.name == "min"
-    best = np.full(count, data.max() if is_min else data.min())
-    (np.minimum if is_min else np.maximum).at(best, groups, data)
-    winners = np.flatnonzero(data == best.take(groups))
-    rows = np.full(count, len(numbers))
-    np.minimum.at(rows, groups.take(winners), winners)
-    nulls = rows == len(numbers)
-    found = numbers.take(np.where(nulls, 0, rows))
-    return found.with_nulls(nulls) if nulls.any() else found
-
-
-def _by_python(aggregate: Aggregate, vector: Vector, groups: Ordinals, count: int) -> Vector:
-    """For an aggregate whose state is None or a value that it can take again."""
-    if count == 1:
-        return Objects.of([aggregate.step(None, [each for each in as_objects(vector).to_list() if each is not None])])
-    values: list[list[Any]] = [[] for _ in range(count)]
-    for group, value in with_pauses(zip(groups.tolist(), as_objects(vector).to_list(), strict=True)):
-        if value is not None:
-            values[group].append(value)
-    return Objects.of([aggregate.step(None, each) for each in with_pauses(values)])
-
-
-_COUNT: Final = Partial(_count, partial(_sum, Kind.INTEGER))
-
-
-def _partials(aggregate: Aggregate) -> tuple[Partial, ...]:
-    if aggregate.name == "count":
-        return (_COUNT,)
-    if aggregate.name in ("min", "max"):
-        return (Partial(*[partial(_extreme, aggregate)] * 2),)
-    if aggregate.name not in ("sum", "avg"):
-        return (Partial(*[partial(_by_python, aggregate)] * 2),)
-    total = Partial(*[partial(_sum, Kind.NUMERIC if aggregate.parameter is NUMERIC else Kind.INTEGER)] * 2)
-    return (total,) if aggregate.name == "sum" else (total, _COUNT)
-
-
-def _finished(aggregate: Aggregate, partials: Sequence[Vector]) -> Vector:
-    first = partials[0]
-    if aggregate.name == "avg":
-        states = zip(*(as_objects(each).to_list() for each in partials), strict=True)
-        return Objects.of([aggregate.finish((total or 0, count)) for total, count in with_pauses(states)])
-    if aggregate.name != "sum" or aggregate.parameter is NUMERIC:
-        return first
-    if isinstance(first, Numbers):
-        return first if aggregate.result is BIGINT else replace(first, kind=Kind.NUMERIC)
-    return vector_of(list(map(aggregate.finish, with_pauses(first.to_list()))), aggregate.result)
+    second: Evaluate | None = None
 
 
 # --- the operator -----------------------------------------------------------------------------------------------------
@@ -182,9 +78,12 @@ class Aggregation:
         self._calls: list[tuple[Call, list[int]]] = []
         """Each call with the ids of the columns for its partial results."""
         for call in calls:
-            own = {_FIRST_PARTIAL - len(self._partials) - at: each for at, each in enumerate(_partials(call.aggregate))}
+            own = {
+                _FIRST_PARTIAL - len(self._partials) - at: each for at, each in enumerate(partials_of(call.aggregate))
+            }
             self._partials |= own
             self._calls.append((call, list(own)))
+        self._is_in_order = any(each.is_in_order for each in self._partials.values())
 
     def __call__(self, context: ExecutionContext) -> Iterator[Batch]:
         """Run the operator."""
@@ -195,7 +94,7 @@ class Aggregation:
             for start in range(0, len(groups), BATCH_ROWS):
                 batch = groups.take(np.arange(start, min(start + BATCH_ROWS, len(groups))))
                 results = {
-                    call.column: _finished(call.aggregate, [batch[at] for at in ids]) for call, ids in self._calls
+                    call.column: finished(call.aggregate, [batch[at] for at in ids]) for call, ids in self._calls
                 }
                 yield batch.beside(results, self._keys)
         if is_empty and not self._keys:
@@ -204,16 +103,19 @@ class Aggregation:
 
     def _reduced(self, batch: Batch, context: ExecutionContext) -> Batch:
         keys = {id_: value(batch, context) for id_, value in self._keys.items()}
-        groups, firsts = _groups(list(keys.values()), len(batch))
+        groups, firsts = [np.arange(len(batch))] * 2 if self._is_in_order else _groups(list(keys.values()), len(batch))
         vectors = {id_: vector.take(firsts) for id_, vector in keys.items()}
         for call, ids in self._calls:
             pause_if_due()
             values = _values(call, batch, context)
-            vectors |= {id_: self._partials[id_].first(values, groups, len(firsts)) for id_ in ids}
+            for id_ in ids:
+                each = self._partials[id_]
+                is_same = self._is_in_order and each.first is each.again
+                vectors[id_] = values if is_same else each.first(values, groups, len(firsts))
         return Batch(len(firsts), vectors).compact()
 
     def _reduced_again(self, batches: Sequence[Batch]) -> Batch:
-        if len(batches) == 1 and NUMBER not in batches[0].ids:
+        if len(batches) == 1 and NUMBER not in batches[0].ids and not self._is_in_order:
             return batches[0]
         batch = joined(batches)
         groups, firsts = _groups([batch[id_] for id_ in self._keys], len(batch))
@@ -258,8 +160,15 @@ def _values(call: Call, batch: Batch, context: ExecutionContext) -> Vector:
     mask = None if call.filter is None else call.filter(batch, context)
     if call.argument is None:
         return Numbers(Kind.BOOLEAN, np.ones(len(batch), bool), None if mask is None else ~mask, 1)
+    values = _only_for(mask, call.argument, batch, context)
+    if call.second is None:
+        return values
+    return pairs_of(values, _only_for(~values.are_null(), call.second, batch, context))
+
+
+def _only_for(mask: Mask | None, value: Evaluate, batch: Batch, context: ExecutionContext) -> Vector:
     if mask is None:
-        return call.argument(batch, context)
+        return value(batch, context)
     if not mask.any():
         return only_nulls(len(batch))
-    return call.argument(batch.where(mask), context).take(np.cumsum(mask) - 1).with_nulls(~mask)
+    return value(batch.where(mask), context).take(np.cumsum(mask) - 1).with_nulls(~mask)

@@ -1,126 +1,36 @@
-"""The functions that have a form for `Numbers`.
-
-Such a **kernel** never raises an error and never rounds differently from the function. If it cannot be sure of that for
-all rows, it returns None, and the function itself computes the batch. Its operands have a value for each row, or a
-single value for all rows.
-"""
+"""The kernels for integers and NUMERIC (see `kernels`). They compute exactly, if necessary with long arrays."""
 
 from __future__ import annotations
 
 import operator
 from collections.abc import Callable
 from dataclasses import replace
-from decimal import Decimal
 from functools import partial
-from math import floor
 from typing import Any, Final, TypeAlias
 
 import numpy as np
 
+from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.vectors.columns import (
-    EPOCH_DAY,
-    LIMIT,
-    MOST_DIGITS,
+    LONG_LIMIT,
+    LONG_POWERS,
+    MOST_SCALE,
+    POWERS,
     Array,
-    Kind,
     Numbers,
-    Objects,
-    Vector,
-    either,
-    kind_of,
-    may_be_infinite,
+    nulls_of,
+    powers_of_ten,
 )
-from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.functions.function import Function
-from mynode.values.casts import MOST
-from mynode.values.numeric import EXACT
+from mynode.sql.functions.numeric import GROUP_DIGITS, SIGNIFICANT_DIGITS
 
-Kernel: TypeAlias = Callable[..., Numbers | None]
 _Operator: TypeAlias = Callable[[Any, Any], Any]
 
-COMPARISONS: Final[dict[str, _Operator]] = {
-    "=": operator.eq,
-    "<>": operator.ne,
-    "<": operator.lt,
-    "<=": operator.le,
-    ">": operator.gt,
-    ">=": operator.ge,
-}
-_OPERATORS: Final[dict[str, _Operator]] = {"+": operator.add, "-": operator.sub, "*": operator.mul}
-_MICROSECONDS_PER_DAY: Final = 86_400_000_000
-_EXACT_FLOAT: Final = 2**53
 
-
-def kernel_of(function: Function) -> Kernel | None:
-    """The kernel of a built-in function, if it has one."""
-    name, result, kinds = function.name, kind_of(function.result), [kind_of(type_) for type_ in function.parameters]
-    if function.routine is not None or not kinds or kinds[0] is None or result is None:
-        return None
-    if name == f"{CAST_SYMBOL}{function.result}" and len(kinds) == 1 and not function.result.modifiers:
-        return _within(function, _CASTS.get((kinds[0], result)))
-    if not function.is_operator or kinds != [kinds[0]] * 2:
-        return None
-    if name in COMPARISONS:
-        return partial(_compared, COMPARISONS[name])
-    if result is not kinds[0]:
-        return None
-    if result is Kind.FLOAT:
-        return partial(_of_floats, _OPERATORS[name]) if name in _OPERATORS else None
-    if name in _OPERATORS and result in (Kind.INTEGER, Kind.NUMERIC):
-        return _within(function, _product if name == "*" else partial(_sum, _OPERATORS[name]))
-    if name in ("/", "%") and result is Kind.INTEGER:
-        return _within(function, _quotient if name == "/" else _remainder)
-    return None
-
-
-def _within(function: Function, kernel: Kernel | None) -> Kernel | None:
-    """The kernel, for results that fit into the function's integer type."""
-    if kernel is None or function.result not in MOST:
-        return kernel
-    most = MOST[function.result]
-
-    def checked(*operands: Numbers) -> Numbers | None:
-        found = kernel(*operands)
-        if found is not None and found.most > most:
-            found = Numbers.of(found.kind, found.data, found.nulls)
-        return found if found is not None and found.most <= most else None
-
-    return checked
-
-
-def _nulls(left: Numbers, right: Numbers) -> Array | None:
-    nulls = either(left.nulls, right.nulls)
-    return None if nulls is None else np.broadcast_to(nulls, max(len(left), len(right)))
-
-
-def _aligned(left: Numbers, right: Numbers) -> tuple[Numbers, Numbers] | None:
+def aligned(left: Numbers, right: Numbers) -> tuple[Numbers, Numbers] | None:
+    """Both at the same scale."""
     scale = max(left.scale, right.scale)
     first, second = left.at_scale(scale), right.at_scale(scale)
     return None if first is None or second is None else (first, second)
-
-
-def _compared(compare: _Operator, left: Numbers, right: Numbers) -> Numbers | None:
-    if (pair := _aligned(left, right)) is None:
-        return None
-    first, second = (each.data.item() if len(each) == 1 else each.data for each in pair)  # No array gets wider.
-    return Numbers(Kind.BOOLEAN, np.atleast_1d(compare(first, second)), _nulls(left, right), 1)
-
-
-def shortened(vector: Vector, other: Vector) -> Vector:
-    """An operand that compares with `other` as `vector` does. One long NUMERIC, such as an average, gets fewer digits.
-
-    Beside values with two decimals, 1.335 stands for 1.33333333333333333333, at whose scale they would overflow.
-    """
-    is_single = len(vector.values if isinstance(vector, Objects) else vector) == 1
-    if not (is_single and isinstance(other, Numbers) and len(other) > 1):
-        return vector
-    (value,) = vector.take(slice(1)).to_list()
-    if not isinstance(value, Decimal) or not value.is_finite() or value.adjusted() + other.scale + 2 > MOST_DIGITS:
-        return vector
-    exact = value.scaleb(other.scale, EXACT)
-    below, is_between = floor(exact), exact != floor(exact)
-    digits = 10 * below + 5 if is_between else below
-    return Numbers.of(Kind.NUMERIC, np.array([digits]), scale=other.scale + is_between)
 
 
 def _scales(combine: _Operator, left: Numbers, right: Numbers) -> Array | None:
@@ -131,62 +41,110 @@ def _scales(combine: _Operator, left: Numbers, right: Numbers) -> Array | None:
 
 
 def _sum(operate: _Operator, left: Numbers, right: Numbers) -> Numbers | None:
-    if (pair := _aligned(left, right)) is None or (most := pair[0].most + pair[1].most) >= LIMIT:
+    if (pair := aligned(left, right)) is None or (most := pair[0].most + pair[1].most) >= LONG_LIMIT:
         return None
-    data = operate(pair[0].wide, pair[1].wide)
-    return Numbers(left.kind, data, _nulls(left, right), most, pair[0].scale, _scales(np.maximum, left, right))
+    data = operate(pair[0].up_to(most), pair[1].up_to(most))
+    return Numbers(left.kind, data, nulls_of(left, right), most, pair[0].scale, _scales(np.maximum, left, right))
 
 
 def _product(left: Numbers, right: Numbers) -> Numbers | None:
-    most, scale = left.most * right.most, left.scale + right.scale
-    if most >= LIMIT or scale > MOST_DIGITS:
+    most, scale = max(left.most, 1) * max(right.most, 1), left.scale + right.scale
+    if most >= LONG_LIMIT or scale > MOST_SCALE:
         return None
-    return Numbers(left.kind, left.wide * right.wide, _nulls(left, right), most, scale, _scales(np.add, left, right))
+    data = left.up_to(most) * right.up_to(most)
+    return Numbers(left.kind, data, nulls_of(left, right), most, scale, _scales(np.add, left, right))
+
+
+def _of_one(operate: Callable[[Array], Array], number: Numbers) -> Numbers:
+    return replace(number, data=operate(number.up_to(number.most)))
+
+
+def _magnitudes(number: Numbers) -> Array:
+    found: Array = abs(number.up_to(number.most))
+    return found
+
+
+def _divisors(number: Numbers) -> Array | None:
+    """The magnitudes, with 1 for NULL; None if one is 0."""
+    found = _magnitudes(number) if number.nulls is None else np.where(number.nulls, 1, _magnitudes(number))
+    return found if found.all() else None
+
+
+def _signed(magnitudes: Array, are_negative: Array) -> Array:
+    return np.where(are_negative, -magnitudes, magnitudes) if are_negative.any() else magnitudes
 
 
 def _remainder(left: Numbers, right: Numbers) -> Numbers | None:
-    divisors = right.wide if right.nulls is None else np.where(right.nulls, 1, right.wide)
-    if not divisors.all() or left.most >= LIMIT:
+    if (pair := aligned(left, right)) is None or (divisors := _divisors(pair[1])) is None:
         return None
-    return Numbers(Kind.INTEGER, np.fmod(left.wide, divisors), _nulls(left, right), min(left.most, right.most + 1))
+    data = _signed(_magnitudes(pair[0]) % divisors, left.data < 0)
+    return Numbers.of(left.kind, data, nulls_of(left, right), pair[0].scale, _scales(np.maximum, left, right))
 
 
-def _quotient(left: Numbers, right: Numbers) -> Numbers | None:
-    if (rest := _remainder(left, right)) is None:
+def whole_quotient(left: Numbers, right: Numbers) -> Numbers | None:
+    """The quotient of integers."""
+    if (divisors := _divisors(right)) is None:
         return None
-    divisors = right.wide if right.nulls is None else np.where(right.nulls, 1, right.wide)
-    return Numbers(Kind.INTEGER, (left.wide - rest.data) // divisors, rest.nulls, left.most)
+    data = _signed(_magnitudes(left) // divisors, (left.data < 0) != (right.data < 0))
+    return Numbers.of(left.kind, data, nulls_of(left, right))
 
 
-def _of_floats(operate: _Operator, left: Numbers, right: Numbers) -> Numbers | None:
-    with np.errstate(all="ignore"):
-        data = operate(left.data, right.data)
-    has_underflow = operate is operator.mul and ((data == 0) & (left.data != 0) & (right.data != 0)).any()
-    return Numbers(Kind.FLOAT, data, _nulls(left, right)) if np.isfinite(data).all() and not has_underflow else None
-
-
-def _as_float(number: Numbers) -> Numbers | None:
-    """Both operands of the division are exact as floats, so its result is the nearest float."""
-    return Numbers(Kind.FLOAT, number.wide / 10.0**number.scale, number.nulls) if number.most < _EXACT_FLOAT else None
-
-
-def _midnight(day: Numbers) -> Numbers | None:
-    if may_be_infinite(day):
+def quotient(left: Numbers, right: Numbers) -> Numbers | None:
+    """The quotient of NUMERICs. As in `functions.numeric.divide`, its scale depends on the first digits of both."""
+    if (divisors := _divisors(right)) is None:
         return None
-    return Numbers.of(Kind.TIMESTAMP, (day.wide - EPOCH_DAY) * _MICROSECONDS_PER_DAY, day.nulls)
-
-
-def _day(time: Numbers) -> Numbers | None:
-    if may_be_infinite(time):
+    dividends = _magnitudes(left)
+    weight, first = _first_groups(dividends, left.scale)
+    own_weight, own_first = _first_groups(divisors, right.scale)
+    wanted = SIGNIFICANT_DIGITS - GROUP_DIGITS * (weight - own_weight - (first <= own_first))
+    scales = np.maximum(wanted, np.maximum(left.shown_scales, right.shown_scales))
+    if (scale := int(scales.max())) > MOST_SCALE or left.most * 10 ** (scale + right.scale) >= LONG_LIMIT:
         return None
-    return Numbers.of(Kind.DATE, time.wide // _MICROSECONDS_PER_DAY + EPOCH_DAY, time.nulls)
+    shifts = scales + (right.scale - left.scale)
+    lowest = min(int(shifts.min()), 0)
+    divisors = divisors.astype(object) * 10**-lowest
+    pause_if_due()
+    data = dividends * LONG_POWERS.take(shifts - lowest) + (divisors >> 1)
+    pause_if_due()
+    data = _signed(data // divisors * powers_of_ten(scale - scales), (left.data < 0) != (right.data < 0))
+    return Numbers.of(left.kind, data, nulls_of(left, right), scale, scales.astype(np.int8))
 
 
-_CASTS: Final[dict[tuple[Kind, Kind], Kernel]] = {
-    (Kind.INTEGER, Kind.INTEGER): lambda number: number,
-    (Kind.INTEGER, Kind.NUMERIC): lambda number: replace(number, kind=Kind.NUMERIC),
-    (Kind.INTEGER, Kind.FLOAT): _as_float,
-    (Kind.NUMERIC, Kind.FLOAT): _as_float,
-    (Kind.DATE, Kind.TIMESTAMP): _midnight,
-    (Kind.TIMESTAMP, Kind.DATE): _day,
+def _first_groups(magnitudes: Array, scale: int) -> tuple[Array, Array]:
+    """For each value, the number of its first group of four digits that is not zero, and that group."""
+    pause_if_due()
+    digits = np.searchsorted(LONG_POWERS if magnitudes.dtype == object else POWERS, magnitudes, "right")
+    weights = np.where(digits > 0, (digits - 1 - scale) // GROUP_DIGITS, 0)
+    after = np.where(digits > 0, scale + GROUP_DIGITS * weights, 0)
+    return weights, magnitudes // powers_of_ten(np.maximum(after, 0)) * powers_of_ten(np.maximum(-after, 0))
+
+
+ROUNDINGS: Final[dict[str, _Operator]] = {
+    "floor": operator.floordiv,
+    **dict.fromkeys(("ceil", "ceiling"), lambda data, unit: -(-data // unit)),
+    "trunc": lambda data, unit: _signed(abs(data) // unit, data < 0),
+    "round": lambda data, unit: _signed((abs(data) + unit // 2) // unit, data < 0),
 }
+"""How many units an integer has, by the name of the function."""
+
+
+def rounded(name: str, number: Numbers, digits: Numbers | None = None) -> Numbers | None:
+    """`floor`, `round` and the like, to a constant number of digits after the point."""
+    scale = 0 if digits is None else int(digits.data[0])
+    if digits is not None and (len(digits) > 1 or digits.are_null()[0] or not 0 <= scale <= MOST_SCALE):
+        return None
+    if scale >= number.scale:
+        found = number.at_scale(scale)
+        return found and replace(found, scales=None)
+    unit = 10 ** (number.scale - scale)
+    return Numbers.of(number.kind, ROUNDINGS[name](number.up_to(number.most + unit), unit), number.nulls, scale)
+
+
+OF_TWO: Final[dict[str, Callable[[Numbers, Numbers], Numbers | None]]] = {
+    "+": partial(_sum, operator.add),
+    "-": partial(_sum, operator.sub),
+    "*": _product,
+    "%": _remainder,
+    "mod": _remainder,
+}
+OF_ONE: Final = {"-": partial(_of_one, operator.neg), "abs": partial(_of_one, abs)}

@@ -28,13 +28,13 @@ from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.scan import Ranges
 from mynode.sql.functions.aggregates import AGGREGATES
-from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.sql.optimizer.barriers import computes_keys
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import column_for
-from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Expression, columns_in, columns_of, walk
+from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Expression, columns_of
 from mynode.sql.plan.parts import are_read_whole, inputs, is_volatile_plan, nodes, outer_columns
-from mynode.values.types import DATE, INTEGERS, NUMERIC, TIMESTAMP, TIMESTAMPTZ, Row, has_rows
+from mynode.values.types import Row, has_rows
 
 Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[list[Row]] | None]
 """Takes the µs that another operator would need. Returns the same rows, or None if it would not be faster."""
@@ -55,16 +55,7 @@ _ROW_US: Final = 0.5
 _FEW_LOOKUPS: Final = 32
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply)
-TO_DATE: Final = f"{CAST_SYMBOL}{DATE}"
-_OF_TIMES: Final = ("date_trunc", "date_part", "date_bin", "extract", "to_char", "timezone", "+", "-", TO_DATE)
-_EXACT_SUMS: Final = (*INTEGERS, NUMERIC)
-_ORDERLESS: Final = frozenset(("count", "min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
-_AGGREGATES: Final = frozenset(
-    each
-    for each in AGGREGATES
-    if each.name in _ORDERLESS or (each.name in ("sum", "avg") and each.parameter in _EXACT_SUMS)
-)
-"""Those whose result is the same if it is combined from the results for parts of the rows. A sum of floats is not."""
+_AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if not each.keeps_values)
 
 
 def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[plan.Scan]]]:
@@ -144,25 +135,23 @@ def if_many_entries(scan: plan.Scan, ranges: Ranges, by_vectors: Callable[[], In
     return run
 
 
-def time_argument(expression: Expression) -> int | None:
-    """For a call that `times` may compute: the ordinal of the time, which is its only argument that varies."""
-    if not isinstance(expression, Call) or expression.function.name not in _OF_TIMES or expression.function.routine:
-        return None
-    varying = [at for at, argument in enumerate(expression.arguments) if columns_in(argument)]
-    are_times = [at for at, type_ in enumerate(expression.function.parameters) if type_ in (TIMESTAMP, TIMESTAMPTZ)]
-    return varying[0] if varying and varying == are_times[:1] else None
-
-
-def with_keys_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[plan.Scan]] | None:
-    """An aggregation without a vector form, such as one of floats, over a part that computes its keys from times."""
-    if has_vector_form(node) or all(time_argument(part) is None for key in node.keys for part in walk(key)):
-        return None
-    scans = list(filter(None, map(_large_scan, _part(node.input))))
+def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[plan.Scan]] | None:
+    """An aggregation without a vector form, such as `array_agg`, over a part that computes its keys and arguments."""
+    arguments = [call.argument for call in node.aggregates if call.argument and call.filter is None]
+    calculated: list[Expression] = [each for each in (*node.keys, *arguments) if isinstance(each, Call)]
+    computed = {each: column_for(each) for each in calculated}
+    scans = list(filter(None, map(_large_scan, _part(node.input)))) if computed and not has_vector_form(node) else []
     if not scans or node.more_keys or outer_columns(node) or is_volatile_plan(node) or _is_too_deep(node):
         return None
-    used, keys = sorted(columns_of(node.aggregates), key=lambda each: each.id), tuple(map(column_for, node.keys))
-    below = plan.Project(node.input, (*node.keys, *map(ColumnValue, used)), (*keys, *used))
-    return replace(node, input=below, keys=tuple(map(ColumnValue, keys))), scans
+
+    def lifted(value: Expression) -> Expression:
+        return ColumnValue(computed[value]) if value in computed else value
+
+    keys = tuple(map(lifted, node.keys))
+    calls = tuple(replace(call, argument=call.argument and lifted(call.argument)) for call in node.aggregates)
+    used = sorted(columns_of((*keys, *calls)).difference(computed.values()), key=lambda each: each.id)
+    below = plan.Project(node.input, (*computed, *map(ColumnValue, used)), (*computed.values(), *used))
+    return replace(node, input=below, keys=keys, aggregates=calls), scans
 
 
 def _uses_few_columns(scan: plan.Scan) -> bool:
@@ -289,7 +278,7 @@ def has_vector_form(node: plan.QueryNode) -> bool:
         case plan.Distinct():
             return bool(node.columns)
         case plan.Join():
-            return node.kind is not plan.JoinKind.FULL and bool(node.keys)
+            return node.kind is not plan.JoinKind.FULL
         case plan.LookupJoin():
             return lookup_of(node) is not None
         case plan.SetOperation():
@@ -310,7 +299,8 @@ def _has_one_distinct(calls: tuple[AggregateCall, ...]) -> bool:
     """Whether no call has DISTINCT, or all have it for the same values."""
     if not any(call.distinct for call in calls):
         return True
-    return all(call.distinct and call.filter is None and call.argument == calls[0].argument for call in calls)
+    first = calls[0].argument
+    return all(call.distinct and not (call.filter or call.second) and call.argument == first for call in calls)
 
 
 class Lookup(Frozen):

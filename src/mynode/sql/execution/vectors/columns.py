@@ -6,7 +6,10 @@
 | `Objects` | Python values, and for each row the ordinal of its value | 'a', 'b', 'a' as 0, 1, 0 for ['a', 'b'] |
 
 Every type can be `Objects`. `Numbers` are an equivalent form for the types with a `Kind`, as long as the values fit:
-a NaN or a NUMERIC with more than 18 digits does not. Vectors never change.
+a NaN or a NUMERIC with hundreds of digits does not. Vectors never change.
+
+A NUMERIC with more than 18 digits, such as a quotient, is **long**: its array holds Python's integers. The same numpy
+code computes with them, in tens of nanoseconds for each row.
 """
 
 from __future__ import annotations
@@ -26,18 +29,35 @@ from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
 from mynode.values.datetimes import EPOCH_UTC, from_microseconds, microseconds_of
 from mynode.values.infinite_times import Infinite, extreme, infinite_date, infinite_timestamp, sign_of_extreme
+from mynode.values.intervals import MICROSECONDS_PER_DAY, Interval, of_microseconds
 from mynode.values.numeric import EXACT, scale_of
 from mynode.values.sizes import value_bytes
-from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGERS, NUMERIC, TIMESTAMP, TIMESTAMPTZ, SqlType, Value
+from mynode.values.types import (
+    BOOLEAN,
+    DATE,
+    FLOAT,
+    INTEGERS,
+    INTERVAL,
+    NUMERIC,
+    REAL,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    SqlType,
+    Value,
+)
 
 Array: TypeAlias = NDArray[Any]
 Mask: TypeAlias = NDArray[np.bool_]
 Ordinals: TypeAlias = NDArray[Any]
 
 LIMIT: Final = 2**63
-"""The magnitude that no computed integer may reach."""
+"""An integer of this magnitude needs a long array."""
 MOST_DIGITS: Final = 18
 POWERS: Final = 10 ** np.arange(MOST_DIGITS + 1, dtype=np.int64)
+MOST_SCALE: Final = 60
+LONG_LIMIT: Final = 10**120
+"""The magnitude that no computed integer may reach."""
+LONG_POWERS: Final = 10 ** np.arange(250).astype(object)
 EPOCH_DAY: Final = date(1970, 1, 1).toordinal()
 PYTHON_ROWS: Final = 2_048
 """How many values Python code handles between two pauses."""
@@ -45,6 +65,7 @@ BATCH_ROWS: Final = 65_536
 """About the most rows of a batch. An operation on them takes a millisecond or less."""
 
 _SAMPLED: Final = 16
+_LONG_BYTES: Final = 40
 _NARROW: Final = ((2**7, np.int8), (2**15, np.int16), (2**31, np.int32))
 
 
@@ -52,6 +73,7 @@ class Kind(Enum):
     """What the numbers of a vector mean.
 
     Dates count days from 0001-01-01, and times microseconds from 1970. Infinite ones are extreme numbers, as on disk.
+    Intervals count microseconds, and only those fit that are a difference of times: `1 day 12:00`, but not `36:00`.
     """
 
     INTEGER = auto()
@@ -61,6 +83,7 @@ class Kind(Enum):
     DATE = auto()
     TIMESTAMP = auto()
     TIMESTAMPTZ = auto()
+    INTERVAL = auto()
 
 
 _KINDS: Final = {
@@ -68,6 +91,8 @@ _KINDS: Final = {
     BOOLEAN: Kind.BOOLEAN,
     NUMERIC: Kind.NUMERIC,
     FLOAT: Kind.FLOAT,
+    REAL: Kind.FLOAT,
+    INTERVAL: Kind.INTERVAL,
     DATE: Kind.DATE,
     TIMESTAMP: Kind.TIMESTAMP,
     TIMESTAMPTZ: Kind.TIMESTAMPTZ,
@@ -102,6 +127,7 @@ class Numbers:
     def of(kind: Kind, data: Array, nulls: Mask | None = None, scale: int = 0, scales: Array | None = None) -> Numbers:
         """A vector whose `most` is measured, and whose optional arrays are left out if they say nothing."""
         most = 0 if kind is Kind.FLOAT or not len(data) else max(int(data.max()), -int(data.min()))
+        data = data.astype(np.int64) if data.dtype == object and most < LIMIT else data
         nulls = nulls if nulls is not None and nulls.any() else None
         if scales is not None and (scales if nulls is None else scales[~nulls]).min(initial=scale) == scale:
             scales = None
@@ -113,12 +139,25 @@ class Numbers:
     @property
     def size_bytes(self) -> int:
         """The memory that it takes."""
-        return sum([part.nbytes for part in (self.data, self.nulls, self.scales) if part is not None])
+        parts = [part.nbytes for part in (self.data, self.nulls, self.scales) if part is not None]
+        return sum(parts) + self.is_long * _LONG_BYTES * len(self)
+
+    @property
+    def is_long(self) -> bool:
+        """Whether `data` holds Python's integers."""
+        return bool(self.data.dtype == object)
 
     @property
     def wide(self) -> Array:
-        """The integers with 64 bits, for arithmetic."""
-        return self.data.astype(np.int64, copy=False)
+        """The integers with at least 64 bits, for arithmetic."""
+        return self.data if self.is_long else self.data.astype(np.int64, copy=False)
+
+    def up_to(self, most: int) -> Array:
+        """The integers, for arithmetic with magnitudes up to `most`."""
+        if most < LIMIT:
+            return self.wide
+        pause_if_due()
+        return self.data.astype(object, copy=False)
 
     @property
     def shown_scales(self) -> Array:
@@ -148,9 +187,9 @@ class Numbers:
         if scale == self.scale:
             return self
         factor = 10 ** (scale - self.scale)
-        if scale > MOST_DIGITS or self.most * factor >= LIMIT:
+        if (most := max(self.most, 1) * factor) >= LONG_LIMIT:
             return None
-        return Numbers(self.kind, self.wide * factor, self.nulls, self.most * factor, scale, self.shown_scales)
+        return Numbers(self.kind, self.up_to(most) * factor, self.nulls, most, scale, self.shown_scales)
 
     def to_list(self) -> list[Any]:
         """The Python values. Call it for at most `PYTHON_ROWS` rows."""
@@ -241,6 +280,17 @@ def either(first: Mask | None, second: Mask | None) -> Mask | None:
     return first if second is None else second if first is None else first | second
 
 
+def nulls_of(left: Numbers, right: Numbers) -> Mask | None:
+    """The rows in which one of two operands is NULL. An operand can have a single value for all rows."""
+    nulls = either(left.nulls, right.nulls)
+    return None if nulls is None else np.broadcast_to(nulls, max(len(left), len(right)))
+
+
+def powers_of_ten(exponents: Array) -> Array:
+    """10 to the power of each number, in a long array if necessary."""
+    return (POWERS if exponents.max(initial=0) <= MOST_DIGITS else LONG_POWERS).take(exponents)
+
+
 def portions(array: Array) -> Iterator[Array]:
     """The array in parts for Python code, with pauses."""
     for start in range(0, len(array), PYTHON_ROWS):
@@ -263,7 +313,7 @@ def only_nulls(length: int) -> Vector:
 
 def _decimals(numbers: Numbers) -> list[Any]:
     if numbers.scales is not None:
-        digits = numbers.wide // POWERS.take(numbers.scale - numbers.scales)
+        digits = numbers.wide // powers_of_ten(numbers.scale - numbers.scales)
         return list(map(EXACT.scaleb, digits.tolist(), (-numbers.scales).tolist()))
     return list(map(EXACT.multiply, numbers.data.tolist(), repeat(Decimal(1).scaleb(-numbers.scale))))
 
@@ -289,17 +339,26 @@ def _times(times: Numbers) -> list[Any]:
     ]
 
 
+def _microseconds(interval: Interval) -> int:
+    months, days, rest = interval.parts
+    if months or days * rest < 0 or abs(rest) >= MICROSECONDS_PER_DAY:
+        raise OverflowError
+    return days * MICROSECONDS_PER_DAY + rest
+
+
 _TO_PYTHON: Final[Mapping[Kind, Callable[[Numbers], list[Any]]]] = {
     Kind.INTEGER: lambda numbers: numbers.data.tolist(),
     Kind.FLOAT: lambda numbers: numbers.data.tolist(),
     Kind.BOOLEAN: lambda numbers: numbers.data.astype(bool).tolist(),
     Kind.NUMERIC: _decimals,
+    Kind.INTERVAL: lambda numbers: list(map(of_microseconds, numbers.data.tolist())),
     **dict.fromkeys((Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ), _times),
 }
 _FROM_PYTHON: Final[Mapping[Kind, Callable[[Any], Any]]] = {
     Kind.INTEGER: int,
     Kind.BOOLEAN: int,
     Kind.FLOAT: float,
+    Kind.INTERVAL: _microseconds,
     Kind.DATE: lambda day: extreme(day, 32) if isinstance(day, Infinite) else day.toordinal(),
     **dict.fromkeys(
         (Kind.TIMESTAMP, Kind.TIMESTAMPTZ),
@@ -313,32 +372,31 @@ def as_numbers(vector: Vector, kind: Kind) -> Numbers | None:
     if isinstance(vector, Numbers):
         return vector
     trimmed = vector.trimmed()
-    parts = [_numbers(part.tolist(), kind) for part in portions(trimmed.values)] or [_numbers([], kind)]
-    found = [part for part in parts if part is not None]
-    joined = _joined_numbers(found) if len(found) == len(parts) else None
+    try:
+        parts = [_numbers(part.tolist(), kind) for part in portions(trimmed.values)] or [_numbers([], kind)]
+    except OverflowError:
+        return None
+    joined = _joined_numbers(parts)
     return None if joined is None else joined.take(trimmed.codes)
 
 
-def _numbers(values: list[Any], kind: Kind) -> Numbers | None:
+def _numbers(values: list[Any], kind: Kind) -> Numbers:
+    """Raises `OverflowError` if a value does not fit."""
     nulls = np.fromiter([value is None for value in values], bool, len(values))
-    scale, scales = 0, None
     if kind is Kind.NUMERIC:
-        if not all(value is None or (value.is_finite() and value.adjusted() < MOST_DIGITS) for value in values):
-            return None
+        if not all(value is None or (value.is_finite() and value.adjusted() < MOST_SCALE) for value in values):
+            raise OverflowError
         shown = [0 if value is None else scale_of(value) for value in values]
-        scale = max(shown, default=0)
-        if scale > MOST_DIGITS:
-            return None
-        scales = np.array(shown, np.int8)
+        if (scale := max(shown, default=0)) > MOST_SCALE:
+            raise OverflowError
         items = [0 if value is None else int(value.scaleb(scale, EXACT)) for value in values]
-    else:
-        convert = _FROM_PYTHON[kind]
-        items = [0 if value is None else convert(value) for value in values]
-    try:
-        data = np.array(items, np.float64 if kind is Kind.FLOAT else np.int64)
-    except OverflowError:
-        return None
-    return None if kind is Kind.FLOAT and np.isnan(data).any() else Numbers.of(kind, data, nulls, scale, scales)
+        return Numbers.of(kind, _array(items), nulls, scale, np.array(shown, np.int8))
+    convert = _FROM_PYTHON[kind]
+    items = [0 if value is None else convert(value) for value in values]
+    data: Array = np.array(items, np.float64 if kind is Kind.FLOAT else np.int64)
+    if kind is Kind.FLOAT and np.isnan(data).any():
+        raise OverflowError
+    return Numbers.of(kind, data, nulls)
 
 
 def as_objects(vector: Vector) -> Objects:

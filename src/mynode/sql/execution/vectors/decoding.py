@@ -32,7 +32,7 @@ from mynode.sql.execution.vectors.columns import (
     as_numbers,
     kind_of,
 )
-from mynode.values.types import Value, has_rows
+from mynode.values.types import has_rows
 
 NIL: Final = 0xC0
 INTEGER_TAGS: Final = (*range(0x80), *range(0xE0, 0x100), *range(0xCC, 0xD4))
@@ -66,6 +66,7 @@ _TAGS: Final[dict[Kind, Iterable[int]]] = {
     Kind.TIMESTAMP: (0xD7,),
     Kind.TIMESTAMPTZ: (0xD7,),
     Kind.NUMERIC: (_EXT_8, *range(0xD4, 0xD9)),
+    Kind.INTERVAL: (),
 }
 
 
@@ -140,13 +141,12 @@ def decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int])
     if offsets is None or any(has_rows(column.type) for column in columns):
         rows = decode_records(records)
         rows = rows if table.arrange is None else list(map(table.arrange, rows))
-        return [_of_values([row[at] for row in rows], kind_of(table.table.columns[at].type)) for at in ordinals]
+        return [_kept(Objects.of([row[at] for row in rows]), kind_of(table.table.columns[at].type)) for at in ordinals]
     return [_vector(buffer, offsets[each.slot], offsets[each.slot + 1], kind_of(each.type)) for each in columns]
 
 
-def _of_values(values: Sequence[Value], kind: Kind | None) -> Vector:
+def _kept(objects: Objects, kind: Kind | None) -> Vector:
     """Numbers if possible, or each query would convert the kept vector again."""
-    objects = Objects.of(values)
     return (None if kind is None else as_numbers(objects, kind)) or objects
 
 
@@ -172,7 +172,7 @@ def _vector(buffer: Buffer, starts: Array, ends: Array, kind: Kind | None) -> Ve
     found = None
     if kind is not None and _expected(kind).take(tags).all():
         found = _numerics(buffer, tags, starts, ends) if kind is Kind.NUMERIC else _numbers(buffer, tags, ends, kind)
-    return _objects(buffer, starts, ends) if found is None else found
+    return _kept(_objects(buffer, starts, ends), kind) if found is None else found
 
 
 def integers_at(buffer: Buffer, tags: Array, ends: Array) -> Array:

@@ -5,11 +5,12 @@ Each part of an expression takes the first of these ways that applies to it:
 | part | computed |
 |---|---|
 | uses no column | once for the batch |
+| a member of a JSON document (see `documents`) | by msgspec, for many documents at once |
 | uses only one column, which has no numbers: `lower(name) LIKE 'a%'` | by Python, for each of the vector's `values` |
-| a function with a kernel (see `arithmetic`) | by numpy, unless the kernel declines |
+| a function with a kernel (see `kernels`) | by numpy, unless the kernel declines |
 | a function of a time and of constants (see `times`) | by numpy, or once for each day or hour |
 | AND, OR, CASE and the like | from their operands, each for the rows that still need it |
-| anything else | by Python: for each different value if it uses one column, or else for each row |
+| anything else | by Python, from its operands, once for each different combination of their values |
 
 This computes every part for all rows for which the code for rows would compute it, and perhaps for more. So if there is
 no error, that code would have none either. After an error, that code computes the whole expression, and decides.
@@ -24,13 +25,12 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 import numpy as np
 
+from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors import times
-from mynode.sql.execution.vectors.arithmetic import COMPARISONS, Kernel, kernel_of, shortened
-from mynode.sql.execution.vectors.choice import time_argument
+from mynode.sql.execution.vectors import documents, times
 from mynode.sql.execution.vectors.columns import (
     Batch,
     Kind,
@@ -39,13 +39,15 @@ from mynode.sql.execution.vectors.columns import (
     Objects,
     Vector,
     as_numbers,
+    as_objects,
     concatenated,
     kind_of,
     portions,
     repeated,
     vector_of,
 )
-from mynode.sql.execution.vectors.keys import grouped
+from mynode.sql.execution.vectors.kernels import COMPARISONS, Kernel, kernel_of, shortened
+from mynode.sql.execution.vectors.keys import same_values
 from mynode.sql.plan.expressions import (
     And,
     Call,
@@ -54,15 +56,19 @@ from mynode.sql.plan.expressions import (
     Coalesce,
     ColumnValue,
     Expression,
+    InList,
+    IsDistinct,
     IsNull,
     IsTruth,
     Not,
     Or,
+    PlanColumn,
+    children,
     columns_in,
     rewrite,
     walk,
+    with_children,
 )
-from mynode.values.types import TIMESTAMP
 
 Evaluate: TypeAlias = Callable[[Batch, ExecutionContext], Vector]
 """Computes a value for each row of a batch that is not empty."""
@@ -125,27 +131,39 @@ def _by_python(expression: Expression) -> Evaluate:
     by_row, columns = _by_row(expression), columns_in(expression)
     if not columns:
         return lambda batch, context: repeated(by_row(_ONE_ROW, context), len(batch))
-    if len(columns) > 1:
-        return by_row
-    column = columns.pop().id
+    ids = [column.id for column in columns]
 
     def by_value(batch: Batch, context: ExecutionContext) -> Vector:
-        vector = batch[column]
-        if isinstance(vector, Objects):
-            vector = vector.trimmed()
-            distinct = Objects(np.arange(len(vector.values)), vector.values)
-            return by_row(Batch(len(distinct), {column: distinct}), context).take(vector.codes)
-        if vector.scales is not None or vector.kind is Kind.FLOAT:  # Equal values can differ: 1.0 and 1.00, 0 and -0.
+        first, *others = vectors = [batch[id_] for id_ in ids]
+        if not others and isinstance(first, Objects) and len(first.values) <= len(first):
+            distinct = Objects(np.arange(len(first.values)), first.values)
+            return by_row(Batch(len(distinct), {ids[0]: distinct}), context).take(first.codes)
+        if (found := same_values(vectors, len(batch))) is None:
             return by_row(batch, context)
-        groups, firsts = grouped([vector], len(vector))
-        return by_row(batch.take(firsts), context).take(groups)
+        return by_row(batch.take(found[1]), context).take(found[0])
 
     return by_value
 
 
+def _over_operands(expression: Expression) -> tuple[Expression, Callable[[Batch, ExecutionContext], Batch]]:
+    """The expression with a column for each operand that varies, and a function that computes these columns."""
+    parts, operands = list(children(expression)), {}
+    for at, part in enumerate(parts):
+        if columns_in(part):
+            operands[at] = _value(part)
+            parts[at] = ColumnValue(PlanColumn(at, "", part.type, nullable=True))
+
+    def run(batch: Batch, context: ExecutionContext) -> Batch:
+        return Batch(len(batch), {at: operand(batch, context) for at, operand in operands.items()})
+
+    return with_children(expression, parts), run
+
+
 def _is_for_python(expression: Expression) -> bool:
     columns = columns_in(expression)
-    return len(columns) <= 1 and all(kind_of(column.type) is None or column.deferred for column in columns)
+    if len(columns) > 1 or any(kind_of(column.type) is not None and not column.deferred for column in columns):
+        return False
+    return not columns or not any(map(documents.member_in, walk(expression)))
 
 
 # --- values -----------------------------------------------------------------------------------------------------------
@@ -160,10 +178,12 @@ def _value(expression: Expression) -> Evaluate:
             return lambda batch, context: repeated(operand(batch, context), len(batch))
         case _ if _is_for_python(expression):
             pass
-        case Call(function) if (kernel := kernel_of(function)) is not None:
-            return _call(expression, kernel)
-        case Call() if (ordinal := time_argument(expression)) is not None:
-            return _of_times(expression, ordinal)
+        case Call() if (member := documents.member_in(expression)) is not None:
+            return _of_documents(expression, member)
+        case Call() | InList() | IsDistinct():
+            top, operands = _over_operands(expression)
+            compute = _call(top) if isinstance(top, Call) else _by_python(top)
+            return lambda batch, context: compute(operands(batch, context), context)
         case Case():
             return _case(expression)
         case Coalesce((*first, last)):
@@ -194,18 +214,24 @@ def _operand(expression: Expression) -> Evaluate:
     return run
 
 
-def _call(call: Call, kernel: Kernel) -> Evaluate:
-    operands, by_python = list(map(_operand, call.arguments)), _by_python(call)
+def _call(call: Call) -> Evaluate:
+    """A function of columns and constants."""
+    otherwise = _by_python(call) if (ordinal := times.time_argument(call)) is None else _of_times(call, ordinal)
+    return otherwise if (kernel := kernel_of(call.function)) is None else _by_kernel(call, kernel, otherwise)
+
+
+def _by_kernel(call: Call, kernel: Kernel, otherwise: Evaluate) -> Evaluate:
+    operands = list(map(_operand, call.arguments))
     kinds = [kind for type_ in call.function.parameters if (kind := kind_of(type_)) is not None]
 
     def run(batch: Batch, context: ExecutionContext) -> Vector:
         pause_if_due()
         vectors = [operand(batch, context) for operand in operands]
-        if kinds[0] is Kind.NUMERIC and call.function.name in COMPARISONS:
+        if kinds[0] in (Kind.NUMERIC, Kind.INTERVAL) and call.function.name in COMPARISONS:
             vectors = [shortened(*vectors), shortened(*reversed(vectors))]
         numbers = list(map(as_numbers, vectors, kinds))
         found = None if None in numbers else kernel(*numbers)
-        return by_python(batch, context) if found is None else found
+        return otherwise(batch, context) if found is None else found
 
     return run
 
@@ -214,7 +240,7 @@ def _of_times(call: Call, ordinal: int) -> Evaluate:
     argument, others = call.arguments[ordinal], call.arguments[:ordinal] + call.arguments[ordinal + 1 :]
     operand, constants = _value(argument), cache(lambda: Compiler().values(others))
     by_row, by_python = _by_row(call), _by_python(call)
-    kind = Kind.TIMESTAMP if argument.type.base is TIMESTAMP else Kind.TIMESTAMPTZ
+    kind = kind_of(argument.type) or unreachable("a time has a kind")
 
     def run(batch: Batch, context: ExecutionContext) -> Vector:
         pause_if_due()
@@ -223,7 +249,19 @@ def _of_times(call: Call, ordinal: int) -> Evaluate:
             return by_python(batch, context)
         if (found := times.periods(call.function, numbers, values)) is not None:
             return by_row(batch.take(found[1]), context).take(found[0])
-        return times.moved(call.function, numbers, values) or by_python(batch, context)
+        computed = times.seconds(call.function, numbers, values) or times.moved(call.function, numbers, values)
+        return computed or by_python(batch, context)
+
+    return run
+
+
+def _of_documents(call: Call, member: documents.Member) -> Evaluate:
+    operand, by_python = _value(member.document), _by_python(call)
+    steps = cache(lambda: Compiler().values(member.steps))
+
+    def run(batch: Batch, context: ExecutionContext) -> Vector:
+        found = documents.parts(as_objects(operand(batch, context)), steps()(context), call.type)
+        return found or by_python(batch, context)
 
     return run
 

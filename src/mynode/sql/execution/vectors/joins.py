@@ -1,4 +1,4 @@
-"""Hash joins of vectors. Pairs come in the order of the left side, and for each left row in that of the right side."""
+"""Joins of vectors. Pairs come in the order of the left side, and for each left row in that of the right side."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ from mynode.sql.execution.vectors.choice import Lookup
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
+    Kind,
     Mask,
+    Numbers,
     Ordinals,
     enlarged,
     joined,
@@ -25,9 +27,9 @@ from mynode.sql.execution.vectors.columns import (
 from mynode.sql.execution.vectors.expressions import Evaluate, Test
 from mynode.sql.execution.vectors.keys import KeyIndex
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice
-from mynode.sql.execution.vectors.spilling import NUMBER, Held, merged, numbered, read, spread, without_numbers
+from mynode.sql.execution.vectors.spilling import NUMBER, Held, merged, numbered, read, spread, stored, without_numbers
 from mynode.sql.plan import ONE_SIDED, JoinKind
-from mynode.values.types import SqlType
+from mynode.values.types import BOOLEAN, SqlType
 
 _FIRST_KEY: Final = -2
 """The values of the keys are columns with the ids -2, -3 and so on."""
@@ -43,7 +45,8 @@ class Side(Frozen):
         """The rows with these columns, and with their keys as further columns."""
         for batch in batches:
             keys = {_FIRST_KEY - ordinal: key(batch, context) for ordinal, key in enumerate(self.keys)}
-            yield batch.beside(keys, self.columns)
+            same = {} if keys else {_FIRST_KEY: Numbers(Kind.BOOLEAN, np.zeros(len(batch), bool))}
+            yield batch.beside(keys or same, self.columns)
 
 
 class _Table:
@@ -91,7 +94,7 @@ class _Table:
 
 
 class HashJoin:
-    """An inner, left, semi or anti join by equal keys.
+    """An inner, left, semi or anti join by equal keys. Without keys, all rows have the same one.
 
     Args:
         types: the types of the keys.
@@ -105,7 +108,7 @@ class HashJoin:
         self._kind = kind
         self._left = left
         self._right = right
-        self._keys = {_FIRST_KEY - ordinal: type_ for ordinal, type_ in enumerate(types)}
+        self._keys = {_FIRST_KEY - ordinal: type_ for ordinal, type_ in enumerate(types or [BOOLEAN])}
         self._test = test
         self._wanted = [*wanted, NUMBER]
 
@@ -133,6 +136,9 @@ class HashJoin:
         with closing(Held(context.memory, depth)) as held:
             for batch in partners:
                 held.add(batch.compact())
+                if held.must_spill and not self._right.keys:
+                    yield from self._row_by_row(left, chain(held.close(), partners), context)
+                    return
                 if held.must_spill:
                     results = self._spilled(left, chain(held.close(), partners), depth, context)
                     yield from results if depth else without_numbers(results)
@@ -155,6 +161,24 @@ class HashJoin:
             results = (self._run(read(mine), read(theirs), depth + 1, context) for mine, theirs in pairs if mine)
             yield from merged(results, context.memory)
 
+    def _row_by_row(self, left: Iterable[Batch], right: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
+        """Without keys, the right side cannot be spread. So each left row reads it from a spool."""
+        with ExitStack() as stack:
+            spool = stored(right, context.memory, stack)
+            for row in (batch.take(np.array([at])) for batch in left for at in range(len(batch))):
+                has_partners = False
+                for part in spool:
+                    pause_if_due()
+                    mine, theirs = self._passing(row, part, np.zeros(len(part), np.intp), np.arange(len(part)), context)
+                    has_partners |= len(mine) > 0
+                    if has_partners and self._kind in ONE_SIDED:
+                        break
+                    yield from filter(None, [self._paired(row.take(mine), part, theirs)])
+                if not has_partners:
+                    yield from filter(None, self._matched(row, None, context))
+                elif self._kind is JoinKind.SEMI:
+                    yield row.beside({}, self._wanted)
+
     def _matched(self, batch: Batch, table: _Table | None, context: ExecutionContext) -> Iterator[Batch]:
         rows, numbers = (_NO_ROWS, _NO_ROWS) if table is None else table.index.find([batch[id_] for id_ in self._keys])
         if self._kind in ONE_SIDED:
@@ -166,7 +190,7 @@ class HashJoin:
         for mine, theirs in table.pairs(rows, numbers) if table is not None and len(rows) else ():
             assert table is not None
             end = int(mine[-1])  # The last row can have more partners in the next portion.
-            left, right = self._passing(batch, table, mine, theirs, context)
+            left, right = self._passing(batch, table.rows, mine, theirs, context)
             if self._kind is JoinKind.LEFT:
                 matched[left] = True
                 alone, done = done + np.flatnonzero(~matched[done:end]), end
@@ -188,11 +212,11 @@ class HashJoin:
         return left.beside(vectors, self._wanted)
 
     def _passing(
-        self, batch: Batch, table: _Table, left: Ordinals, right: Ordinals, context: ExecutionContext
+        self, batch: Batch, rows: Batch, left: Ordinals, right: Ordinals, context: ExecutionContext
     ) -> tuple[Ordinals, Ordinals]:
         if self._test is None:
             return left, right
-        pairs = batch.take(left).beside(table.rows.take(right).vectors(self._right.columns), self._left.columns)
+        pairs = batch.take(left).beside(rows.take(right).vectors(self._right.columns), self._left.columns)
         mask = self._test(pairs, context)
         return left[mask], right[mask]
 
@@ -207,7 +231,7 @@ class HashJoin:
         tested, most = 0, 4
         while len(rows):
             for left, right in table.pairs(rows, numbers, tested, most):
-                matched[self._passing(batch, table, left, right, context)[0]] = True
+                matched[self._passing(batch, table.rows, left, right, context)[0]] = True
             tested, most = tested + most, 4 * most
             is_open = ~matched.take(rows) & (table.counts.take(numbers) > tested)
             rows, numbers = rows[is_open], numbers[is_open]

@@ -42,7 +42,7 @@ def _hashable(values: list[Any]) -> list[Any]:
 def _integers(vector: Vector, type_: SqlType) -> Numbers | None:
     """The values as integers, for the types that always have the same integer for a value."""
     kind = kind_of(type_)
-    return None if kind is None or kind is Kind.NUMERIC or kind is Kind.FLOAT else as_numbers(vector, kind)
+    return None if kind is None or kind in (Kind.NUMERIC, Kind.FLOAT, Kind.INTERVAL) else as_numbers(vector, kind)
 
 
 def hashes(vectors: Sequence[Vector], types: Sequence[SqlType], seed: int) -> Array:
@@ -85,8 +85,29 @@ def grouped(vectors: Sequence[Vector], length: int) -> tuple[Ordinals, Ordinals]
     return table.take(codes).astype(np.intp), firsts
 
 
+def same_values(vectors: Sequence[Vector], length: int) -> tuple[Ordinals, Ordinals] | None:
+    """Like `grouped`, but the rows of a group cannot be told apart, as 1.0 and 1.00 or 0 and -0 can.
+
+    It compares no Python values, so one value can have several groups. None if no two rows are in a group.
+    """
+    parts = []
+    for vector in vectors:
+        if isinstance(vector, Objects):
+            parts.append(Numbers(Kind.INTEGER, vector.codes))
+        elif vector.is_long:
+            return None
+        else:
+            data = vector.data.view(np.int64) if vector.kind is Kind.FLOAT else vector.data
+            parts.append(Numbers(Kind.INTEGER, data, vector.nulls))
+            parts += [] if vector.scales is None else [Numbers(Kind.INTEGER, vector.scales)]
+    groups, firsts = grouped(parts, length)
+    return (groups, firsts) if len(firsts) < length else None
+
+
 def _codes(vector: Vector, room: int) -> tuple[Array, int]:
     """A number from 0 for each row, the same for equal values, and a limit for these numbers."""
+    if isinstance(vector, Numbers) and vector.is_long:  # Sorting them would take long, without a pause.
+        vector = Objects(np.arange(len(vector)), vector.data).with_nulls(vector.are_null())
     if not isinstance(vector, Numbers):
         known: dict[Any, int] = {}
         found = vector.mapped(lambda values: [known.setdefault(key, len(known)) for key in _hashable(values)], np.int64)

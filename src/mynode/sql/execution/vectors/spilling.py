@@ -79,6 +79,14 @@ def _spool(memory: Memory, stack: ExitStack) -> Spool[Batch]:
     return stack.enter_context(Spool(memory, _size_bytes, spills=True))
 
 
+def stored(batches: Iterable[Batch], memory: Memory, stack: ExitStack) -> Spool[Batch]:
+    """A spool with these rows. It is closed with the stack."""
+    spool = _spool(memory, stack)
+    for batch in enlarged(batches):
+        spool.add([batch.compact()])
+    return spool
+
+
 def numbered(batches: Iterable[Batch]) -> Iterator[Batch]:
     """The same rows with their numbers, unless they have some already."""
     count = 0

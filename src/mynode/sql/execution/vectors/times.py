@@ -8,22 +8,32 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from datetime import UTC, timedelta, tzinfo
+from datetime import UTC, date, timedelta, tzinfo
 from typing import Any, Final, TypeAlias
 
 import numpy as np
 
 from mynode.base.pausing import with_pauses
-from mynode.sql.execution.vectors.choice import TO_DATE
-from mynode.sql.execution.vectors.columns import Array, Kind, Numbers, Ordinals
+from mynode.sql.execution.vectors import floats
+from mynode.sql.execution.vectors.columns import (
+    EPOCH_DAY,
+    Array,
+    Kind,
+    Numbers,
+    Ordinals,
+    may_be_infinite,
+    nulls_of,
+)
 from mynode.sql.execution.vectors.keys import grouped
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.dates import DATE_PARTS
 from mynode.sql.functions.function import Function
+from mynode.sql.plan.expressions import Call, columns_in
 from mynode.values.datetimes import MICROSECOND, from_microseconds, microseconds_of
 from mynode.values.infinite_times import Infinite
 from mynode.values.time_units import unit_named
 from mynode.values.time_zones import session_zone, to_local, zone_named
-from mynode.values.types import INTERVAL, TEXT, TIMESTAMP, TIMESTAMPTZ
+from mynode.values.types import DATE, INTERVAL, NUMERIC, TEXT, TIMESTAMP, TIMESTAMPTZ
 
 Others: TypeAlias = Sequence[Any]
 """The arguments of a call besides the times. None of them is NULL."""
@@ -39,10 +49,26 @@ _TEMPLATE: Final = re.compile(
 )
 """Templates of `to_char` that show no minutes."""
 _LEAST_ROWS_PER_DAY: Final = 4
+_TO_DATE: Final = f"{CAST_SYMBOL}{DATE}"
+_EXTRACTING: Final = ("extract", "date_part")
+_NAMES: Final = (*_EXTRACTING, "date_trunc", "date_bin", "to_char", "timezone", "+", "-", _TO_DATE)
+
+
+def time_argument(call: Call) -> int | None:
+    """For a call that this module may compute: the ordinal of the time, which is its only argument that varies."""
+    function = call.function
+    if function.name not in _NAMES or function.routine:
+        return None
+    types = (TIMESTAMP, TIMESTAMPTZ, INTERVAL) if function.name in _EXTRACTING else (TIMESTAMP, TIMESTAMPTZ)
+    varying = [at for at, argument in enumerate(call.arguments) if columns_in(argument)]
+    are_times = [at for at, type_ in enumerate(function.parameters) if type_ in types]
+    return varying[0] if varying and varying == are_times[:1] else None
 
 
 def periods(function: Function, times: Numbers, others: Others) -> tuple[Ordinals, Ordinals] | None:
     """Groups of rows with the same result, as from `grouped`; None if this function has none."""
+    if times.kind is Kind.INTERVAL:
+        return None
     zone = zone_named(others[1]) if function.name == "date_trunc" and others[1:] else session_zone()
     if (length := _length(function, others)) is None or (offsets := _offsets(times, zone)) is None:
         return None
@@ -51,11 +77,11 @@ def periods(function: Function, times: Numbers, others: Others) -> tuple[Ordinal
 
 
 def _length(function: Function, others: Others) -> int | None:
-    if function.name in ("date_trunc", "extract", "date_part"):
+    if function.name in ("date_trunc", *_EXTRACTING):
         return _UNITS.get(unit_named(others[0]))
     if function.name == "to_char" and _TEMPLATE.fullmatch(others[0]):
         return _HOUR if "HH24" in others[0].upper() else _DAY
-    return _DAY if function.name == TO_DATE else None
+    return _DAY if function.name == _TO_DATE else None
 
 
 def _offsets(times: Numbers, zone: tzinfo) -> Array | None:
@@ -83,6 +109,46 @@ def _offsets(times: Numbers, zone: tzinfo) -> Array | None:
 
 def _are_safe(times: Array) -> bool:
     return int(times.min()) in _SAFE and int(times.max()) in _SAFE
+
+
+def seconds(function: Function, times: Numbers, others: Others) -> Numbers | None:
+    """The results of `extract(epoch …)`; None for other functions."""
+    if function.name not in _EXTRACTING or unit_named(others[0]) != "epoch" or may_be_infinite(times):
+        return None
+    if function.result is NUMERIC:
+        return Numbers(Kind.NUMERIC, times.data, times.nulls, times.most, 6)
+    if times.kind is Kind.INTERVAL:
+        return floats.nearest(Numbers(Kind.NUMERIC, times.data, times.nulls, times.most, 6))
+    return Numbers(Kind.FLOAT, times.wide / 1e6, times.nulls)
+
+
+# --- kernels ----------------------------------------------------------------------------------------------------------
+
+
+def difference(left: Numbers, right: Numbers) -> Numbers | None:
+    """The days between dates, or the intervals between times."""
+    if may_be_infinite(left) or may_be_infinite(right):
+        return None
+    kind = Kind.INTEGER if left.kind is Kind.DATE else Kind.INTERVAL
+    return Numbers.of(kind, left.wide - right.wide, nulls_of(left, right))
+
+
+def days_later(sign: int, day: Numbers, days: Numbers) -> Numbers | None:
+    """`day + days` or `day - days`."""
+    data, nulls = day.wide + sign * days.wide, nulls_of(day, days)
+    data = data if nulls is None else np.where(nulls, 1, data)
+    is_valid = not may_be_infinite(day) and data.min() >= 1 and data.max() <= date.max.toordinal()
+    return Numbers.of(Kind.DATE, data, nulls) if is_valid else None
+
+
+def midnight(day: Numbers) -> Numbers | None:
+    """Dates as times without a zone."""
+    return None if may_be_infinite(day) else Numbers.of(Kind.TIMESTAMP, (day.wide - EPOCH_DAY) * _DAY, day.nulls)
+
+
+def day_of(time: Numbers) -> Numbers | None:
+    """The dates of times without a zone."""
+    return None if may_be_infinite(time) else Numbers.of(Kind.DATE, time.wide // _DAY + EPOCH_DAY, time.nulls)
 
 
 # --- functions that move each time ------------------------------------------------------------------------------------

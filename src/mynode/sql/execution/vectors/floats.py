@@ -1,0 +1,59 @@
+"""The kernels for floats (see `kernels`).
+
+Only operations whose result IEEE 754 fixes are here. numpy's `exp` or `power` can differ from Python's in the last bit.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+import numpy as np
+
+from mynode.sql.execution.vectors.columns import LIMIT, MOST_DIGITS, Kind, Numbers, nulls_of
+
+_EXACT: Final = 2**53
+"""All smaller integers are floats."""
+
+OF_TWO: Final = {"+": np.add, "-": np.subtract, "*": np.multiply, "/": np.divide}
+OF_ONE: Final = {
+    "-": np.negative,
+    "abs": np.abs,
+    "sqrt": np.sqrt,
+    "floor": np.floor,
+    "ceil": np.ceil,
+    "ceiling": np.ceil,
+    "trunc": np.trunc,
+    "round": np.rint,
+}
+
+
+def computed(operate: np.ufunc, *operands: Numbers) -> Numbers | None:
+    """The results, unless one is not finite or has become 0 by an underflow."""
+    nulls = nulls_of(operands[0], operands[-1])
+    with np.errstate(all="ignore"):
+        data = operate(*(each.data for each in operands))
+    are_wrong = ~np.isfinite(data)
+    if operate in (np.multiply, np.divide):
+        are_wrong |= (data == 0) & (operands[0].data != 0) & (operands[1].data != 0)
+    if nulls is not None:
+        data[nulls], are_wrong = 0, are_wrong & ~nulls
+    return None if are_wrong.any() else Numbers(Kind.FLOAT, data, nulls)
+
+
+def nearest(number: Numbers) -> Numbers:
+    """Integers or NUMERICs as floats. Dividing exact floats gives the nearest one, and so does dividing integers."""
+    are_exact = number.most < _EXACT and number.scale <= MOST_DIGITS
+    data = (number.wide if are_exact else number.up_to(LIMIT)) / 10**number.scale
+    return Numbers(Kind.FLOAT, data.astype(np.float64, copy=False), number.nulls)
+
+
+def of_reals(number: Numbers) -> Numbers:
+    """Like `values.reals.exact`."""
+    return replace(number, data=number.data.astype(np.float32).astype(np.float64))
+
+
+def as_integers(number: Numbers) -> Numbers | None:
+    """The nearest integers, with ties rounded to even."""
+    data = np.rint(number.data)
+    return Numbers.of(Kind.INTEGER, data.astype(np.int64), number.nulls) if (abs(data) < LIMIT).all() else None
