@@ -20,16 +20,18 @@ Documents sort by the bytes in `Jsonb.order`, which are also their keys:
 
 from __future__ import annotations
 
+import re
 from decimal import Decimal
 from functools import total_ordering
 from typing import Final
 
 from mynode.base.limits import PORTION
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.values.json_texts import canonical, check, fold, unquoted
 from mynode.values.numeric_keys import encode_numeric
 
 _EMPTY_ARRAY: Final = b"\x08"
+_FRACTION: Final = re.compile(r"\.[0-9]*")
 _WORDS: Final = {"null": b"\x10", "false": b"\x40", "true": b"\x41"}
 
 
@@ -46,6 +48,9 @@ class Json:
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.text!r})"
+
+    def __reduce__(self) -> tuple[type[Json], tuple[str]]:
+        return type(self), (self.text,)
 
     def __sizeof__(self) -> int:
         return self.text.__sizeof__()
@@ -95,12 +100,17 @@ class Jsonb(Json):
         return self.order < other.order
 
     def __hash__(self) -> int:
-        return hash(self.order)
+        return hash(self.text if "." not in self.text else _FRACTION.sub(_without_last_zeros, self.text))
 
     @classmethod
     def parse(cls, text: str) -> Jsonb:
         """The value with this text. Raises the errors of `json_texts.canonical`."""
         return cls(canonical(text))
+
+
+def _without_last_zeros(fraction: re.Match[str]) -> str:
+    pause_if_due()
+    return fraction[0].rstrip("0.")
 
 
 def _without_zeros(text: str) -> bytes:

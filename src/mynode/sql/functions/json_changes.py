@@ -50,8 +50,8 @@ def contains(outer: Jsonb, inner: Jsonb) -> bool:
     values: `[1, 2] @> 1`.
     """
     if len(inner.text) <= _SHORT_CHARS and len(outer.text) <= PORTION:
-        for string in _strings_in(inner.text):
-            if string not in outer.text:
+        for text in _texts_in(inner.text):
+            if text not in outer.text:
                 return False
     if kind_of(outer.text) == "array" and kind_of(inner.text) in SCALARS:
         return _comparable(inner.text) in set(map(_comparable, elements(outer.text)))
@@ -62,9 +62,14 @@ def contains(outer: Jsonb, inner: Jsonb) -> bool:
 
 
 @lru_cache(64)
-def _strings_in(text: str) -> list[str]:
-    """The keys and strings of a document, the last one first. Equal strings have the same text in all JSONB."""
-    return [token for token, _ in tokens(text) if token[0] == '"'][::-1]
+def _texts_in(text: str) -> list[str]:
+    """The single values of a document, each after its key. An equal number has the same text, up to its last zeros."""
+    found, key = [], ""
+    for token, is_key in tokens(text):
+        if not is_key and token not in "[]{}":
+            found.append(key + (token.rstrip("0").rstrip(".") if token[0] != '"' and "." in token else token))
+        key = f"{token}: " if is_key else ""
+    return found
 
 
 def _contains(outer: str, inner: str) -> bool:
