@@ -34,7 +34,18 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.values.compare import AFTER_TEXTS, LONG_KEY_CHARS, order_key_for
-from mynode.values.types import INTEGERS, SHORT_TYPES, TEXT, VARCHAR, WITH_NAN, Row, Value, holds_nan, is_comparable
+from mynode.values.types import (
+    INTEGERS,
+    SHORT_TYPES,
+    TEXT,
+    UUID,
+    VARCHAR,
+    WITH_NAN,
+    Row,
+    Value,
+    holds_nan,
+    is_comparable,
+)
 
 RowsFunction: TypeAlias = Callable[[Sequence[Row], Context], list[Row]]
 """Computes new rows from a batch of rows."""
@@ -233,6 +244,8 @@ class Compiler:
             key = f"(v if len({given}) < {LONG_KEY_CHARS} else LongKey(v))"
         elif value.type in WITH_NAN:
             key = f"nan_last({given})"
+        elif value.type is UUID:
+            key = f"{given}.int"
         elif value.type.element is not None or value.type.fields:
             key = f"{self._source.global_name(order_key_for(value.type))}({given})"
         else:

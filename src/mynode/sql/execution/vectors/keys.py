@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import repeat
 from typing import Any, Final
+from uuid import UUID
 
 import numpy as np
 
@@ -34,8 +35,10 @@ _GOLDEN: Final = np.int64(0x9E3779B97F4A7C15 - 2**64)
 
 
 def _hashable(values: list[Any]) -> list[Any]:
-    if type(next((value for value in values if value is not None), None)) in NESTED:
+    if (type_ := type(next((value for value in values if value is not None), None))) in NESTED:
         return list(map(canonical, values))
+    if type_ is UUID:
+        return [value and value.int for value in values]
     return [value if value == value else canonical(value) for value in values]
 
 
