@@ -18,12 +18,11 @@ from typing import Final
 
 from mynode.relation.paths import primary_path
 from mynode.sql import plan
+from mynode.sql.optimizer.copies import copied, new_columns, renamed
 from mynode.sql.optimizer.costs import wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
-from mynode.sql.optimizer.reduce_groups import copied
-from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.optimizer.skip_index import skip_index
-from mynode.sql.plan.expressions import ColumnValue, Expression, OuterValue, PlanColumn, columns_of, substitute
+from mynode.sql.plan.expressions import OuterValue, PlanColumn, columns_of
 from mynode.sql.plan.parts import expressions, outer_columns
 from mynode.values.types import SHORT_TYPES
 
@@ -47,9 +46,8 @@ def fetch_late(node: plan.Limit, sort: plan.Sort, scan: plan.Scan, wanted: Set[P
         return None
     if outer_columns(node) or scan.is_ordered:
         return None
-    columns = {column: column_for(ColumnValue(column)) for column in scan.table_columns}
-    renamed: dict[Expression, Expression] = {ColumnValue(old): ColumnValue(new) for old, new in columns.items()}
-    order = tuple(replace(each, value=substitute(each.value, renamed.get)) for each in sort.keys)
+    columns = new_columns(scan)
+    order = tuple(replace(each, value=renamed(each.value, columns)) for each in sort.keys)
     page = replace(node, input=skip_index(plan.Sort(copied(sort.input, columns), order, sort.first)))
     point = plan.KeyPoints((tuple(OuterValue(columns[column]) for column in key),))
     return plan.LookupJoin(plan.JoinKind.INNER, page, replace(scan, path=path, access=point, settled=()), fetched)

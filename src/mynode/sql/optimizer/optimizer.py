@@ -38,6 +38,7 @@ from mynode.sql.optimizer.skip_duplicates import skip_duplicates
 from mynode.sql.optimizer.skip_index import skip_index
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.top_n import top_n
+from mynode.sql.optimizer.total_apart import total_apart
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
@@ -58,6 +59,7 @@ RULES: Final[tuple[Rule, ...]] = (
     join_arrays,  # where a filter is right above its table
     drop_empty,
     inner_first,  # after push_down_filters, which gives joins their conditions
+    total_apart,  # before the sort and the limit, which can then pass it
     push_down_sorts,
     push_down_limits,
     use_index,

@@ -14,19 +14,18 @@ applies if that costs less.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import Final, TypeAlias
 
 from mynode.sql import plan
 from mynode.sql.optimizer.choose_joins import equated_sides
+from mynode.sql.optimizer.copies import copied, is_plain, new_columns
 from mynode.sql.optimizer.estimate import different_values, estimated_rows
-from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.trial import final_cost
-from mynode.sql.optimizer.use_index import use_index, without_index
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, conjuncts, substitute
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, conjuncts
 from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
 
 _FEW: Final = 0.2
@@ -85,8 +84,7 @@ def _reduced(
     for source in _sources(other_side, scan):
         is_few = estimated_rows(source) <= _FEW * different_values(key, costly.input)
         if is_few and not outer_columns(source) and not is_volatile_plan(source):
-            scans = (each for each in nodes(source) if isinstance(each, plan.Scan))
-            columns = {column: column_for(ColumnValue(column)) for each in scans for column in each.table_columns}
+            columns = new_columns(source)
             condition = replace(equality, arguments=(key, ColumnValue(columns[scan.table_columns[ordinal]])))
             joined = plan.Join(plan.JoinKind.SEMI, costly.input, copied(source, columns), condition)
             candidates.append(replace(costly, input=joined))
@@ -95,43 +93,9 @@ def _reduced(
 
 def _sources(node: plan.QueryNode, scan: plan.Scan) -> list[plan.QueryNode]:
     """The parts of the node with this scan that can be copied: the scan with its filter, and its largest join."""
-    parts = [part for part in nodes(node) if _is_plain(part) and any(each is scan for each in nodes(part))]
+    parts = [part for part in nodes(node) if is_plain(part) and any(each is scan for each in nodes(part))]
     if not parts:
         return []
     largest = parts[0]  # `nodes` begins at the top.
     filtered = next((part for part in parts if isinstance(part, plan.Filter) and part.input is scan), scan)
     return [filtered] if largest is filtered else [filtered, largest]
-
-
-def _is_plain(node: plan.QueryNode) -> bool:
-    match node:
-        case plan.Scan():
-            return node.key is None
-        case plan.Filter():
-            return _is_plain(node.input)
-        case plan.Join(plan.JoinKind.INNER):
-            return _is_plain(node.left) and _is_plain(node.right)
-    return False
-
-
-def copied(node: plan.QueryNode, columns: Mapping[PlanColumn, PlanColumn]) -> plan.QueryNode:
-    """A plain node with new columns, because a column belongs to one place in a plan."""
-
-    def renamed(*expressions: Expression) -> tuple[Expression, ...]:
-        def change(part: Expression) -> Expression | None:
-            return ColumnValue(columns[part.column]) if isinstance(part, ColumnValue) else None
-
-        return tuple(substitute(expression, change) for expression in expressions)
-
-    if isinstance(node, plan.Join):
-        condition = None if node.condition is None else renamed(node.condition)[0]
-        return plan.Join(node.kind, copied(node.left, columns), copied(node.right, columns), condition)
-    scan = node.input if isinstance(node, plan.Filter) else node
-    if not isinstance(scan, plan.Scan):
-        assert isinstance(node, plan.Filter)
-        return plan.Filter(copied(scan, columns), renamed(node.condition)[0])
-    computed = (replace(path, keys=renamed(*path.keys), conditions=renamed(*path.conditions)) for path in scan.computed)
-    table = replace(scan, table_columns=tuple(map(columns.__getitem__, scan.table_columns)), computed=tuple(computed))
-    table = replace(table, path=None, access=plan.FullScan(), settled=(), search=None, is_ordered=False, reverse=False)
-    whole = without_index(node)
-    return use_index(plan.Filter(table, renamed(whole.condition)[0])) if isinstance(whole, plan.Filter) else table
