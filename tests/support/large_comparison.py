@@ -25,6 +25,17 @@ SETUP = """
     CREATE INDEX ON f (d, a, e) WHERE e < 200;
     CREATE TABLE g (LIKE f, PRIMARY KEY (a, e, id), UNIQUE (b, c, id));
     INSERT INTO g SELECT id, coalesce(a, 9), b, c, d, e, w, x, y FROM f WHERE id % 2 = 0;
+    CREATE TABLE p (LIKE f) PARTITION BY RANGE (e);
+    CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (0) TO (10);
+    CREATE TABLE p2 (y FLOAT8, x INT[], w TEXT, e INT NOT NULL, d NUMERIC NOT NULL, c TIMESTAMPTZ, b TEXT, a INT,
+        id INT NOT NULL);
+    ALTER TABLE p ATTACH PARTITION p2 FOR VALUES FROM (10) TO (200);
+    CREATE TABLE p3 PARTITION OF p DEFAULT PARTITION BY HASH (a);
+    CREATE TABLE p4 PARTITION OF p3 FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+    CREATE TABLE p5 PARTITION OF p3 FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+    INSERT INTO p SELECT * FROM f;
+    CREATE INDEX ON p (b, c);
+    CREATE INDEX ON p2 (a);
     CREATE TABLE h AS SELECT i AS k, i % 7 AS a, i * 13 % 300 AS e, 'k' || i % 14 AS b FROM generate_series(1, 8) i;
     ANALYZE"""
 ORDERS = ("acb", "be", "ae", "bc", "dae", "c", "e", "cb")
@@ -32,7 +43,8 @@ VALUES = (
     ("@a", "@e % 7", "coalesce(@a, -1)", "length(@b)", "@x[1]", "CASE WHEN @a > 2 THEN @e % 4 END"),
     ("@b", "@b", "upper(@b)", "left(@w, 1)", "coalesce(@b, 'k1')", "'k' || @a"),
     ("date_trunc('day', @c)", "date_trunc('month', @c + INTERVAL '5 h')", "date_bin('3 days', @c, '2026-01-01Z')"),
-    ("@d", "round(@d)", "@a::numeric", "extract(dow FROM @c)"),
+    ("@d", "round(@d)", "@a::numeric", "extract(dow FROM @c)", "@d / nullif(@e, 0)"),
+    ("floor(extract(epoch FROM @c) / 86400)", "round(extract(epoch FROM @c - '2026-03-01Z') / 86400 / (@e + 1))"),
     ("@y", "@y / 2", "@a::float8"),
 )
 """Expressions by their type. `@` stands for a table."""
@@ -55,7 +67,7 @@ class Queries:
 
     def source(self, alias):
         tests = map(self.test, self.random.sample("abcde", self.random.randint(0, 3)))
-        return f"{self.choice('ffg')} {alias} WHERE {' AND '.join(tests) or 'true'}".replace("@", f"{alias}.")
+        return f"{self.choice('ffgp')} {alias} WHERE {' AND '.join(tests) or 'true'}".replace("@", f"{alias}.")
 
     def order(self, names):
         usual = self.choice(("", " DESC"))
@@ -76,6 +88,7 @@ class Queries:
             f"SELECT DISTINCT ON ({groups}) id {source} ORDER BY {self.order(names)}",
             f"SELECT id FROM ({numbered}) q WHERE row_number = 1",
             f"SELECT c::date, sum(y) {source} GROUP BY 1",
+            f"SELECT id, w, {self.choice(('count(*)', 'sum(d)'))} OVER () {source} ORDER BY c, id LIMIT 7",
         ))  # fmt: skip
 
     def value(self, alias, forms=None):
@@ -89,10 +102,14 @@ class Queries:
         left, right, start = self.value("t", forms), self.value("u", forms), f"SELECT {self.value('t')}"
         join, negation = self.choice(("JOIN", "LEFT JOIN")), self.choice(("", "NOT"))
         small, equal = f"(SELECT * FROM {other} AND id < 40) u", f"{left} = {right}"
+        tiny = f"(SELECT * FROM {source} AND id < 5) t"
         return self.choice((
             f"{start}, count(*) FROM {source} AND {negation} EXISTS (SELECT FROM {other} AND {equal}) GROUP BY 1",
             f"SELECT {self.aggregate('t')} FROM {source} AND {left} {negation} IN (SELECT {right} FROM {other})",
             f"{start}, {self.aggregate('u')} FROM (SELECT * FROM {source}) t {join} {small} ON {equal} GROUP BY 1",
+            f"{start}, count(u.id) FROM {tiny} {join} {other.replace('WHERE', 'ON')} AND {left} < {right} GROUP BY 1",
+            f"SELECT id, w, count(k) OVER () FROM h RIGHT JOIN {source.replace('WHERE', 'ON h.e = t.e WHERE')}"
+            " ORDER BY id, k LIMIT 3",
             f"SELECT {left} FROM {source} {self.choice(('UNION', 'INTERSECT', 'EXCEPT'))} SELECT {right} FROM {other}",
         ))  # fmt: skip
 

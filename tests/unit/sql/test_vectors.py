@@ -313,6 +313,22 @@ def test_the_columns_of_a_key_prefix_are_kept(decodings, monkeypatch):
     assert sum(decodings) == 1000
 
 
+def test_partitions_count_together(decodings, monkeypatch):
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (k INT, n INT) PARTITION BY LIST (k)")
+    for k in range(4):
+        database.execute(f"CREATE TABLE t{k} ({'n INT, k INT' if k % 2 else 'k INT, n INT'})")
+        database.execute(f"ALTER TABLE t ATTACH PARTITION t{k} FOR VALUES IN ({k})")
+    database.execute("INSERT INTO t SELECT g % 4, g / 4 FROM generate_series(0, 239) g")
+    sql = "SELECT sum(n), max(k) FROM t WHERE k < $1"
+    assert database.rows(sql, (1,)) == [(1770, 0)]
+    assert not decodings
+    assert database.rows(sql, (3,)) == [(5310, 2)]
+    assert decodings == [60] * 3
+
+
 def test_columns_that_are_always_lost_again_are_seldom_decoded(tenants, decodings):
     for number in range(60):
         tenants.execute("UPDATE t SET n = 0 WHERE id = 10")

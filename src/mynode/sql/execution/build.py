@@ -35,7 +35,9 @@ from mynode.sql.execution import (
     grouping,
     index_expressions,
     insert_or,
+    kept_filter,
     operators,
+    recursion,
     schema_changes,
     set_operations,
     subqueries,
@@ -58,9 +60,7 @@ from mynode.sql.execution.context import (
 from mynode.sql.execution.foreign_keys import CascadedTable, ForeignKeys
 from mynode.sql.execution.function_rows import function_rows
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_joined, lookup_joined
-from mynode.sql.execution.kept_filter import Lookup, kept_filter
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
-from mynode.sql.execution.recursion import recursive
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.scan import (
     Given,
@@ -77,13 +77,16 @@ from mynode.sql.execution.scan import (
 from mynode.sql.execution.sort import SortPass, sorted_rows
 from mynode.sql.execution.variants import staked
 from mynode.sql.execution.vectors.choice import (
+    Counts,
     chosen_parts,
+    counts_in,
     fetches_many,
     if_large,
     if_many_entries,
     is_large,
     picked_columns,
     ranges_of,
+    stored_scans,
     until_many,
     with_values_below,
 )
@@ -485,10 +488,17 @@ class Builder:
                 by_vectors = cache(lambda: vectors.instead_of_index(node, self._fresh()))
                 operator = if_many_entries(scans[0], self.ranges(scans[0]), by_vectors, operator)
         elif scans:
-            is_whole = any(isinstance(each.access, plan.FullScan) for each in scans)
-            ranges = [] if is_whole else list(map(self.ranges, scans))
-            operator = if_large(ranges, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
+            is_whole = any(isinstance(each.access, plan.FullScan) and not each.partitions for each in scans)
+            counts = [] if is_whole else list(map(self._counts, scans))
+            operator = if_large(counts, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
         return self.measured(operator, node)
+
+    def _counts(self, scan: plan.Scan) -> Counts:
+        if scan.partitions is None:
+            return counts_in([self.ranges(scan)])
+        return scan.partitions.operator(
+            lambda node, table: counts_in(list(map(self.for_partition(table).ranges, stored_scans(node))))
+        )
 
     def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
@@ -579,11 +589,16 @@ class Builder:
     def _recursion(self, node: plan.Recursion) -> Batches:
         left, right = self.query(node.left), self.query(node.right)
         row_key = Compiler(node.columns).keys(tuple(map(ColumnValue, node.columns))) if node.distinct else None
-        return recursive(left, right, node.last.id, row_key)
+        return recursion.recursive(left, right, node.last.id, row_key)
 
-    def _of_partition(self, node: plan.QueryNode, table: Table, *, is_read_whole: bool) -> Batches:
+    def for_partition(self, table: Table) -> Builder:
+        """A builder for the plan of a partition."""
         builder = Builder((TableRows(table),))
         builder._measures = self._measures
+        return builder
+
+    def _of_partition(self, node: plan.QueryNode, table: Table, *, is_read_whole: bool) -> Batches:
+        builder = self.for_partition(table)
         if is_read_whole:
             builder._read_whole.update(map(id, nodes_read_whole(node)))
         return builder.query(node)
@@ -619,12 +634,12 @@ class Builder:
         self._keeps_rows = True
         pairs, rest = looked_up(node.condition)
         columns = node.input.columns
-        lookup = Lookup(
+        lookup = kept_filter.Lookup(
             Compiler(columns).join_keys([inner for inner, _ in pairs]) if pairs else None,
             Compiler().join_keys([outer for _, outer in pairs]) if pairs else None,
             None if rest is None else Compiler(columns).rows(rest, None),
         )
-        return kept_filter(self.query(node.input), _computed(node), lookup)
+        return kept_filter.kept_filter(self.query(node.input), _computed(node), lookup)
 
     def _project(self, node: plan.Project) -> Batches:
         """A projection, and the filter directly below it, as one operator."""

@@ -219,7 +219,7 @@ class PartitionScans(Protocol):
         """The plans of the partitions that an execution may read."""
 
     def operator(self, build: Callable[[QueryNode, Table], Any]) -> Callable[..., Any]:
-        """The operator of the scan (`execution.context.Batches`). `build` makes that of a partition's plan."""
+        """The operator of the scan, on rows or on vectors. `build` makes that of a partition's plan."""
 
 
 @dataclass(frozen=True, slots=True)

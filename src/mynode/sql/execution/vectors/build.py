@@ -14,6 +14,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.relation.rows import TableRows
+from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.execution.analyze import B, Source
 from mynode.sql.execution.context import Batches, ExecutionContext
@@ -61,6 +62,9 @@ class RowBuilder(Protocol):
 
     def ranges(self, node: plan.Scan) -> Ranges:
         """The ranges of keys that a scan reads."""
+
+    def for_partition(self, table: Table) -> RowBuilder:
+        """A builder for the plan of a partition."""
 
     def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
@@ -152,6 +156,10 @@ class _Builder:
 
     def operator(self, node: plan.QueryNode, wanted: Set[PlanColumn]) -> Vectors:
         match node:
+            case plan.Scan(partitions=partitions) if partitions is not None:
+                return partitions.operator(
+                    lambda own, table: _Builder(self._rows.for_partition(table))._renamed(own, own.columns, wanted)
+                )
             case plan.Scan():
                 scan, ranges = self._scan(node, wanted), self._rows.ranges(node)
                 sieve = self._sieves.get(id(node))

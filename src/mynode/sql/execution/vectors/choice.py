@@ -2,7 +2,7 @@
 
 A part reaches down as far as `has_vector_form`. It is chosen if
 
-- it reads more than `LARGE_ROWS` rows of a table, which for a range of keys is checked in each execution,
+- it reads more than `LARGE_ROWS` rows of a table, which each execution checks for ranges and partitions,
 - it filters, joins or groups them, or needs only a third of their columns: turning vectors into rows takes time,
 - all its rows will be read, because a batch is much more than a LIMIT may need,
 - it does not depend on an outer row, and calls nothing whose order of calls could matter.
@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
-from itertools import chain, product, starmap
+from itertools import accumulate, chain, product, starmap
 from math import inf
 from typing import Final, TypeAlias
 
@@ -38,6 +38,8 @@ from mynode.values.types import Row, has_rows
 
 Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[list[Row]] | None]
 """Takes the µs that another operator would need. Returns the same rows, or None if it would not be faster."""
+Counts: TypeAlias = Callable[[ExecutionContext], Iterator[float]]
+"""Estimates the rows of a scan, for one of its partitions after another."""
 
 LARGE_ROWS = plan.UNKNOWN_ROWS
 """A scan of more rows than this is worth numpy's memory and its time to begin. Tests lower it."""
@@ -179,14 +181,24 @@ def _is_large(scan: plan.Scan) -> bool:
     return isinstance(scan.access, plan.FullScan) or estimated_rows(scan) * _ESTIMATE_ERROR > LARGE_ROWS
 
 
-def if_large(ranges: Sequence[Ranges], by_vectors: Callable[[], Batches], by_rows: Batches) -> Batches:
+def if_large(counts: Sequence[Counts], by_vectors: Callable[[], Batches], by_rows: Batches) -> Batches:
     """An operator that uses vectors in the executions in which one of these scans has many rows."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        has_many = not ranges or any(is_large(context.transaction, limits(context)) for limits in ranges)
+        has_many = not counts or any(total > LARGE_ROWS for each in counts for total in accumulate(each(context)))
         return (by_vectors() if has_many else by_rows)(context)
 
     return run
+
+
+def counts_in(ranges: Sequence[Ranges]) -> Counts:
+    """For scans of these ranges."""
+    return lambda context: (_count(context.transaction, each(context)) for each in ranges)
+
+
+def stored_scans(node: plan.QueryNode) -> list[plan.Scan]:
+    """The scans that a partition's plan would run on vectors."""
+    return [each for each in _part(node) if isinstance(each, plan.Scan)]
 
 
 def until_many(
@@ -238,7 +250,7 @@ def picked_columns(node: plan.QueryNode) -> tuple[plan.Scan, list[int]] | None:
     scan, values = (
         (node.input, node.values) if isinstance(node, plan.Project) else (node, map(ColumnValue, node.columns))
     )
-    if not (isinstance(scan, plan.Scan) and _is_large(scan)) or scan.bare:
+    if not (isinstance(scan, plan.Scan) and _is_large(scan) and _is_stored(scan)) or scan.bare:
         return None
     stored: list[Expression] = [ColumnValue(each) for each in scan.table_columns]
     ordinals = [stored.index(value) if value in stored else -1 for value in values]
@@ -264,6 +276,8 @@ def _inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
 def has_vector_form(node: plan.QueryNode) -> bool:
     """Whether there is an operator on vectors for this node."""
     match node:
+        case plan.Scan(partitions=partitions) if partitions is not None:
+            return node.key is None and not node.is_ordered and not finds_single_rows(node)
         case plan.Scan():
             is_in_order = node.path is None or node.path.is_primary or node.bare
             is_plain = node.key is None and not node.reverse and node.search is None and _is_stored(node)
