@@ -5,7 +5,8 @@ The rules are those of PostgreSQL (chapter 10 of its manual, "Type Conversion").
 1. Keep those to whose parameters the arguments can be cast implicitly.
 2. Of these, keep those with the most exactly matching types.
 3. Of these, keep those with the most preferred types, such as TEXT or DOUBLE PRECISION, where a cast is needed.
-4. For constants without a type, prefer TEXT, then a type category that all candidates share.
+4. For constants without a type, prefer TEXT, then a type category that all candidates share, then the type that all
+   other arguments have.
 5. If several are left, the call is ambiguous.
 
 For example, `abs` exists for SMALLINT, INTEGER, BIGINT, NUMERIC, REAL and FLOAT. `abs(1)` is an exact match. `abs('1')`
@@ -372,6 +373,10 @@ def choose(candidates: Iterable[Function], types: Sequence[SqlType], untyped_par
     for ordinal in ordinals:
         if types[ordinal] is UNKNOWN and len(best) > 1:
             best = _of_best_category(best, ordinal, untyped_parameter)
+    known = set(types) - {UNKNOWN}
+    if len(best) > 1 and len(known) == 1 and not untyped_parameter:
+        fitting = [function for function in best if _accepts(function, [*known] * len(types))]
+        return fitting if len(fitting) == 1 else best
     return best
 
 
