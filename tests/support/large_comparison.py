@@ -91,6 +91,21 @@ class Queries:
             f"SELECT id, w, {self.choice(('count(*)', 'sum(d)'))} OVER () {source} ORDER BY c, id LIMIT 7",
         ))  # fmt: skip
 
+    def of_windows(self):
+        names = self.choice(ORDERS)
+        cut = self.random.randint(0, len(names) - 1)
+        groups, order = names[:cut], self.order(names[cut:])
+        window = f"{'PARTITION BY ' * bool(cut)}{', '.join(groups)} ORDER BY "
+        tied, ends = window + order.rpartition(",")[0], ("CURRENT ROW", "2 FOLLOWING", "1 PRECEDING")
+        calls = (
+            *(f"{call} OVER ({window}{order})" for call in ("lag(id)", "lag(id, -2)", "lead(id, 3)", "ntile(5)")),
+            *(f"sum(d) OVER ({window}{order} ROWS BETWEEN 3 PRECEDING AND {end})" for end in ends),
+            *(f"count(*) OVER ({tied} GROUPS BETWEEN 1 PRECEDING AND {end})" for end in ends),
+            *(f"{call} OVER ({tied})" for call in ("sum(d)", "rank()", "cume_dist()")),
+        )
+        listed = ", ".join(self.random.sample(calls, self.random.randint(1, 2)))
+        return f"SELECT id, w, {listed} FROM {self.source('t')} ORDER BY {', '.join((*groups, order))} LIMIT 9"
+
     def value(self, alias, forms=None):
         return self.choice(forms or self.choice(VALUES)).replace("@", f"{alias}.")
 
@@ -118,7 +133,7 @@ class Queries:
             name = self.choice("abe")
             inner = self.of_indexes(f" AND t.{name} {self.choice('=>')} h.{name}")
             return f"SELECT k, q.* FROM h LEFT JOIN LATERAL ({inner}) q ON true WHERE k < 3"
-        return self.choice((self.of_indexes, self.of_joins))()
+        return self.choice((self.of_indexes, self.of_joins) * 2 + (self.of_windows,))()
 
 
 def compare(connection, count, seed):

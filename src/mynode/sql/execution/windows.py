@@ -173,21 +173,27 @@ def _changes(before: Row | None, keys: list[Row]) -> list[bool]:
 def _aggregated(partition: _Partition, aggregate: Aggregate) -> Iterator[Value]:
     """The aggregate over the frame of each row."""
     (arguments,), rows, context = partition.step.arguments, partition.rows, partition.context
-    aggregate = aggregate.bound_to(context)
+    aggregate, frame = aggregate.bound_to(context), partition.step.frame
+    if frame.starts_first and len(rows) <= _AT_ONCE and isinstance(rows, list):  # Spools would cost more than the work.
+        values = _cells(aggregate, arguments(rows, context))
+        yield from _running(aggregate, values, frame_ends(frame, rows, partition.peers, context))
+        return
     cells: Spool[Any] = Spool(context.memory, spills=isinstance(rows, Spool))
     older: Spool[Any] = Spool(context.memory, _states_bytes, spills=cells.spills)
     with cells, older:
         for start in range(0, len(rows), _AT_ONCE):
             pause_if_due()
             computed = arguments(rows[start : start + _AT_ONCE], context)
-            is_single = aggregate.second is None
-            values = [None if None in row else row[0] if is_single else row for row in computed]
-            cells.add(values, estimated_bytes(computed) // 2)
-        frame = partition.step.frame
+            cells.add(_cells(aggregate, computed), estimated_bytes(computed) // 2)
         if frame.starts_first:
             yield from _running(aggregate, cells.readable(), frame_ends(frame, rows, partition.peers, context))
         else:
             yield from _results(_Queue(aggregate, cells.readable(), older), aggregate, partition.frames())
+
+
+def _cells(aggregate: Aggregate, arguments: list[Row]) -> list[Any]:
+    is_single = aggregate.second is None
+    return [None if None in row else row[0] if is_single else row for row in arguments]
 
 
 def _states_bytes(states: Sequence[Any]) -> int:

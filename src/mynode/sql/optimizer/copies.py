@@ -10,28 +10,27 @@ from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, substitute
-from mynode.sql.plan.parts import nodes
+from mynode.sql.plan.parts import inputs, nodes
 
 Columns: TypeAlias = Mapping[PlanColumn, PlanColumn]
 """For each column, that of the copy."""
 
 
-def is_plain(node: plan.QueryNode, kinds: tuple[plan.JoinKind, ...] = (plan.JoinKind.INNER,)) -> bool:
-    """Whether the node can be copied, and has only these kinds of joins."""
-    match node:
-        case plan.Scan():
-            return node.key is None
-        case plan.Filter():
-            return is_plain(node.input, kinds)
-        case plan.Join(kind) if kind in kinds:
-            return is_plain(node.left, kinds) and is_plain(node.right, kinds)
-    return False
+def is_plain(node: plan.QueryNode) -> bool:
+    """Whether the node can be copied."""
+    if isinstance(node, plan.Filter | plan.Project | plan.Join):
+        return all(map(is_plain, inputs(node)))
+    return isinstance(node, plan.Scan) and node.key is None
 
 
 def new_columns(node: plan.QueryNode) -> Columns:
     """Columns for the copy of a plain node."""
-    scans = (each for each in nodes(node) if isinstance(each, plan.Scan))
-    return {column: column_for(ColumnValue(column)) for each in scans for column in each.table_columns}
+    made = (
+        each.table_columns if isinstance(each, plan.Scan) else each.columns
+        for each in nodes(node)
+        if isinstance(each, plan.Scan | plan.Project)
+    )
+    return {column: column_for(ColumnValue(column)) for columns in made for column in columns}
 
 
 def renamed(expression: Expression, columns: Columns) -> Expression:
@@ -54,6 +53,10 @@ def copied(node: plan.QueryNode, columns: Columns) -> plan.QueryNode:
     if isinstance(node, plan.Join):
         condition = node.condition and renamed(node.condition, columns)
         return plan.Join(node.kind, copied(node.left, columns), copied(node.right, columns), condition)
+    if isinstance(node, plan.Project):
+        return plan.Project(
+            copied(node.input, columns), each(node.values), tuple(map(columns.__getitem__, node.columns))
+        )
     scan = node.input if isinstance(node, plan.Filter) else node
     if not isinstance(scan, plan.Scan):
         assert isinstance(node, plan.Filter)

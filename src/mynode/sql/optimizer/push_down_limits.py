@@ -11,8 +11,8 @@
 
 Two rows of `t` are enough for two rows of the left join, so they can look up their partners. With `LIMIT 2 OFFSET 1`
 the lower limit is 3. The rule applies to projections, sub-queries, the left side of a left join, both sides of a join
-without a condition, the branches of UNION ALL, and ranks. For `(... UNION ALL ...) ORDER BY a LIMIT 2`, each branch is
-sorted, too. So is `t` for `t LEFT JOIN u ... GROUP BY t.id ORDER BY t.a LIMIT 2`, and for such a DISTINCT.
+without a condition, the branches of UNION ALL, and windows. For `(... UNION ALL ...) ORDER BY a LIMIT 2`, each branch
+is sorted, too. So is `t` for `t LEFT JOIN u ... GROUP BY t.id ORDER BY t.a LIMIT 2`, and for such a DISTINCT.
 """
 
 from __future__ import annotations
@@ -22,15 +22,17 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.functions.function import Function
+from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, substitute
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, WindowCall, substitute
+from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT
 
 _NUMBERING: Final = ("row_number", "rank", "dense_rank")
 """The window functions that need no later rows."""
+_ONE: Final = Constant(1, BIGINT)
 
 
 def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
@@ -59,10 +61,10 @@ def first_rows(limit: Expression, offset: Expression | None) -> Expression:
 
 def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
     match node:
-        case plan.Windowed() if all(each.function.name in _NUMBERING for each in node.calls):
-            return replace(node, input=_limited(node.input, rows))
-        case plan.Sort(input=plan.Windowed(input=plan.Sort(keys=keys)) as windowed, first=None):
-            is_in_order = node.keys == keys[: len(node.keys)]
+        case plan.Windowed():
+            return replace(node, input=_for_windows(node, rows))
+        case plan.Sort(input=plan.Windowed() as windowed, first=None):
+            is_in_order = node.keys == _order_of(windowed)[: len(node.keys)]
             return replace(node, input=_with_limits(windowed, rows)) if is_in_order else node
         case plan.Join(kind=plan.JoinKind.LEFT):
             return replace(node, left=_limited(node.left, rows))
@@ -81,6 +83,44 @@ def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
             chosen = replace(chosen, input=_of_first_groups(chosen.input, values, node, rows))
             return replace(node, input=plan.Distinct(chosen))
     return node
+
+
+def _order_of(node: plan.QueryNode) -> tuple[plan.SortKey, ...]:
+    while isinstance(node, plan.Windowed):
+        node = node.input
+    return node.keys if isinstance(node, plan.Sort) else ()
+
+
+def _for_windows(node: plan.Windowed, rows: Expression) -> plan.QueryNode:
+    """The input, up to the last row that the functions of its first rows look at."""
+    window, ahead = node.calls[0].window, [_rows_ahead(call) for call in node.calls]
+    known = [each for each in ahead if each is not None]
+    if len(known) == len(ahead):
+        return _limited(node.input, first_rows(rows, Constant(max(known), BIGINT)) if max(known) else rows)
+    ends_with_peers = all(each == 0 or _ends_with_peers(call) for call, each in zip(node.calls, ahead, strict=True))
+    keys = (*window.partition, *(key.value for key in window.order if ends_with_peers))
+    return plan.TiedLimit(node.input, rows, None, keys) if keys and _has_more(node.input, rows) else node.input
+
+
+def _rows_ahead(call: WindowCall) -> int | None:
+    """How many later rows a function looks at; None if that depends on their values."""
+    if not isinstance(call.function, Aggregate) and call.function.name in _NUMBERING:
+        return 0
+    if not isinstance(call.function, Aggregate) and call.function.name in ("lag", "lead"):
+        offset, sign = (*call.arguments, _ONE)[1], 1 if call.function.name == "lead" else -1
+    elif _has_frame(call) and call.frame.mode is FrameMode.ROWS and call.frame.end.edge is not FrameEdge.LAST:
+        offset, sign = call.frame.end.offset or _ONE, int(call.frame.end.edge is FrameEdge.AFTER)
+    else:
+        return None
+    return max(sign * offset.value, 0) if isinstance(offset, Constant) and isinstance(offset.value, int) else None
+
+
+def _has_frame(call: WindowCall) -> bool:
+    return isinstance(call.function, Aggregate) or call.function.name.endswith("_value")
+
+
+def _ends_with_peers(call: WindowCall) -> bool:
+    return _has_frame(call) and call.frame.end.edge in (FrameEdge.BEFORE, FrameEdge.CURRENT)
 
 
 def _of_first_groups(
@@ -115,5 +155,8 @@ def _sorted_like(sort: plan.Sort, union: plan.SetOperation, side: plan.QueryNode
 
 
 def _limited(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
-    most = rows.value if isinstance(rows, Constant) and isinstance(rows.value, int) else 1
-    return node if estimated_rows(node) <= most else push_down_limits(plan.Limit(node, rows, None))
+    return push_down_limits(plan.Limit(node, rows, None)) if _has_more(node, rows) else node
+
+
+def _has_more(node: plan.QueryNode, rows: Expression) -> bool:
+    return estimated_rows(node) > (rows.value if isinstance(rows, Constant) and isinstance(rows.value, int) else 1)

@@ -26,7 +26,7 @@ from mynode.sql.optimizer.estimate import different_values, estimated_rows
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, conjuncts
-from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import inputs, is_volatile_plan, nodes, outer_columns
 
 _FEW: Final = 0.2
 """The filter must leave at most this share of the groups."""
@@ -93,9 +93,16 @@ def _reduced(
 
 def _sources(node: plan.QueryNode, scan: plan.Scan) -> list[plan.QueryNode]:
     """The parts of the node with this scan that can be copied: the scan with its filter, and its largest join."""
-    parts = [part for part in nodes(node) if is_plain(part) and any(each is scan for each in nodes(part))]
+    parts = [part for part in nodes(node) if _is_inner(part) and any(each is scan for each in nodes(part))]
     if not parts:
         return []
     largest = parts[0]  # `nodes` begins at the top.
     filtered = next((part for part in parts if isinstance(part, plan.Filter) and part.input is scan), scan)
     return [filtered] if largest is filtered else [filtered, largest]
+
+
+def _is_inner(node: plan.QueryNode) -> bool:
+    """Whether it has only tables, filters and inner joins."""
+    if isinstance(node, plan.Filter) or (isinstance(node, plan.Join) and node.kind is plan.JoinKind.INNER):
+        return all(map(_is_inner, inputs(node)))
+    return isinstance(node, plan.Scan) and is_plain(node)

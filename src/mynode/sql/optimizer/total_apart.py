@@ -18,24 +18,30 @@ from mynode.sql.functions.function import Aggregate
 from mynode.sql.optimizer.copies import copied, is_plain, new_columns, renamed
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import column_for
-from mynode.sql.plan.expressions import DEFAULT_FRAME, AggregateCall, Window
+from mynode.sql.plan.expressions import DEFAULT_FRAME, AggregateCall, Window, WindowCall
 from mynode.sql.plan.parts import is_volatile_plan, outer_columns
 
 _LEAST_ROWS: Final = 2_000
 
 
 def total_apart(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Windowed) or len(node.calls) > 1 or not is_plain(node.input, tuple(plan.JoinKind)):
+    if not isinstance(node, plan.Windowed) or not all(map(_is_total, node.calls)) or not is_plain(node.input):
         return node
-    (call,), rows = node.calls, node.input
-    if call.window != Window((), ()) or call.frame != DEFAULT_FRAME or len(call.arguments) > 1:
+    if estimated_rows(node.input) < _LEAST_ROWS or is_volatile_plan(node) or outer_columns(node):
         return node
-    if not isinstance(call.function, Aggregate) or call.function.merge is None:  # The order of the rows could matter.
-        return node
-    if estimated_rows(rows) < _LEAST_ROWS or is_volatile_plan(node) or outer_columns(node):
-        return node
-    columns, argument = new_columns(rows), call.arguments[0] if call.arguments else None
-    argument, condition = (each and renamed(each, columns) for each in (argument, call.filter))
-    total = AggregateCall(call.function, argument, distinct=False, filter=condition)
-    subquery = plan.Aggregation(copied(rows, columns), (), (total,), (column_for(total),))
-    return plan.Apply(rows, subquery, plan.OnlyValue(), node.results[0])
+    rows = node.input
+    for call, result in zip(node.calls, node.results, strict=True):
+        assert isinstance(call.function, Aggregate)
+        columns = new_columns(node.input)
+        argument = renamed(call.arguments[0], columns) if call.arguments else None
+        condition = call.filter and renamed(call.filter, columns)
+        total = AggregateCall(call.function, argument, distinct=False, filter=condition)
+        subquery = plan.Aggregation(copied(node.input, columns), (), (total,), (column_for(total),))
+        rows = plan.Apply(rows, subquery, plan.OnlyValue(), result)
+    return rows
+
+
+def _is_total(call: WindowCall) -> bool:
+    """Whether it is an aggregate of all rows, for which their order does not matter."""
+    is_exact = isinstance(call.function, Aggregate) and call.function.merge is not None and len(call.arguments) < 2
+    return is_exact and call.window == Window((), ()) and call.frame == DEFAULT_FRAME
