@@ -18,13 +18,24 @@ FORMS = {
         *("{numeric} - {numeric}", "{numeric} * {numeric}", "{numeric} / nullif({numeric}, 0)", "{numeric} / 3600"),
         *("{numeric} % nullif({numeric}, 0)", "1 / {numeric}", "-{numeric}", "abs({numeric})", "{int}::numeric"),
         *("floor({numeric})", "ceil({numeric})", "round({numeric})", "round({numeric}, 3)", "trunc({numeric}, 21)"),
-        *("round({numeric}, -1)", "extract(epoch FROM {interval})", "extract(epoch FROM {timestamptz})"),
+        *(
+            "round({numeric}, -1)",
+            "least({numeric}, {numeric}, {numeric})",
+            "extract(epoch FROM {interval})",
+            "extract(epoch FROM {timestamptz})",
+        ),
         *("coalesce({numeric}, {numeric})", "CASE WHEN {bool} THEN {numeric} END", "extract(hour FROM {interval})"),
     ),
     "float8": (
         *("{float8} - {float8}", "{float8} * {float8}", "{float8} / nullif({float8}, 0)", "sqrt(abs({float8}))"),
         *("-{float8}", "floor({float8})", "ceil({float8})", "trunc({float8})", "round({float8})", "{real}::float8"),
-        *("{numeric}::float8", "{int}::float8", "date_part('epoch', {interval})", "date_part('epoch', {timestamptz})"),
+        *(
+            "{numeric}::float8",
+            "{int}::float8",
+            "greatest({float8}, {float8})",
+            "date_part('epoch', {interval})",
+            "date_part('epoch', {timestamptz})",
+        ),
     ),
     "real": ("{real} * {real}", "-{real}", "{int}::real", "nullif({real}, {real})"),
     "date": ("{date} + ({int} % 9999)::int", "{date} - {int}::int", "{timestamptz}::date"),
@@ -83,7 +94,12 @@ def check(seed, count):
         value = random_expression(random, random.choice(list(FORMS)), 3)
         calls = ", ".join(filled(random, form, 1) for form in random.sample(AGGREGATES, random.randint(1, 2)))
         groups = random.choice(("", "GROUP BY id % 3", f"GROUP BY {value}, id > 9"))
-        for sql in (f"SELECT {value} FROM t WHERE id >= 0", f"SELECT {calls} FROM t {groups}"):
+        order = random.choice(("", " DESC", " NULLS FIRST")) + random.choice(("", " LIMIT 9"))
+        for sql in (
+            f"SELECT {value} FROM t WHERE id >= 0",
+            f"SELECT {calls} FROM t {groups}",
+            f"SELECT id FROM t ORDER BY {value}{order}",
+        ):
             expected = answer(twin(database), sql)
             with vectors_everywhere():
                 found = [answer(twin(database), sql)]
@@ -110,6 +126,9 @@ def test_random_expressions(seed, monkeypatch):
         "now() - at > INTERVAL '1 month'",
         "sqrt(abs(r * 2.5)) / (n + 1)",
         "doc -> 'a' ->> 'b'",
+        "jsonb_extract_path_text(doc['a'], 'b')",
+        "greatest(price - 3, 0)",
+        "at::timestamp AT TIME ZONE 'Europe/Oslo' + INTERVAL '1 month'",
     ],
 )
 def test_common_expressions_need_no_python_for_each_row(value, monkeypatch):

@@ -92,6 +92,13 @@ QUERIES = (
     "SELECT id FROM t a WHERE EXISTS (SELECT FROM t b WHERE b.last > a.last + 9000 * a.k) AND id + 0 < 40",
     "SELECT id FROM t a WHERE NOT EXISTS (SELECT FROM t b WHERE b.last > a.last + 9000 * a.k) AND id + 0 < 40",
     "SELECT k, rank() OVER (ORDER BY price) FROM t",
+    "SELECT * FROM t ORDER BY flag DESC NULLS LAST, b, free DESC",
+    "SELECT id, f FROM t ORDER BY f DESC, day NULLS FIRST, list",
+    "SELECT id FROM t ORDER BY u, odd DESC, at DESC, big",
+    "SELECT id, s FROM t ORDER BY k DESC, zoned - '2026-01-02Z' LIMIT 12 OFFSET 3",
+    "SELECT id FROM t ORDER BY price / 3 NULLS FIRST LIMIT 4",
+    "SELECT id FROM t ORDER BY b DESC LIMIT 30",
+    "SELECT id FROM t ORDER BY 100 / k LIMIT 3",
 )
 LOOKUPS = (
     "SELECT a.id, b.s FROM t a JOIN t b ON b.id = a.k AND b.price < a.price WHERE a.s = md5('4')",
@@ -112,6 +119,7 @@ def loaded():
 def _small_batches(monkeypatch):
     for name in ("scan._RUN", "scan._DECODED_ROWS", "scan.BATCH_ROWS", "joins.BATCH_ROWS", "spilling._MERGED_ROWS"):
         monkeypatch.setattr(f"mynode.sql.execution.vectors.{name}", 60)
+    monkeypatch.setattr("mynode.sql.execution.vectors.sorting.BATCH_ROWS", 60)
     monkeypatch.setattr("mynode.sql.execution.vectors.columns._ENLARGED_BYTES", 0)
 
 
@@ -131,7 +139,7 @@ def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
         database = twin(loaded)
         assert answer(database, sql) == expected
         assert decodings
-        if "JOIN" in sql or "EXISTS" in sql or "GROUP" in sql:
+        if any(word in sql for word in ("JOIN", "EXISTS", "GROUP", "ORDER")):
             with spilling(1_000) as disk:
                 assert answer(database, sql) == expected
             assert not disk.open_files
@@ -239,6 +247,10 @@ TIMES = (
     "{} + INTERVAL '1 day 1 hour'",
     "{} - INTERVAL '90 min'",
     "{} + INTERVAL '1 month'",
+    "{} - INTERVAL '5 months 1 day'",
+    "{} + INTERVAL '7 months -1 day 1 hour'",
+    "{} AT TIME ZONE 'America/St_Johns' AT TIME ZONE 'Australia/Lord_Howe'",
+    "{}::timestamp::timestamptz",
     "{} + INTERVAL '3000000 days'",
     "{} - TIMESTAMP '2006-10-29'",
 )

@@ -74,7 +74,7 @@ from mynode.sql.execution.scan import (
     united,
     whole,
 )
-from mynode.sql.execution.sort import SortPass, sorted_rows
+from mynode.sql.execution.sort import limits_of, sort_passes, sorted_rows
 from mynode.sql.execution.variants import staked
 from mynode.sql.execution.vectors.choice import (
     Counts,
@@ -103,7 +103,6 @@ from mynode.sql.plan.expressions import (
     Constant,
     Expression,
     PlanColumn,
-    SortKey,
     WindowCall,
     conjunction,
     is_volatile,
@@ -652,11 +651,7 @@ class Builder:
         return operators.computed(self.query(source), compiler.rows(condition, node.values))
 
     def _sort(self, node: plan.Sort) -> Batches:
-        first = None
-        if node.first is not None:
-            limit, offset = node.first
-            first = Compiler().values((limit, offset or _NO_ROW_COUNT))
-        return sorted_rows(self.query(node.input), _sort_passes(node.keys, node.input.columns), first)
+        return sorted_rows(self.query(node.input), sort_passes(node.keys, node.input.columns), limits_of(node))
 
     def _lookup_join(self, node: plan.LookupJoin) -> Batches:
         left, used = self.query(node.left), outer_columns(node.right)
@@ -749,7 +744,7 @@ class Builder:
             return builder.query(lifted[0])
         steps = [
             grouping.AggregateStep(
-                call.aggregate, values_of(call), call.distinct, _sort_passes(call.order, node.input.columns)
+                call.aggregate, values_of(call), call.distinct, sort_passes(call.order, node.input.columns)
             )
             for call in node.aggregates
         ]
@@ -803,16 +798,6 @@ def _window_step(call: WindowCall, columns: Sequence[PlanColumn]) -> windows.Win
     return windows.WindowStep(
         call.function, arguments, frames.FrameStep(frame.mode, start, end, frame.exclusion, ordered)
     )
-
-
-def _sort_passes(keys: Sequence[SortKey], columns: Sequence[PlanColumn]) -> list[SortPass]:
-    """A stable sort for each key, beginning with the last key."""
-
-    def sort_pass(key: SortKey) -> SortPass:
-        nulls_are = 1 if key.nulls_first == key.descending else -1
-        return SortPass(Compiler(columns).sort_keys(key.value, nulls_are), key.descending)
-
-    return [sort_pass(key) for key in reversed(keys)]
 
 
 def _looking_back(node: plan.Insert | plan.Update | plan.Delete, execute: Execute) -> Execute:

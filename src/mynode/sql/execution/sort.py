@@ -25,11 +25,13 @@ from typing import Any, Final
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
-from mynode.sql.execution.compiler import KeysFunction
+from mynode.sql import plan
+from mynode.sql.execution.compiler import Compiler, KeysFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.partitions import Partitions, fan_out
 from mynode.sql.execution.spool import Spool
-from mynode.values.types import Row
+from mynode.sql.plan.expressions import Constant, PlanColumn, SortKey
+from mynode.values.types import BIGINT, Row
 
 _FEW_ROWS: Final = 256
 _RUN_ROWS: Final = 4_096
@@ -50,6 +52,21 @@ class SortPass(Frozen):
     descending: bool
 
 
+def sort_passes(keys: Sequence[SortKey], columns: Sequence[PlanColumn]) -> list[SortPass]:
+    """A stable sort for each key, beginning with the last key."""
+
+    def sort_pass(key: SortKey) -> SortPass:
+        nulls_are = 1 if key.nulls_first == key.descending else -1
+        return SortPass(Compiler(columns).sort_keys(key.value, nulls_are), key.descending)
+
+    return [sort_pass(key) for key in reversed(keys)]
+
+
+def limits_of(node: plan.Sort) -> Callable[[ExecutionContext], Row] | None:
+    """The `first` of `sorted_rows`."""
+    return node.first and Compiler().values((node.first[0], node.first[1] or Constant(None, BIGINT)))
+
+
 def sorted_rows(
     source: Batches, passes: Sequence[SortPass], first: Callable[[ExecutionContext], Row] | None = None
 ) -> Batches:
@@ -61,7 +78,7 @@ def sorted_rows(
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        wanted = _wanted(first(context)) if first else None
+        wanted = rows_wanted(first(context)) if first else None
         room = inf if wanted is None else wanted + max(wanted, _FEW_ROWS)
         memory, held_bytes = context.memory, 0
         room_bytes = inf if wanted is None else memory.little_bytes
@@ -103,7 +120,8 @@ def sorted_rows(
     return run
 
 
-def _wanted(limit_and_offset: Row) -> int | None:
+def rows_wanted(limit_and_offset: Row) -> int | None:
+    """How many rows a sort below this LIMIT and OFFSET must return; None for all."""
     numbers = [number or 0 for number in limit_and_offset if isinstance(number, int)]
     if not isinstance(limit_and_offset[0], int) or min(numbers) < 0:
         return None

@@ -1,10 +1,10 @@
-"""Runs scans, filters, joins and aggregates over large tables a column at a time, with numpy.
+"""Runs scans, filters, joins, aggregates and sorts over large tables a column at a time, with numpy.
 
 Python spends some tens of nanoseconds on each operation for each row, and a microsecond on a NUMERIC. numpy spends
 about one nanosecond, but needs microseconds to begin. So the parts of a plan that read many rows get a second set of
 operators, which pass batches of some ten thousand rows as vectors (as in MonetDB/X100).
 
-    Sort                      rows
+    Window                    rows
       Aggregation           ┐ ▲ `build.as_rows`
         Join                │ vectors
           Filter, Scan      │ ◄── `decoding`, or the cache of `mvcc.stretches`
@@ -23,7 +23,7 @@ that: whatever has no exact form for vectors is left to the code for rows, be it
 | `kernels`, `arithmetic`, `floats`, `times` | the functions that numpy computes |
 | `documents` | members of JSON documents |
 | `keys` | numbers for equal keys, which take the place of hash tables |
-| `joins`, `aggregation`, `spilling` | the operators that hold rows |
+| `joins`, `aggregation`, `sorting`, `spilling` | the operators that hold rows |
 | `partials` | the aggregates |
 | `export` | records as the result of a plain scan |
 | `build` | from plan nodes to operators |

@@ -21,13 +21,24 @@ from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining, lookup_joined
 from mynode.sql.execution.operators import behind
 from mynode.sql.execution.scan import Ranges
+from mynode.sql.execution.sort import limits_of, rows_wanted, sort_passes, sorted_rows
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
 from mynode.sql.execution.vectors.choice import Instead, has_vector_form, lookup_of
-from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, Objects, Vectors, portions, repeated, vector_of
+from mynode.sql.execution.vectors.columns import (
+    PYTHON_ROWS,
+    Batch,
+    Objects,
+    Vectors,
+    kind_of,
+    portions,
+    repeated,
+    vector_of,
+)
 from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
+from mynode.sql.execution.vectors.sorting import Key, Sort
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.optimizer.use_index import without_index
@@ -71,9 +82,29 @@ class RowBuilder(Protocol):
 
 
 def as_rows(node: plan.QueryNode, builder: RowBuilder) -> Batches:
-    """An operator on rows for a node with a vector form. Columns that nothing uses are NULL."""
+    """An operator on rows for a node with a vector form, or for a sort of one. Columns that nothing uses are NULL."""
+    if isinstance(node, plan.Sort):
+        return _sorted(node, builder)
     source = _Builder(builder).operator(node, _used(node))
     return lambda context: _rows(source(context), node.columns)
+
+
+def _sorted(node: plan.Sort, builder: RowBuilder) -> Batches:
+    used, limits, passes = _used(node), limits_of(node), sort_passes(node.keys, node.columns)
+    source = _Builder(builder).input(node.input, used)
+    sort = Sort(
+        list(map(_sort_key, node.keys)),
+        _ids(used),
+        lambda batches: _rows(batches, node.columns),
+        lambda rows, context: sorted_rows(lambda _: rows, passes, limits)(context),
+    )
+    return lambda context: sort.run(_later(source, context), limits and rows_wanted(limits(context)), context)
+
+
+def _sort_key(key: plan.SortKey) -> Key:
+    column = PlanColumn(0, "", key.value.type, nullable=True)
+    (by_python,) = sort_passes([replace(key, value=ColumnValue(column))], [column])
+    return Key(evaluator(key.value), kind_of(key.value.type), key.descending, key.nulls_first, by_python)
 
 
 def instead_of_index(node: plan.QueryNode, builder: RowBuilder) -> Instead:
@@ -146,7 +177,7 @@ class _Builder:
         self.scans: list[tuple[ColumnScan, float]] = []
         """Each with the rows of its table."""
 
-    def _input(self, node: plan.QueryNode, needed: Set[PlanColumn]) -> Vectors:
+    def input(self, node: plan.QueryNode, needed: Set[PlanColumn]) -> Vectors:
         wanted = needed & set(node.columns)
         if has_vector_form(node):
             operator: Vectors = self._rows.measured(self.operator(node, wanted), node)
@@ -168,7 +199,7 @@ class _Builder:
                     batch for each in ranges(context) for batch in scan.batches(each, context, sieve)
                 )
             case plan.Barrier():
-                return behind(node, self._input(node.input, wanted))
+                return behind(node, self.input(node.input, wanted))
             case plan.Filter():
                 return self._filter(node, wanted)
             case plan.Project():
@@ -179,11 +210,11 @@ class _Builder:
                 return self._aggregation(node)
             case plan.Join():
                 join, needed = _hash_join(node, node.keys, node.condition, node.right.columns, wanted)
-                left, right = self._input(node.left, needed), self._input(node.right, needed)
+                left, right = self.input(node.left, needed), self.input(node.right, needed)
                 return lambda context: join.run(_later(left, context), right(context), context)
             case plan.LookupJoin():
                 look_up, needed = self.lookup_join(node, wanted)
-                left = self._input(node.left, needed)
+                left = self.input(node.left, needed)
                 return lambda context: look_up(_later(left, context), context)
             case plan.SetOperation():
                 sides = [self._renamed(side, node.columns, wanted) for side in (node.left, node.right)]
@@ -198,7 +229,7 @@ class _Builder:
         is_wide = isinstance(scan, plan.Scan) and len(needed) > 2 * len(tested)
         if is_wide and estimated_rows(node) < _FEW * estimated_rows(scan):
             self._sieves[id(scan)] = Sieve(test, sorted(_ids(tested)), id(scan))
-        source = self._input(scan, needed)
+        source = self.input(scan, needed)
         return lambda context: filter(None, (batch.where(test(batch, context)) for batch in source(context)))
 
     def _scan(self, node: plan.Scan, wanted: Set[PlanColumn], *, by_path: bool = True) -> ColumnScan:
@@ -208,7 +239,7 @@ class _Builder:
         return ColumnScan(table, ordinals, whole, keeps_cuts=isinstance(node.access, plan.KeyPoints))
 
     def _project(self, node: plan.Project) -> Vectors:
-        source = self._input(node.input, columns_of(node.values))
+        source = self.input(node.input, columns_of(node.values))
         values = {column.id: evaluator(value) for column, value in zip(node.columns, node.values, strict=True)}
 
         def run(context: ExecutionContext) -> Iterator[Batch]:
@@ -219,14 +250,14 @@ class _Builder:
 
     def _renamed(self, node: plan.QueryNode, columns: Sequence[PlanColumn], wanted: Set[PlanColumn]) -> Vectors:
         own = {new.id: old for new, old in zip(columns, node.columns, strict=True) if new in wanted}
-        source = self._input(node, set(own.values()))
+        source = self.input(node, set(own.values()))
         return lambda context: (
             Batch(len(batch), {id_: batch[old.id] for id_, old in own.items()}) for batch in source(context)
         )
 
     def _with_result(self, node: plan.Apply, wanted: Set[PlanColumn]) -> Vectors:
         """A sub-query whose result is the same for all rows. As for rows, it runs when the first of them arrives."""
-        source = self._input(node.input, wanted)
+        source = self.input(node.input, wanted)
         once = self._rows.query(replace(node, input=plan.ValueRows(((),), ())))
 
         def run(context: ExecutionContext) -> Iterator[Batch]:
@@ -239,7 +270,7 @@ class _Builder:
     def _grouped(self, source: plan.QueryNode, keys: dict[PlanColumn, Expression]) -> Vectors:
         used = columns_of(keys.values())
         values = {column.id: (key.type, evaluator(key)) for column, key in keys.items()}
-        return Aggregation(self._input(source, used), values, (), _ids(used))
+        return Aggregation(self.input(source, used), values, (), _ids(used))
 
     def _aggregation(self, node: plan.Aggregation) -> Vectors:
         keys = dict(zip(node.columns, node.keys, strict=False))
@@ -251,7 +282,7 @@ class _Builder:
             calls = [Call(call.aggregate, evaluator(ColumnValue(value)), None, each.id) for call, each in results]
         else:
             used = columns_of((*node.keys, *node.aggregates))
-            source = self._input(node.input, used)
+            source = self.input(node.input, used)
             calls = [_call(call, column) for call, column in results]
         values = {column.id: (key.type, evaluator(key)) for column, key in keys.items()}
         return Aggregation(source, values, calls, _ids(used))

@@ -3,7 +3,7 @@
 A part reaches down as far as `has_vector_form`. It is chosen if
 
 - it reads more than `LARGE_ROWS` rows of a table, which each execution checks for ranges and partitions,
-- it filters, joins or groups them, or needs only a third of their columns: turning vectors into rows takes time,
+- it filters, joins, groups or sorts them, or needs only a third of their columns: turning vectors into rows takes time,
 - all its rows will be read, because a batch is much more than a LIMIT may need,
 - it does not depend on an outer row, and calls nothing whose order of calls could matter.
 
@@ -18,7 +18,7 @@ from dataclasses import replace
 from functools import cache
 from itertools import accumulate, chain, product, starmap
 from math import inf
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, TypeGuard
 
 from mynode.base.frozen import Frozen
 from mynode.mvcc.transaction import Transaction
@@ -34,7 +34,19 @@ from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Expression, columns_of
 from mynode.sql.plan.parts import are_read_whole, inputs, is_volatile_plan, nodes, outer_columns
-from mynode.values.types import Row, has_rows
+from mynode.values.types import (
+    BOOLEAN,
+    DATE,
+    FLOAT,
+    INTEGERS,
+    INTERVAL,
+    NUMERIC,
+    REAL,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    Row,
+    has_rows,
+)
 
 Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[list[Row]] | None]
 """Takes the µs that another operator would need. Returns the same rows, or None if it would not be faster."""
@@ -57,6 +69,7 @@ _ROW_US: Final = 0.5
 _FEW_LOOKUPS: Final = 32
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply)
+_SORTED_AS_NUMBERS: Final = (*INTEGERS, NUMERIC, REAL, FLOAT, BOOLEAN, DATE, TIMESTAMP, TIMESTAMPTZ, INTERVAL)
 _AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if not each.keeps_values)
 
 
@@ -67,8 +80,8 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[pla
     waiting = [(top, True)]
     while waiting:
         node, is_read_whole = waiting.pop()
-        if is_read_whole or isinstance(node, plan.Aggregation):
-            part = list(_part(node))
+        if is_read_whole or isinstance(node, plan.Aggregation | plan.Sort):
+            part = [node, *_part(node.input)] if _sorts_vectors(node) else list(_part(node))
             scans = [scan for each in part if (scan := _large_scan(each)) is not None] or _fetching(node)
             has_work = not all(isinstance(each, _WITHOUT_WORK) for each in part) or all(map(_uses_few_columns, scans))
             if scans and has_work and not outer_columns(node) and not is_volatile_plan(node):
@@ -77,6 +90,11 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[pla
                 waiting += [(below, True) for below in others if below is not scans[0]]
                 continue
         waiting += zip(inputs(node), are_read_whole(node, is_read_whole), strict=False)
+
+
+def _sorts_vectors(node: plan.QueryNode) -> TypeGuard[plan.Sort]:
+    """A sort can be the top of a part. But the first few of many different texts are found faster among rows."""
+    return isinstance(node, plan.Sort) and (node.first is None or node.keys[0].value.type.base in _SORTED_AS_NUMBERS)
 
 
 def _fetching(node: plan.QueryNode) -> list[plan.Scan]:

@@ -222,7 +222,7 @@ def _call(call: Call) -> Evaluate:
 
 def _by_kernel(call: Call, kernel: Kernel, otherwise: Evaluate) -> Evaluate:
     operands = list(map(_operand, call.arguments))
-    kinds = [kind for type_ in call.function.parameters if (kind := kind_of(type_)) is not None]
+    kinds = [kind for type_ in call.function.parameters_for(len(operands)) if (kind := kind_of(type_)) is not None]
 
     def run(batch: Batch, context: ExecutionContext) -> Vector:
         pause_if_due()

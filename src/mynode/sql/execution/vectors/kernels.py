@@ -24,6 +24,7 @@ from mynode.sql.execution.vectors.columns import (
     Numbers,
     Objects,
     Vector,
+    concatenated,
     kind_of,
     nulls_of,
 )
@@ -80,6 +81,20 @@ def _unless_equal(left: Numbers, right: Numbers) -> Numbers | None:
     return None if equal is None else left.with_nulls(equal.data & ~equal.are_null())
 
 
+def _chosen(is_better: Callable[[Any, Any], Any], best: Numbers, *others: Numbers) -> Numbers | None:
+    """`greatest` or `least`, which ignore NULLs. Of equal values, the first one is the result."""
+    for other in others:
+        if (wins := _compared(is_better, other, best)) is None:
+            return None
+        rows, both = np.arange(len(wins)), concatenated([best, other])
+        are_better = best.are_null() | (wins.data & ~other.are_null())
+        found = both.take(np.where(are_better, len(best) + rows % len(other), rows % len(best)))
+        if not isinstance(found, Numbers):
+            return None
+        best = found
+    return best
+
+
 def shortened(vector: Vector, other: Vector) -> Vector:
     """An operand that compares with `other` as `vector` does, but has a simpler form if it is a single value.
 
@@ -108,6 +123,8 @@ def _as_integers(number: Numbers) -> Numbers | None:
 _KERNELS: Final[dict[tuple[object, ...], Kernel]] = {
     **{(name, k, k, Kind.BOOLEAN): partial(_compared, each) for name, each in COMPARISONS.items() for k in Kind},
     **{("nullif", k, k, k): _unless_equal for k in Kind},
+    **{("greatest", k, k): partial(_chosen, operator.gt) for k in Kind},
+    **{("least", k, k): partial(_chosen, operator.lt) for k in Kind},
     **{(name, k, k, k): each for name, each in arithmetic.OF_TWO.items() for k in (_INTEGER, _NUMERIC)},
     **{(name, k, k): each for name, each in arithmetic.OF_ONE.items() for k in (_INTEGER, _NUMERIC)},
     ("/", _INTEGER, _INTEGER, _INTEGER): arithmetic.whole_quotient,

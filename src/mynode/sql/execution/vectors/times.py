@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from datetime import UTC, date, timedelta, tzinfo
+from datetime import UTC, date, datetime, timedelta, tzinfo
+from functools import partial
 from typing import Any, Final, TypeAlias
 
 import numpy as np
@@ -26,13 +27,15 @@ from mynode.sql.execution.vectors.columns import (
 )
 from mynode.sql.execution.vectors.keys import grouped
 from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.date_arithmetic import plus
 from mynode.sql.functions.dates import DATE_PARTS
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, columns_in
 from mynode.values.datetimes import MICROSECOND, from_microseconds, microseconds_of
 from mynode.values.infinite_times import Infinite
+from mynode.values.intervals import Interval
 from mynode.values.time_units import unit_named
-from mynode.values.time_zones import session_zone, to_local, zone_named
+from mynode.values.time_zones import session_zone, to_local, to_moment, zone_named
 from mynode.values.types import DATE, INTERVAL, NUMERIC, TEXT, TIMESTAMP, TIMESTAMPTZ
 
 Others: TypeAlias = Sequence[Any]
@@ -50,14 +53,15 @@ _TEMPLATE: Final = re.compile(
 """Templates of `to_char` that show no minutes."""
 _LEAST_ROWS_PER_DAY: Final = 4
 _TO_DATE: Final = f"{CAST_SYMBOL}{DATE}"
+_TO_TIMES: Final = (f"{CAST_SYMBOL}{TIMESTAMP}", f"{CAST_SYMBOL}{TIMESTAMPTZ}")
 _EXTRACTING: Final = ("extract", "date_part")
-_NAMES: Final = (*_EXTRACTING, "date_trunc", "date_bin", "to_char", "timezone", "+", "-", _TO_DATE)
+_NAMES: Final = (*_EXTRACTING, "date_trunc", "date_bin", "to_char", "timezone", "+", "-", _TO_DATE, *_TO_TIMES)
 
 
 def time_argument(call: Call) -> int | None:
     """For a call that this module may compute: the ordinal of the time, which is its only argument that varies."""
     function = call.function
-    if function.name not in _NAMES or function.routine:
+    if function.name not in _NAMES or function.routine or function.parameters == (function.result,):
         return None
     types = (TIMESTAMP, TIMESTAMPTZ, INTERVAL) if function.name in _EXTRACTING else (TIMESTAMP, TIMESTAMPTZ)
     varying = [at for at, argument in enumerate(call.arguments) if columns_in(argument)]
@@ -70,10 +74,12 @@ def periods(function: Function, times: Numbers, others: Others) -> tuple[Ordinal
     if times.kind is Kind.INTERVAL:
         return None
     zone = zone_named(others[1]) if function.name == "date_trunc" and others[1:] else session_zone()
-    if (length := _length(function, others)) is None or (offsets := _offsets(times, zone)) is None:
+    if (length := _length(function, others)) is None or not _are_safe(times.wide):
         return None
-    numbers = Numbers(Kind.INTEGER, (times.wide + offsets) // length, times.nulls)
-    return grouped([numbers, Numbers(Kind.INTEGER, offsets // 1_000_000)], len(times))
+    if (local := _local(times.wide, UTC if times.kind is Kind.TIMESTAMP else zone)) is None:
+        return None
+    offsets = Numbers(Kind.INTEGER, (local - times.wide) // 1_000_000)
+    return grouped([Numbers(Kind.INTEGER, local // length, times.nulls), offsets], len(times))
 
 
 def _length(function: Function, others: Others) -> int | None:
@@ -84,27 +90,32 @@ def _length(function: Function, others: Others) -> int | None:
     return _DAY if function.name == _TO_DATE else None
 
 
-def _offsets(times: Numbers, zone: tzinfo) -> Array | None:
-    """The µs by which each local time is ahead. No zone changes twice on one day."""
-    if not _are_safe(times.wide):
-        return None
-    if zone is UTC or times.kind is Kind.TIMESTAMP:
-        return np.zeros(len(times), np.int64)
+def _local(times: Array, zone: tzinfo) -> Array | None:
+    return times if zone is UTC else _converted(times, lambda time: to_local(time.replace(tzinfo=UTC), zone))
 
-    def at(moments: Array) -> Array:
-        local = (to_local(from_microseconds(each, aware=True), zone) for each in with_pauses(moments.tolist()))
-        found: Array = np.fromiter(map(microseconds_of, local), np.int64, len(moments)) - moments
+
+def _moments(times: Array, zone: tzinfo) -> Array | None:
+    return times if zone is UTC else _converted(times, lambda time: to_moment(time, zone))
+
+
+def _converted(times: Array, convert: Callable[[datetime], datetime]) -> Array | None:
+    """For a function whose distance from its argument changes at most once on a day, as a zone's offset does."""
+
+    def distances(times: Array) -> Array:
+        results = (convert(from_microseconds(each, aware=False)) for each in with_pauses(times.tolist()))
+        found: Array = np.fromiter(map(microseconds_of, results), np.int64, len(times)) - times
         return found
 
-    days = times.wide // _DAY
+    days = times // _DAY
     groups, firsts = grouped([Numbers(Kind.INTEGER, days)], len(days))
-    if _LEAST_ROWS_PER_DAY * len(firsts) > len(days):
+    if _LEAST_ROWS_PER_DAY * len(firsts) > len(days) or not _are_safe(times):
         return None
     starts = days.take(firsts) * _DAY
-    early = at(starts)
-    offsets, changing = early.take(groups), np.flatnonzero((early != at(starts + _DAY)).take(groups))
-    offsets[changing] = at(times.wide.take(changing))
-    return offsets
+    early = distances(starts)
+    by, changing = early.take(groups), np.flatnonzero((early != distances(starts + _DAY - 1)).take(groups))
+    by[changing] = distances(times.take(changing))
+    found: Array = times + by
+    return found
 
 
 def _are_safe(times: Array) -> bool:
@@ -158,33 +169,48 @@ def moved(function: Function, times: Numbers, others: Others) -> Numbers | None:
     """The results of a function that adds something to each time; None if this is none, or it cannot be sure."""
     types = tuple(TIMESTAMP if each is TIMESTAMPTZ else each for each in function.parameters)
     move = _MOVES.get((function.name, types))
-    by = None if move is None or not _are_safe(times.wide) else move(times, *others)
-    if by is None or not _are_safe(data := times.wide + by):
+    data = None if move is None or not _are_safe(times.wide) else move(times, *others)
+    if data is None or not _are_safe(data):
         return None
     return Numbers.of(Kind.TIMESTAMP if function.result is TIMESTAMP else Kind.TIMESTAMPTZ, data, times.nulls)
 
 
-def _length_of(times: Numbers, interval: Any, sign: int = 1) -> int | None:
-    months, days, microseconds = interval.parts
-    is_even = not months and (not days or times.kind is Kind.TIMESTAMP or session_zone() is UTC)
-    return sign * int(days * _DAY + microseconds) if is_even and abs(days) + abs(microseconds) // _DAY < 10**6 else None
+def _plus(times: Numbers, interval: Any, sign: int = 1) -> Array | None:
+    """The steps of `date_arithmetic.plus`."""
+    months, days, microseconds = (sign * part for part in interval.parts)
+    if abs(days) + abs(microseconds) // _DAY >= 10**6:
+        return None
+    zone, data = UTC if times.kind is Kind.TIMESTAMP else session_zone(), times.wide
+    moves: list[tuple[int, Callable[[Array], Array | None]]] = [
+        (months, partial(_converted, convert=lambda time: plus(time, Interval(months)))),
+        (days, lambda local: local + days * _DAY),
+    ]
+    for count, move in moves:
+        for step in (partial(_local, zone=zone), move, partial(_moments, zone=zone)) if count else ():
+            if (found := step(data)) is None or not _are_safe(found):
+                return None
+            data = found
+    later: Array = data + microseconds
+    return later
 
 
 def _to_bin(times: Numbers, stride: Any, origin: Any) -> Array | None:
     if stride.parts[0] or not timedelta() < stride < timedelta(10**6) or isinstance(origin, Infinite):
         return None
     length = timedelta(stride.days, stride.seconds, stride.microseconds) // MICROSECOND
-    back: Array = (times.wide - microseconds_of(origin)) % length
-    return -back
+    starts: Array = times.wide - (times.wide - microseconds_of(origin)) % length
+    return starts
 
 
-def _to_zone(times: Numbers, name: str) -> Array | None:
-    return _offsets(times, zone_named(name)) if times.kind is Kind.TIMESTAMPTZ else None
+def _in_zone(times: Numbers, name: str | None = None) -> Array | None:
+    zone = session_zone() if name is None else zone_named(name)
+    return (_local if times.kind is Kind.TIMESTAMPTZ else _moments)(times.wide, zone)
 
 
-_MOVES: Final[dict[object, Callable[..., Array | int | None]]] = {
-    ("+", (TIMESTAMP, INTERVAL)): _length_of,
-    ("-", (TIMESTAMP, INTERVAL)): lambda times, interval: _length_of(times, interval, -1),
+_MOVES: Final[dict[object, Callable[..., Array | None]]] = {
+    ("+", (TIMESTAMP, INTERVAL)): _plus,
+    ("-", (TIMESTAMP, INTERVAL)): partial(_plus, sign=-1),
     ("date_bin", (INTERVAL, TIMESTAMP, TIMESTAMP)): _to_bin,
-    ("timezone", (TEXT, TIMESTAMP)): _to_zone,
+    ("timezone", (TEXT, TIMESTAMP)): _in_zone,
+    **{(name, (TIMESTAMP,)): _in_zone for name in _TO_TIMES},
 }
