@@ -85,7 +85,7 @@ QUERIES = (
     "SELECT a, sum(b) FROM (SELECT k, price, s FROM t UNION ALL SELECT last, odd, flag FROM t"
     " UNION ALL SELECT NULL, 1.5, '') u (a, b, c) GROUP BY a",
     "SELECT flag FROM t UNION SELECT s FROM t",
-    "SELECT flag, sum(f), avg(f::real), stddev(f), corr(f, k), var_pop(odd), count(k), max(s) FROM t GROUP BY flag",
+    "SELECT flag, sum(f), avg(f::real), stddev(f), var_pop(odd), count(k), max(s) FROM t GROUP BY flag",
     "SELECT k % 3, array_agg(price * 2), sum(100 / k) FILTER (WHERE k <> 0) FROM t GROUP BY 1 ORDER BY 1",
     "SELECT a.id, b.id, b.s FROM t a JOIN t b ON a.k > b.k + 37 AND a.price < b.free",
     "SELECT g, t.id FROM generate_series(-9, 40, 7) g LEFT JOIN t ON added >= g AND added < g + 7 AND b",

@@ -26,7 +26,6 @@ from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
     Kind,
-    Mask,
     Numbers,
     Objects,
     Ordinals,
@@ -38,7 +37,7 @@ from mynode.sql.execution.vectors.columns import (
 )
 from mynode.sql.execution.vectors.expressions import Evaluate, Test
 from mynode.sql.execution.vectors.keys import grouped
-from mynode.sql.execution.vectors.partials import Partial, finished, pairs_of, partials_of
+from mynode.sql.execution.vectors.partials import Partial, finished, partials_of
 from mynode.sql.execution.vectors.spilling import NUMBER, Held, merged, numbered, read, spread, without_numbers
 from mynode.sql.functions.function import Aggregate
 from mynode.values.types import SqlType
@@ -53,7 +52,6 @@ class Call(Frozen):
     argument: Evaluate | None
     filter: Test | None
     column: int
-    second: Evaluate | None = None
 
 
 # --- the operator -----------------------------------------------------------------------------------------------------
@@ -160,15 +158,8 @@ def _values(call: Call, batch: Batch, context: ExecutionContext) -> Vector:
     mask = None if call.filter is None else call.filter(batch, context)
     if call.argument is None:
         return Numbers(Kind.BOOLEAN, np.ones(len(batch), bool), None if mask is None else ~mask, 1)
-    values = _only_for(mask, call.argument, batch, context)
-    if call.second is None:
-        return values
-    return pairs_of(values, _only_for(~values.are_null(), call.second, batch, context))
-
-
-def _only_for(mask: Mask | None, value: Evaluate, batch: Batch, context: ExecutionContext) -> Vector:
     if mask is None:
-        return value(batch, context)
+        return call.argument(batch, context)
     if not mask.any():
         return only_nulls(len(batch))
-    return value(batch.where(mask), context).take(np.cumsum(mask) - 1).with_nulls(~mask)
+    return call.argument(batch.where(mask), context).take(np.cumsum(mask) - 1).with_nulls(~mask)

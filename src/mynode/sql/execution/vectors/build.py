@@ -315,8 +315,8 @@ class _Builder:
 
 
 def _call(call: AggregateCall, result: PlanColumn) -> Call:
-    argument, second = (None if each is None else evaluator(each) for each in (call.argument, call.second))
-    return Call(call.aggregate, argument, None if call.filter is None else tester(call.filter), result.id, second)
+    argument = None if call.argument is None else evaluator(call.argument)
+    return Call(call.aggregate, argument, None if call.filter is None else tester(call.filter), result.id)
 
 
 def _later(source: Vectors, context: ExecutionContext) -> Iterator[Batch]:

@@ -33,7 +33,7 @@ from mynode.sql.optimizer.barriers import computes_keys
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Expression, columns_of
-from mynode.sql.plan.parts import are_read_whole, inputs, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import are_read_whole, expressions, inputs, is_volatile_plan, nodes, outer_columns
 from mynode.values.types import (
     BOOLEAN,
     DATE,
@@ -69,8 +69,8 @@ _ROW_US: Final = 0.5
 _FEW_LOOKUPS: Final = 32
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply)
-_SORTED_AS_NUMBERS: Final = (*INTEGERS, NUMERIC, REAL, FLOAT, BOOLEAN, DATE, TIMESTAMP, TIMESTAMPTZ, INTERVAL)
-_AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if not each.keeps_values)
+_NUMBERS: Final = (*INTEGERS, NUMERIC, REAL, FLOAT, BOOLEAN, DATE, TIMESTAMP, TIMESTAMPTZ, INTERVAL)
+_AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.second is None)
 
 
 def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[plan.Scan]]]:
@@ -94,7 +94,7 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[pla
 
 def _sorts_vectors(node: plan.QueryNode) -> TypeGuard[plan.Sort]:
     """A sort can be the top of a part. But the first few of many different texts are found faster among rows."""
-    return isinstance(node, plan.Sort) and (node.first is None or node.keys[0].value.type.base in _SORTED_AS_NUMBERS)
+    return isinstance(node, plan.Sort) and (node.first is None or node.keys[0].value.type.base in _NUMBERS)
 
 
 def _fetching(node: plan.QueryNode) -> list[plan.Scan]:
@@ -310,7 +310,9 @@ def has_vector_form(node: plan.QueryNode) -> bool:
         case plan.Distinct():
             return bool(node.columns)
         case plan.Join():
-            return node.kind is not plan.JoinKind.FULL
+            # Without keys, each pair is tested, which is faster than for rows only if the columns have numbers.
+            is_fast = bool(node.keys) or all(each.type.base in _NUMBERS for each in columns_of(expressions(node)))
+            return node.kind is not plan.JoinKind.FULL and is_fast
         case plan.LookupJoin():
             return lookup_of(node) is not None
         case plan.SetOperation():
@@ -331,8 +333,7 @@ def _has_one_distinct(calls: tuple[AggregateCall, ...]) -> bool:
     """Whether no call has DISTINCT, or all have it for the same values."""
     if not any(call.distinct for call in calls):
         return True
-    first = calls[0].argument
-    return all(call.distinct and not (call.filter or call.second) and call.argument == first for call in calls)
+    return all(call.distinct and call.filter is None and call.argument == calls[0].argument for call in calls)
 
 
 class Lookup(Frozen):

@@ -182,7 +182,7 @@ def _value(expression: Expression) -> Evaluate:
             return _of_documents(expression, member)
         case Call() | InList() | IsDistinct():
             top, operands = _over_operands(expression)
-            compute = _call(top) if isinstance(top, Call) else _by_python(top)
+            compute = _call(top) if isinstance(top, Call) else _compared(top)
             return lambda batch, context: compute(operands(batch, context), context)
         case Case():
             return _case(expression)
@@ -218,6 +218,15 @@ def _call(call: Call) -> Evaluate:
     """A function of columns and constants."""
     otherwise = _by_python(call) if (ordinal := times.time_argument(call)) is None else _of_times(call, ordinal)
     return otherwise if (kernel := kernel_of(call.function)) is None else _by_kernel(call, kernel, otherwise)
+
+
+def _compared(comparison: Expression) -> Evaluate:
+    """IN or IS DISTINCT FROM, of columns and constants."""
+    if not isinstance(comparison, IsDistinct) or kernel_of(comparison.equal) is None:
+        return _by_python(comparison)
+    left, right = comparison.left, comparison.right
+    are_equal = IsTruth(Call(comparison.equal, (left, right)), True)
+    return _value(IsTruth(Or((are_equal, And((IsNull(left), IsNull(right))))), False))
 
 
 def _by_kernel(call: Call, kernel: Kernel, otherwise: Evaluate) -> Evaluate:

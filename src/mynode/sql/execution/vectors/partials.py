@@ -57,7 +57,7 @@ class _State(NamedTuple):
 
 
 def partials_of(aggregate: Aggregate) -> tuple[Partial, ...]:
-    """The partial results that an aggregate needs. It must not keep its values."""
+    """The partial results that an aggregate needs. It must have one argument, and must not keep its values."""
     if aggregate.name == "count":
         return (_COUNT,)
     if aggregate.name in ("min", "max"):
@@ -96,12 +96,6 @@ def finished(aggregate: Aggregate, partials: Sequence[Vector]) -> Vector:
     if isinstance(first, Numbers) and aggregate.parameter is not REAL:
         return first if aggregate.result is BIGINT else replace(first, kind=Kind.NUMERIC)
     return vector_of(list(map(finish, with_pauses(as_objects(first).to_list()))), aggregate.result)
-
-
-def pairs_of(first: Vector, second: Vector) -> Vector:
-    """The values for an aggregate with two arguments. The second is NULL wherever the first is."""
-    pairs = zip(as_objects(first).to_list(), as_objects(second).to_list(), strict=True)
-    return Objects.of(list(pairs)).with_nulls(second.are_null())
 
 
 # --- by numpy ---------------------------------------------------------------------------------------------------------
