@@ -16,7 +16,7 @@ from mynode.base.invariant import invariant
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
-from mynode.relation.schema import Index, KeyColumn, Table
+from mynode.relation.schema import EXPRESSION, Index, KeyColumn, Table
 from mynode.values.key_codec import (
     INTEGER_OFFSET,
     INTEGER_TAG,
@@ -33,6 +33,8 @@ KeyEncoder: TypeAlias = Callable[[Sequence[Value]], bytes]
 
 KeyLimits: TypeAlias = tuple[bytes, bytes]
 """low <= key < high"""
+
+ADDRESS: Final = KeyColumn(EXPRESSION, expression="ctid")
 
 _ONE_INTEGER_KEY: Final = Struct(">5sBQ")
 _FIRST: Final = b"\x01"
@@ -142,6 +144,11 @@ def primary_path(table: Table) -> AccessPath | None:
         return None
     columns = tuple(map(KeyColumn, primary_key.columns))
     return AccessPath(primary_key.name, table.id, None, columns, True, row_prefix(table.id))
+
+
+def address_path(table: Table) -> AccessPath:
+    """The rows by their `ctid`. It can only find single rows."""
+    return AccessPath("ctid", table.id, None, (ADDRESS,), True, row_prefix(table.id))
 
 
 def access_paths(table: Table) -> tuple[AccessPath, ...]:

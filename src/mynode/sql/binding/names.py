@@ -43,9 +43,8 @@ from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import current_additions, use_additions
 from mynode.sql.plan.result import Notice
-from mynode.sql.syntax import ast
+from mynode.sql.syntax import ast, other_databases
 from mynode.sql.syntax.keywords import quoted
-from mynode.sql.syntax.other_databases import hint_for_type
 from mynode.values.types import (
     EXTENSION_TYPES,
     INTEGER,
@@ -375,7 +374,7 @@ def undefined_type(name: str, position: int) -> UndefinedTypeError:
             f'type "{name}" does not exist', position=position, hint=f"Run CREATE EXTENSION {name}."
         )
     near = difflib.get_close_matches(name.upper(), sorted(TYPE_NAMES), 1, cutoff=0.7)
-    hint = hint_for_type(name) or (f"Perhaps you meant {near[0]}." if near else None)
+    hint = other_databases.hint_for_type(name) or (f"Perhaps you meant {near[0]}." if near else None)
     return UndefinedTypeError(f'type "{name}" does not exist', position=position, hint=hint)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
@@ -11,10 +12,10 @@ from mynode.base.pausing import pause_if_due
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.transaction import Item, Transaction, runs_of
 from mynode.relation.keys import ABOVE
-from mynode.relation.paths import AccessPath, Bound, KeyLimits
+from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
-from mynode.values.types import Row
+from mynode.values.types import Row, Value
 
 Limits: TypeAlias = Callable[[ExecutionContext], KeyLimits]
 Ranges: TypeAlias = Callable[[ExecutionContext], list[KeyLimits]]
@@ -229,7 +230,9 @@ def row_at(rows: TableRows, path: AccessPath, key: Keys, give: Given) -> RowsOf:
 def _wanted(
     rows: TableRows, path: AccessPath, keys: Keys, width: int, null_ordinals: Sequence[int], give: Given
 ) -> Callable[[ExecutionContext], list[bytes]]:
-    encode = rows.encode_key if path.is_primary else path.encoder()
+    encode: KeyEncoder = rows.encode_key if path.is_primary else path.encoder()
+    if path.columns == (ADDRESS,):
+        encode = partial(_key_at, rows)
     compared = [ordinal for ordinal in range(width) if ordinal not in null_ordinals]
 
     def wanted(context: ExecutionContext) -> list[bytes]:
@@ -240,6 +243,13 @@ def _wanted(
         return found if len(found) <= 1 else sorted(set(found), reverse=give.reverse)
 
     return wanted
+
+
+def _key_at(rows: TableRows, address: Sequence[Value]) -> bytes:
+    """The key in a `ctid`, or else any key of the table. A filter above the scan compares the address again."""
+    digits = str(address[0])[1:].partition(",")[0]
+    key = bytes.fromhex(digits[: len(digits) & -2])
+    return key if rows.low <= key < rows.high else rows.low
 
 
 def _finder(rows: TableRows, path: AccessPath, give: Given) -> Callable[[Transaction, Sequence[bytes]], list[Row]]:

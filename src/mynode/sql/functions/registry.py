@@ -67,8 +67,8 @@ from mynode.sql.functions.strings import STRINGS
 from mynode.sql.functions.system import SYSTEM
 from mynode.sql.functions.times import TIMES
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
+from mynode.sql.syntax import other_databases
 from mynode.sql.syntax.keywords import quoted
-from mynode.sql.syntax.other_databases import hint_for_function
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.compare import has_labels
 from mynode.values.types import (
@@ -423,7 +423,7 @@ def _hint(name: str) -> str:
         return "No function matches the given name and argument types. You might need to add explicit type casts."
     if owners(name):
         return f"Run CREATE EXTENSION {quoted(owners(name)[0] or '')}."
-    elsewhere = hint_for_function(name)
+    elsewhere = other_databases.hint_for_function(name)
     if elsewhere is not None:
         return elsewhere
     near = difflib.get_close_matches(name, [*_FUNCTIONS, *names_of(BUILT_IN), *_AGGREGATE_NAMES, *WINDOW_FUNCTIONS], 1)

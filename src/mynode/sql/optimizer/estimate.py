@@ -25,6 +25,7 @@ from mynode.sql.optimizer.comparisons import equated
 from mynode.sql.optimizer.implied_conditions import implied
 from mynode.sql.optimizer.selectivity import FILTERED, RANGE, KnownColumn, known, known_column, origin, passing_share
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn, columns_in, conjuncts
+from mynode.sql.plan.parts import address_of
 
 PAGE_ROWS: Final = 100
 """The guess for a LIMIT or OFFSET that is known only at run time."""
@@ -328,11 +329,23 @@ def matching_share(condition: Expression, *nodes: plan.QueryNode) -> float:
 def different_values(expression: Expression, *nodes: plan.QueryNode) -> float:
     """The number of distinct values of an expression in the tables below the nodes, before any filter."""
     match expression:
+        case Call() if scan := _with_unique(expression, nodes):
+            return max(1, table_rows(scan))
         case Call(arguments=(operand,)) if known(operand, nodes):  # usually a cast
             return different_values(operand, *nodes)
         case ColumnValue(column):
             return _different_in_column(column, list(nodes))
     return _FEWEST_VALUES
+
+
+def _with_unique(value: Call, tops: Sequence[plan.QueryNode]) -> plan.Scan | None:
+    """The scan, right below these nodes, in which the value is the `ctid` or has a unique index."""
+    for top in tops:
+        if isinstance(scan := top.input if isinstance(top, plan.Filter) else top, plan.Scan):
+            unique = (each.keys for each in scan.computed if each.path.is_unique and not each.conditions)
+            if (value,) in (address_of(scan), *unique):
+                return scan
+    return None
 
 
 def _different_in_column(column: PlanColumn, waiting: list[plan.QueryNode]) -> float:

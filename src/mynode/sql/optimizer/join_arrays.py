@@ -18,13 +18,14 @@ from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_function, resolve_operator
 from mynode.sql.optimizer.rewriting import new_column
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, conjunction, conjuncts, is_fixed, is_volatile
+from mynode.sql.plan.parts import computed_keys
 
 
 def join_arrays(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Filter) or not isinstance(node.input, plan.Scan):
         return node
     conditions = conjuncts(node.condition)
-    found = next((condition for condition in conditions if _is_membership(condition)), None)
+    found = next((condition for condition in conditions if _is_membership(condition, node.input)), None)
     if not isinstance(found, Call):
         return node
     rest = conjunction(tuple(condition for condition in conditions if condition is not found))
@@ -37,8 +38,9 @@ def join_arrays(node: plan.QueryNode) -> plan.QueryNode:
     return plan.Join(plan.JoinKind.SEMI, rows, elements, Call(equal, (value, ColumnValue(element))))
 
 
-def _is_membership(condition: Expression) -> bool:
+def _is_membership(condition: Expression, scan: plan.Scan) -> bool:
     match condition:
-        case Call(function, (ColumnValue(), array)) if function.name == "= ANY":
-            return is_fixed(array) and not is_volatile(array)
+        case Call(function, (value, array)) if function.name == "= ANY":
+            is_key = isinstance(value, ColumnValue) or value in computed_keys(scan)
+            return is_key and is_fixed(array) and not is_volatile(array)
     return False

@@ -28,7 +28,7 @@ from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.optimizer.use_index import first_columns
 from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, substitute
-from mynode.sql.plan.parts import nodes, outer_columns
+from mynode.sql.plan.parts import computed_keys, nodes, outer_columns
 
 _FEW: Final = 0.1
 """The right side counts as small if it has at most this share of the left side's rows."""
@@ -50,7 +50,7 @@ def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
-    """Whether the right side has few rows, and an index of a table on the left side begins with a compared column."""
+    """Whether the right side has few rows, and an index of a table on the left side begins with a compared value."""
     read = node.left.input if isinstance(node.left, plan.Filter) else node.left
     if isinstance(read, plan.Scan) and _next_in_key(read) in keys:  # It may read far more rows than estimated.
         return estimated_rows(node.right) <= _FEW * table_rows(read)
@@ -59,7 +59,7 @@ def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
     copied = filter(None, (origin(key, (node.left,)) for key in keys))
     keys = keys | {ColumnValue(scan.table_columns[ordinal]) for scan, ordinal in copied}
     scans = (below for below in nodes(node.left) if isinstance(below, plan.Scan))
-    return any(ColumnValue(column) in keys for scan in scans for column in first_columns(scan))
+    return any(not keys.isdisjoint((*map(ColumnValue, first_columns(scan)), *computed_keys(scan))) for scan in scans)
 
 
 def _next_in_key(scan: plan.Scan) -> Expression | None:

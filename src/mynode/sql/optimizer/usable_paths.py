@@ -14,7 +14,7 @@ from dataclasses import replace
 from itertools import chain
 
 from mynode.base.frozen import Frozen
-from mynode.relation.paths import AccessPath, access_paths, path_of, primary_path
+from mynode.relation.paths import ADDRESS, AccessPath, access_paths, path_of, primary_path
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index
 from mynode.sql.optimizer.fold_constants import folded
@@ -32,7 +32,7 @@ from mynode.sql.plan.expressions import (
     walk,
 )
 from mynode.sql.plan.implication import all_imply, implies
-from mynode.sql.plan.parts import expressions
+from mynode.sql.plan.parts import address_of, expressions
 from mynode.values.types import BOOLEAN
 
 
@@ -78,6 +78,8 @@ def keys_of(scan: plan.Scan, path: AccessPath) -> tuple[Expression, ...]:
 
 
 def _columns(scan: plan.Scan, path: AccessPath) -> tuple[Expression, ...]:
+    if path.columns == (ADDRESS,):
+        return address_of(scan)
     return tuple(ColumnValue(scan.table_columns[column.ordinal]) for column in path.columns)
 
 

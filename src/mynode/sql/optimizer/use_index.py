@@ -33,7 +33,7 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
-from mynode.relation.paths import AccessPath, access_paths
+from mynode.relation.paths import AccessPath, access_paths, address_path
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.costs import cost_of
@@ -53,6 +53,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_nullable,
 )
+from mynode.sql.plan.parts import address_of
 
 MAX_POINTS: Final = 10_000
 """Conditions that would make more points than this stay in the filter."""
@@ -99,6 +100,8 @@ def uses(scan: plan.Scan, conditions: Sequence[Expression]) -> list[Use]:
     """All ways to read only a part of the table for these conditions."""
     paths = list(usable_paths(scan, conditions))
     found = [use for path in paths for use in _uses(scan, path, conditions)]
+    if scan.key and (points := _points(address_of(scan), list(comparisons(conditions)))[0]):
+        found.append(Use(replace(scan, path=address_path(scan.table), access=points, settled=())))
     if scan.table.partitioning is None and not any(map(_is_obvious, found)):
         named = columns_of(conditions)
         for path in paths:

@@ -446,7 +446,7 @@ def _scan(scan: plan.Scan) -> _Shown:
     facts = {"Node Type": kind, "Scan Direction": direction, "Index Name": path.name, **facts}
     names = next((list(map(describe, computed.keys)) for computed in scan.computed if computed.path == path), None)
     if names is None:
-        names = [table.columns[column.ordinal].name for column in path.columns]
+        names = [column.expression or table.columns[column.ordinal].name for column in path.columns]
     match scan.access:
         case plan.FullScan():
             return _Shown(title, facts=facts)

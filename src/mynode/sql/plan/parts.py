@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import assert_never
 
 from mynode.sql import plan
+from mynode.sql.functions.records import ROW_ADDRESS
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -142,6 +143,16 @@ def partition_columns(node: plan.Windowed | plan.FirstOfEach) -> set[PlanColumn]
     """A condition on these columns keeps or rejects whole partitions, so it can as well be tested below the node."""
     keys = node.calls[0].window.partition if isinstance(node, plan.Windowed) else node.keys
     return {key.column for key in keys if isinstance(key, ColumnValue)}
+
+
+def address_of(scan: plan.Scan) -> tuple[Expression, ...]:
+    """The `ctid` of the scan's rows, if it has one by which they can be found."""
+    return (Call(ROW_ADDRESS, (ColumnValue(scan.key),)),) if scan.key and scan.table.partitioning is None else ()
+
+
+def computed_keys(scan: plan.Scan) -> set[Expression]:
+    """The expressions with which a path begins."""
+    return {*address_of(scan), *(each.keys[0] for each in scan.computed if not each.is_inverted)}
 
 
 def looked_up(condition: Expression) -> tuple[tuple[tuple[Expression, Expression], ...], Expression | None]:

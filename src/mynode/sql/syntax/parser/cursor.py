@@ -25,9 +25,8 @@ from mynode.base.sql_errors import (
     StatementTooComplexError,
     UndefinedParameterError,
 )
-from mynode.sql.syntax import ast
+from mynode.sql.syntax import ast, other_databases
 from mynode.sql.syntax.keywords import SYMBOLS, TABLE_OR_COLUMN_NAMES
-from mynode.sql.syntax.other_databases import hint_for_syntax
 from mynode.sql.syntax.tokens import END, IDENTIFIER, Token, tokenize
 from mynode.values.types import TYPE_NAMES
 
@@ -259,7 +258,9 @@ class Cursor:
         """
         token = self.token
         wanted = list(dict.fromkeys((*self._expected, *expected)))
-        known_mistake = hint_for_syntax(_word(self._previous), _word(token), _word(self.following), wanted)
+        known_mistake = other_databases.hint_for_syntax(
+            _word(self._previous), _word(token), _word(self.following), wanted
+        )
         if known_mistake is not None:
             hint = known_mistake
         elif token.symbol == ":":

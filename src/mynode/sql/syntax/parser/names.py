@@ -11,9 +11,8 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
     UndefinedTypeError,
 )
-from mynode.sql.syntax import ast
+from mynode.sql.syntax import ast, other_databases
 from mynode.sql.syntax.keywords import FUNCTION_ONLY, UNRESERVED
-from mynode.sql.syntax.other_databases import hint_for_type
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER
 from mynode.values.intervals import FIELDS
@@ -173,8 +172,10 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
     name = token.text if token.text in ('"char"', '"bit"') else token.value  # Without quotes, they have a length.
     if (name, cursor.symbol) in _SECOND_WORDS:
         name += f" {cursor.advance().value}"
-    if cursor.symbol == "(" and cursor.following.symbol != INTEGER and hint_for_type(name) is not None:
-        raise UndefinedTypeError(f'type "{name}" does not exist', position=token.position, hint=hint_for_type(name))
+    if cursor.symbol == "(" and cursor.following.symbol != INTEGER and other_databases.hint_for_type(name) is not None:
+        raise UndefinedTypeError(
+            f'type "{name}" does not exist', position=token.position, hint=other_databases.hint_for_type(name)
+        )
     arguments = parse_type_arguments(cursor)
     if name == "interval" and not arguments:
         name += parse_interval_fields(cursor)

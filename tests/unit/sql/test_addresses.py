@@ -1,0 +1,34 @@
+"""Rows are found by their ctid without a scan, and only those of the same table."""
+
+import pytest
+
+from mynode.mvcc.transaction import Transaction
+from tests.support.sql_database import SqlDatabase
+
+
+@pytest.fixture(params=["", "PRIMARY KEY"])
+def database(request):
+    database = SqlDatabase()
+    for name in "tu":
+        database.execute(f"CREATE TABLE {name} (id INT {request.param}, n INT UNIQUE)")
+        database.execute(f"INSERT INTO {name} SELECT g, g FROM generate_series(1, 300) g")
+    return database
+
+
+def test_a_batch_is_deleted_without_reading_other_rows(database):
+    transaction = Transaction(database.view)
+    sql = "DELETE FROM t WHERE ctid IN (SELECT ctid FROM t WHERE n < 9 ORDER BY n LIMIT 3) RETURNING id"
+    assert database.run(transaction, sql).rows == [(1,), (2,), (3,)]
+    database.execute("UPDATE t SET n = 1000 WHERE n = 200")
+    assert database.commit(transaction)
+    assert database.rows("SELECT min(id), count(*) FROM t") == [(4, 297)]
+
+
+def test_only_its_own_address_finds_a_row(database):
+    (own,), (foreign,) = (database.rows(f"SELECT ctid FROM {name} WHERE id = 7")[0] for name in "tu")
+    others = (foreign, own.replace(",0", ",1"), own.replace(",", "0,"), own[:11] + ",0)", "(0,1)")
+    listed = ", ".join(f"'{each}'" for each in others)
+    assert "using ctid" in str(database.rows(f"EXPLAIN SELECT id FROM t WHERE ctid IN ({listed})"))
+    assert database.rows(f"SELECT id FROM t WHERE ctid IN ({listed}, NULL)") == []
+    assert database.rows(f"SELECT id FROM t WHERE ctid IN ({listed}, '{own}', '{own}') ORDER BY ctid DESC") == [(7,)]
+    assert database.rows("UPDATE t SET id = 0 WHERE ctid = $1 RETURNING n", (own,)) == [(7,)]
