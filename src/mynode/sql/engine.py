@@ -26,7 +26,7 @@ This file has the same order: first the engine that drives the steps, then each 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import replace
@@ -85,11 +85,11 @@ from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.execution.variants import by_answers, by_values, hedged
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
-from mynode.sql.optimizer.null_parameters import null_tests, with_answers
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
+from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
 from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.optimizer.usable_paths import depends_on_literals
-from mynode.sql.plan.expressions import Expression, PlanColumn
+from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import is_volatile_plan, nodes
 from mynode.sql.plan.result import ColumnInfo, Notice
@@ -550,7 +550,7 @@ def _plan(
         variant = partial(_variant, without_rule, new_builder, tables)
         execute = _with_fallback(builder.statement(node), node, knowledge, partial(variant, bound))
         execute = _by_shares(execute, bound, knowledge, variant)
-        if parameters.count and "null" in parsed.text.lower() and (tests := null_tests(bound)):
+        if parameters.count and (tests := tests_of_parameters(bound, parsed.text)):
             knowledge.is_used = True  # by the variants
             execute = by_answers(execute, tests, partial(_answered, bound, knowledge, variant))
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
@@ -629,7 +629,7 @@ def _by_shares(general: Execute, bound: plan.Plan, knowledge: Knowledge, variant
     return by_values(general, tuple(knowledge.asked), lambda shares: variant(bound, knowledge.assuming(shares)))
 
 
-def _answered(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, answers: Mapping[Expression, bool]) -> Execute:
+def _answered(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, answers: Answers) -> Execute:
     bound, knowledge = with_answers(bound, answers), knowledge.assuming({})
     return _by_shares(variant(bound, knowledge), bound, knowledge, variant)
 

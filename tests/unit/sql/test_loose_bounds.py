@@ -130,6 +130,29 @@ def test_truths_and_rare_values_are_ranges(jobs, condition, count):
     assert "Index Cond" in str(jobs.rows(f"EXPLAIN {sql}"))
 
 
+@pytest.mark.parametrize(
+    ("rest", "for_null"),
+    [
+        ("WHERE CASE WHEN $1 <> 0 THEN id = $1 ELSE true END", 50),
+        ("WHERE $1 = 0 OR (id = $1) = true", 0),
+        ("WHERE id = coalesce(nullif($1, 0), id)", 50),
+        ("WHERE $1 > 0 AND id = $1 OR NOT $1 > 0 AND id > 0", 0),
+        ("WHERE CASE $1::int WHEN 0 THEN true WHEN 7 THEN id = 7 END", 0),
+        ("WHERE CASE WHEN $1 = 0 THEN true ELSE 7 / $1 = 1 AND id = 7 OR 7 / $1 = 2 END", 0),
+    ],
+)
+def test_other_forms_of_optional_conditions(jobs, rest, for_null):
+    sql = f"SELECT count(*) FROM job {rest}"
+    assert [jobs.rows(sql, (value,)) for value in (7, 0, None)] == [[(1,)], [(50,)], [(for_null,)]]
+    assert "job_pkey" in str(jobs.rows(f"EXPLAIN {sql}", (7,)))
+
+
+def test_a_parameter_chooses_the_order(jobs):
+    sql = "SELECT id FROM job ORDER BY CASE WHEN $1 THEN id END DESC, CASE WHEN NOT $1 THEN id END LIMIT 1"
+    assert [jobs.rows(sql, (value,)) for value in (True, False)] == [[(50,)], [(1,)]]
+    assert "Sort" not in str(jobs.rows(f"EXPLAIN {sql}", (True,)))
+
+
 @pytest.mark.parametrize("variants", [1, 16])
 def test_optional_conditions(jobs, monkeypatch, variants):
     monkeypatch.setattr("mynode.sql.execution.variants.PLAN_VARIANTS", variants)

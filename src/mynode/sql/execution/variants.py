@@ -24,6 +24,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.single_flight import SingleFlight
+from mynode.sql.optimizer.optional_conditions import Answers
 from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.knowledge import Knowledge, SearchTest, Test
 from mynode.sql.plan.result import Completion
@@ -71,9 +72,7 @@ def by_values(
     return run
 
 
-def by_answers(
-    general: Execute, tests: Sequence[Expression], planned_for: Callable[[Mapping[Expression, bool]], Execute]
-) -> Execute:
+def by_answers(general: Execute, tests: Sequence[Expression], planned_for: Callable[[Answers], Execute]) -> Execute:
     """Runs the variant for the answers to tests of parameters. Unlike a share, an answer must be exact."""
     compute = Compiler().values(tests)
     variants: dict[Row, Execute] = {}
@@ -84,7 +83,8 @@ def by_answers(
         except SqlError:
             return general(context)
         if answers not in variants and len(variants) < PLAN_VARIANTS:
-            variants[answers] = planned_for(dict(zip(tests, map(bool, answers), strict=True)))
+            truths = (None if each is None else bool(each) for each in answers)
+            variants[answers] = planned_for(dict(zip(tests, truths, strict=True)))
         return variants.get(answers, general)(context)
 
     return run

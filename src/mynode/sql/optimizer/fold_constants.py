@@ -4,6 +4,8 @@
     WHERE a = 1 AND true      becomes  WHERE a = 1
     WHERE a = 1 OR 1 = 1      becomes  no condition
     WHERE a = 1 AND 1 = 2     becomes  a plan without rows, which reads nothing
+    WHERE (a = 1) = true      becomes  WHERE a = 1
+    CASE WHEN true THEN a END becomes  a
     WHERE v::text = 'x'       becomes  WHERE v = 'x'    for a VARCHAR, so that its index can be used
 
 Two kinds of constant expression stay as they are:
@@ -21,13 +23,17 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.rewriting import change_expressions
 from mynode.sql.plan.expressions import (
     And,
     Call,
+    Case,
+    Coalesce,
     ColumnValue,
     Constant,
     Expression,
+    InList,
     IsNull,
     Not,
     Or,
@@ -43,6 +49,9 @@ _LONGEST: Final = 100
 
 def fold_constants(node: plan.QueryNode) -> plan.QueryNode:
     changed = change_expressions(node, folded)
+    if isinstance(changed, plan.Sort) and any(isinstance(key.value, Constant) for key in changed.keys):
+        keys = tuple(key for key in changed.keys if not isinstance(key.value, Constant))
+        return replace(changed, keys=keys) if keys else changed.input
     if not isinstance(changed, plan.Filter):
         return changed
     if changed.condition == Constant(True, BOOLEAN):
@@ -60,6 +69,12 @@ def _fold(expression: Expression) -> Expression | None:
     match expression:
         case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and function.name == _TO_TEXT:
             return ColumnValue(replace(column, type=TEXT)) if function.routine is None else None
+        case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if _is_equality(function):
+            return test
+        case Coalesce((Constant(value) as first, second), type_) if first.type is second.type is type_:
+            return second if value is None else first
+        case Case(None):
+            return _folded_case(expression)
         case Call():
             return _folded_call(expression)
         case IsNull(Constant(value=value)):
@@ -69,6 +84,24 @@ def _fold(expression: Expression) -> Expression | None:
         case And(operands) | Or(operands):
             return _folded_logical(expression, operands)
     return None
+
+
+def _is_equality(function: Function) -> bool:
+    return function.name == "=" and function.routine is None and function.parameters == (BOOLEAN, BOOLEAN)
+
+
+def _folded_case(case: Case) -> Expression | None:
+    """A CASE without the branches that are never taken."""
+    branches, otherwise = [], case.otherwise
+    for condition, result in with_pauses(case.branches):
+        if not isinstance(condition, Constant):
+            branches.append((condition, result))
+        elif condition.value:
+            otherwise = result
+            break
+    if len(branches) == len(case.branches) or otherwise.type is not case.type:
+        return None
+    return replace(case, branches=tuple(branches), otherwise=otherwise) if branches else otherwise
 
 
 def _folded_call(call: Call) -> Expression | None:

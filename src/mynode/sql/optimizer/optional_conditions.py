@@ -1,0 +1,114 @@
+"""Decides the tests of parameters by which one statement has optional conditions, or a choice of orders.
+
+    WHERE ($1 IS NULL OR id = $1) AND CASE WHEN $2 <> '' THEN kind = $2 ELSE true END AND n = coalesce($3, n)
+    ORDER BY CASE $4 WHEN 'name' THEN name END, id
+
+No index serves these. So the statement gets a plan for each combination of answers (`execution.variants`).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Final, TypeAlias
+
+from mynode.base.limits import PORTION
+from mynode.sql import plan
+from mynode.sql.functions.volatility import is_immutable
+from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan
+from mynode.sql.plan.expressions import (
+    And,
+    Call,
+    Case,
+    CaseValue,
+    Coalesce,
+    Constant,
+    Expression,
+    InList,
+    IsDistinct,
+    IsNull,
+    IsTruth,
+    Not,
+    Or,
+    ParameterValue,
+    children,
+    columns_of,
+    conjuncts,
+    rewrite,
+    substitute,
+    walk,
+)
+from mynode.sql.plan.parts import expressions
+from mynode.values.types import BOOLEAN
+
+Answers: TypeAlias = Mapping[Expression, bool | None]
+
+_WORDS: Final = re.compile(r"\b(?:or|case|coalesce)\b", re.IGNORECASE)
+_CHOOSING: Final = (plan.Filter, plan.Join, plan.Sort)
+_SIMPLE: Final = (ParameterValue, Constant, And, Or, Not, IsNull, IsTruth, IsDistinct, InList, Coalesce)
+_MOST_TESTS: Final = 64
+
+
+def tests_of_parameters(node: plan.Plan, text: str) -> tuple[Expression, ...]:
+    """The tests that choose among alternatives in the plan's conditions and sorts. `text` is the statement."""
+    found: dict[Expression, None] = {}
+
+    def note(query: plan.QueryNode) -> plan.QueryNode:
+        for expression in expressions(query) if isinstance(query, _CHOOSING) else ():
+            found.update(dict.fromkeys(_tests_in(rewrite(expression, _as_case))))
+        return query
+
+    if len(text) > PORTION or _WORDS.search(text):
+        rewrite_plan(node, note)
+    return tuple(found)[:_MOST_TESTS]
+
+
+def _tests_in(expression: Expression) -> Iterator[Expression]:
+    for part in walk(expression):
+        if isinstance(part, Case) and part.operand is None:
+            yield from filter(_is_of_parameters, (condition for condition, _ in part.branches))
+        elif isinstance(part, Or):
+            yield from filter(_is_of_parameters, (test for each in part.operands for test in conjuncts(each)))
+
+
+def _is_of_parameters(expression: Expression) -> bool:
+    """Whether it can be computed before the statement runs, and is not a constant."""
+    waiting, has_parameter = [expression], False
+    while waiting:
+        part = waiting.pop()
+        is_call = isinstance(part, Call) and part.function.routine is None and is_immutable(part.function)
+        if not (is_call or isinstance(part, _SIMPLE)):
+            return False
+        has_parameter |= isinstance(part, ParameterValue)
+        waiting += children(part)
+    return has_parameter
+
+
+def _as_case(part: Expression) -> Expression | None:
+    """A choice by a parameter, in the form `CASE WHEN test`."""
+    match part:
+        case Coalesce((first, second)) if _is_of_parameters(first) and columns_of([second]):
+            return Case(None, 0, ((IsNull(first), second),), first, part.type)
+        case Case(operand, id_) if operand is not None and _is_of_parameters(operand):
+
+            def value(each: Expression) -> Expression | None:
+                return operand if isinstance(each, CaseValue) and each.id == id_ else None
+
+            return replace(part, operand=None, branches=tuple((rewrite(a, value), b) for a, b in part.branches))
+    return None
+
+
+def with_answers(node: plan.Plan, answers: Answers) -> plan.Plan:
+    """The plan with constants instead of the tests."""
+
+    def answer(part: Expression) -> Expression | None:
+        is_known = part.type is BOOLEAN and _is_of_parameters(part) and part in answers
+        return Constant(answers[part], BOOLEAN) if is_known else None
+
+    def answered(query: plan.QueryNode) -> plan.QueryNode:
+        if not isinstance(query, _CHOOSING):
+            return query
+        return change_expressions(query, lambda each: substitute(rewrite(each, _as_case), answer))
+
+    return rewrite_plan(node, answered)
