@@ -84,6 +84,7 @@ QUERIES = (
     "SELECT id FROM t WHERE k + 0 > 99 AND k = (SELECT k FROM t)",
     "SELECT a, sum(b) FROM (SELECT k, price, s FROM t UNION ALL SELECT last, odd, flag FROM t"
     " UNION ALL SELECT NULL, 1.5, '') u (a, b, c) GROUP BY a",
+    "SELECT g FROM generate_series(1, 9) g WHERE g = 2 OR EXISTS (SELECT FROM t WHERE last = g * 2900 AND b)",
     "SELECT flag FROM t UNION SELECT s FROM t",
     "SELECT flag, sum(f), avg(f::real), stddev(f), var_pop(odd), count(k), max(s) FROM t GROUP BY flag",
     "SELECT k % 3, array_agg(price * 2), sum(100 / k) FILTER (WHERE k <> 0) FROM t GROUP BY 1 ORDER BY 1",

@@ -89,7 +89,8 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[pla
                 others = (below for each in part for below in _inputs(each) if not has_vector_form(below))
                 waiting += [(below, True) for below in others if below is not scans[0]]
                 continue
-        waiting += zip(inputs(node), are_read_whole(node, is_read_whole), strict=False)
+        is_kept = isinstance(node, plan.Filter) and node.kept  # Even below an EXISTS, it soon reads all rows.
+        waiting += zip(inputs(node), are_read_whole(node, is_read_whole or is_kept), strict=False)
 
 
 def _sorts_vectors(node: plan.QueryNode) -> TypeGuard[plan.Sort]:
