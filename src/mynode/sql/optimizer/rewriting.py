@@ -17,7 +17,8 @@ Rule: TypeAlias = Callable[[plan.QueryNode], plan.QueryNode]
 """Returns a better node for a node whose inputs are already rewritten, or the same node."""
 
 
-_new_ids = count(-1, -1)
+_new_ids = count(-10_000_000, -1)
+"""The operators on vectors use the negative ids above these for their own columns."""
 
 
 def new_column(name: str, type_: SqlType, *, nullable: bool) -> PlanColumn:
