@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import tracemalloc
 from collections import Counter
 from contextvars import copy_context
 from datetime import UTC
@@ -88,6 +89,7 @@ QUERIES = (
     "SELECT flag FROM t UNION SELECT s FROM t",
     "SELECT flag, sum(f), avg(f::real), stddev(f), var_pop(odd), count(k), max(s) FROM t GROUP BY flag",
     "SELECT k % 3, array_agg(price * 2), sum(100 / k) FILTER (WHERE k <> 0) FROM t GROUP BY 1 ORDER BY 1",
+    "SELECT b, array_agg(id + 1), max(coalesce(id, (SELECT k FROM t))) FROM t WHERE id <> 0 GROUP BY b ORDER BY 1",
     "SELECT a.id, b.id, b.s FROM t a JOIN t b ON a.k > b.k + 37 AND a.price < b.free",
     "SELECT g, t.id FROM generate_series(-9, 40, 7) g LEFT JOIN t ON added >= g AND added < g + 7 AND b",
     "SELECT id FROM t a WHERE EXISTS (SELECT FROM t b WHERE b.last > a.last + 9000 * a.k) AND id + 0 < 40",
@@ -428,3 +430,39 @@ def test_small_tables_do_not_load_numpy():
         database.execute("SELECT a, count(*) FROM t JOIN t u USING (a) WHERE a > 1 GROUP BY a")
         sys.exit("numpy" in sys.modules)"""
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0
+
+
+def test_the_first_columns_that_a_process_adds_to_a_plan_are_not_taken_for_keys():
+    program = """if True:
+        from tests.support.sql_database import SqlDatabase
+        database = SqlDatabase()
+        database.execute("CREATE TABLE t (n INT, id INT PRIMARY KEY, s TEXT)")
+        database.execute("INSERT INTO t SELECT g % 700, g, g FROM generate_series(1, 10500) g")
+        database.execute("ANALYZE")
+        print(database.rows("SELECT s FROM t ORDER BY n DESC, id LIMIT 2"))"""
+    assert subprocess.check_output([sys.executable, "-c", program], text=True) == "[('699',), ('1399',)]\n"
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        ("SELECT count(*) FROM t WHERE length(repeat(s, 5000) || id) > 0", 4000),
+        ("SELECT id FROM t ORDER BY id % 7, repeat(s, 5000) LIMIT 1", 1001),
+        ("SELECT length(max(repeat(s, 5000))) + 0 * sum(id::float8) FROM t", 15000),
+        ("SELECT length(max(repeat(s, 5000))) + 0 * corr(id, id) FROM t", 15000),
+    ],
+)
+def test_long_values_are_computed_for_few_rows_at_a_time(monkeypatch, sql, expected):
+    for name in ("_RUN", "_DECODED_ROWS", "BATCH_ROWS"):
+        monkeypatch.setattr(scan, name, 2**16)
+    monkeypatch.setattr("mynode.sql.execution.vectors.expressions._LONG_BYTES", 2**20)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT g id, g::text s FROM generate_series(1, 4000) g")
+    with vectors_everywhere(), spilling(2**21):
+        assert twin(database).rows(sql) == [(expected,)]
+        tracemalloc.start()
+        try:
+            database.rows(sql)
+            assert tracemalloc.get_traced_memory()[1] < 30 * 2**20  # All values together have 75 MB.
+        finally:
+            tracemalloc.stop()

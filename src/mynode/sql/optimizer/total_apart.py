@@ -22,12 +22,16 @@ from mynode.sql.plan.expressions import DEFAULT_FRAME, AggregateCall, Window, Wi
 from mynode.sql.plan.parts import is_volatile_plan, outer_columns
 
 _LEAST_ROWS: Final = 2_000
+_MOST_TOTALS: Final = 2
+"""Each one reads the table again."""
 
 
 def total_apart(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Windowed) or not all(map(_is_total, node.calls)) or not is_plain(node.input):
         return node
-    if estimated_rows(node.input) < _LEAST_ROWS or is_volatile_plan(node) or outer_columns(node):
+    if len(node.calls) > _MOST_TOTALS or estimated_rows(node.input) < _LEAST_ROWS:
+        return node
+    if is_volatile_plan(node) or outer_columns(node):
         return node
     rows = node.input
     for call, result in zip(node.calls, node.results, strict=True):

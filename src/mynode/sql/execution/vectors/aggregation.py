@@ -12,7 +12,7 @@ group of its own. The second step then adds the values to the earlier result one
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from itertools import chain
 from typing import Final
@@ -35,12 +35,21 @@ from mynode.sql.execution.vectors.columns import (
     joined,
     only_nulls,
 )
-from mynode.sql.execution.vectors.expressions import Evaluate, Test
+from mynode.sql.execution.vectors.expressions import Computed, Evaluate, evaluator, may_be_long, tester
 from mynode.sql.execution.vectors.keys import grouped
 from mynode.sql.execution.vectors.partials import Partial, finished, partials_of
-from mynode.sql.execution.vectors.spilling import NUMBER, Held, merged, numbered, read, spread, without_numbers
+from mynode.sql.execution.vectors.spilling import (
+    LOOSE_BYTES,
+    NUMBER,
+    Held,
+    merged,
+    numbered,
+    read,
+    spread,
+    without_numbers,
+)
 from mynode.sql.functions.function import Aggregate
-from mynode.values.types import SqlType
+from mynode.sql.plan.expressions import Expression, columns_of
 
 _FIRST_PARTIAL: Final = -2
 
@@ -49,8 +58,8 @@ class Call(Frozen):
     """An aggregate of a query, whose result has the id `column`. `argument` is None for `count(*)`."""
 
     aggregate: Aggregate
-    argument: Evaluate | None
-    filter: Test | None
+    argument: Expression | None
+    filter: Expression | None
     column: int
 
 
@@ -61,31 +70,32 @@ class Aggregation:
     """One row for each group, in the order of their first rows. Without keys, all rows are one group.
 
     Args:
-        keys: for the id of each key in the result, its type and its value.
-        used: the ids of the input's columns that the keys and the calls use.
+        keys: by their ids in the result.
     """
 
-    def __init__(
-        self, source: Vectors, keys: dict[int, tuple[SqlType, Evaluate]], calls: Sequence[Call], used: Iterable[int]
-    ) -> None:
+    def __init__(self, source: Vectors, keys: Mapping[int, Expression], calls: Sequence[Call]) -> None:
         self._source = source
-        self._keys = {id_: value for id_, (_, value) in keys.items()}
-        self._types = {id_: type_ for id_, (type_, _) in keys.items()}
-        self._used = list(used)
+        self._keys = {id_: key.type for id_, key in keys.items()}
+        arguments = {call.column: call.argument for call in calls if call.argument is not None}
+        self._computed = Computed(
+            {**{id_: evaluator(key) for id_, key in keys.items()}, **{call.column: _values(call) for call in calls}},
+            [id_ for id_, value in {**keys, **arguments}.items() if may_be_long(value)],
+        )
+        filters = [call.filter for call in calls if call.filter is not None]
+        self._used = [column.id for column in columns_of([*keys.values(), *arguments.values(), *filters])]
         self._partials: dict[int, Partial] = {}
         self._calls: list[tuple[Call, list[int]]] = []
         """Each call with the ids of the columns for its partial results."""
         for call in calls:
-            own = {
-                _FIRST_PARTIAL - len(self._partials) - at: each for at, each in enumerate(partials_of(call.aggregate))
-            }
+            first = _FIRST_PARTIAL - len(self._partials)
+            own = {first - at: each for at, each in enumerate(partials_of(call.aggregate))}
             self._partials |= own
             self._calls.append((call, list(own)))
         self._is_in_order = any(each.is_in_order for each in self._partials.values())
 
     def __call__(self, context: ExecutionContext) -> Iterator[Batch]:
         """Run the operator."""
-        partials = (self._reduced(batch, context) for batch in enlarged(self._source(context), self._used))
+        partials = map(self._reduced, self._computed.beside(enlarged(self._source(context), self._used), (), context))
         is_empty = True
         for groups in self._combined(partials, 0, context):
             is_empty = False
@@ -99,13 +109,13 @@ class Aggregation:
             empty = {call.column: call.aggregate.finish(call.aggregate.initial) for call, _ in self._calls}
             yield Batch(1, {id_: Objects.of([value]) for id_, value in empty.items()})
 
-    def _reduced(self, batch: Batch, context: ExecutionContext) -> Batch:
-        keys = {id_: value(batch, context) for id_, value in self._keys.items()}
+    def _reduced(self, batch: Batch) -> Batch:
+        keys = batch.vectors(self._keys)
         groups, firsts = [np.arange(len(batch))] * 2 if self._is_in_order else _groups(list(keys.values()), len(batch))
         vectors = {id_: vector.take(firsts) for id_, vector in keys.items()}
         for call, ids in self._calls:
             pause_if_due()
-            values = _values(call, batch, context)
+            values = batch[call.column]
             for id_ in ids:
                 each = self._partials[id_]
                 is_same = self._is_in_order and each.first is each.again
@@ -125,14 +135,15 @@ class Aggregation:
 
     def _combined(self, partials: Iterator[Batch], depth: int, context: ExecutionContext) -> Iterator[Batch]:
         """One row of partial results for each group."""
-        memory, room = context.memory, 4 * BATCH_ROWS
+        memory, room, room_bytes = context.memory, 4 * BATCH_ROWS, LOOSE_BYTES
         with closing(Held(memory, depth)) as held:
             for batch in partials:
                 held.add(batch)
-                if held.rows > room or len(held.batches) > _MOST_BATCHES or held.must_spill:
+                has_grown = held.rows > room or held.size_bytes > room_bytes or len(held.batches) > _MOST_BATCHES
+                if has_grown or held.must_spill:
                     was_full, before = held.must_spill, held.rows
                     held.add(self._reduced_again(held.close()))
-                    room = max(room, 2 * held.rows)
+                    room, room_bytes = max(room, 2 * held.rows), max(room_bytes, 2 * held.size_bytes)
                     if self._keys and (held.must_spill or (was_full and 2 * held.rows > before)):
                         break
             else:
@@ -141,7 +152,7 @@ class Aggregation:
                     yield held.batches[0]
                 return
             with ExitStack() as stack:
-                spools = spread(numbered(chain(held.close(), partials)), self._types, depth, memory, stack)
+                spools = spread(numbered(chain(held.close(), partials)), self._keys, depth, memory, stack)
                 results = merged((self._combined(read(spool), depth + 1, context) for spool in spools), memory)
                 yield from results if depth else without_numbers(results)
 
@@ -153,13 +164,19 @@ def _groups(keys: Sequence[Vector], length: int) -> tuple[Ordinals, Ordinals]:
     return grouped(keys, length) if keys else (np.zeros(length, np.intp), np.zeros(1, np.intp))
 
 
-def _values(call: Call, batch: Batch, context: ExecutionContext) -> Vector:
+def _values(call: Call) -> Evaluate:
     """The argument for each row; NULL for the rows that the filter rejects, for which it is not computed."""
-    mask = None if call.filter is None else call.filter(batch, context)
-    if call.argument is None:
-        return Numbers(Kind.BOOLEAN, np.ones(len(batch), bool), None if mask is None else ~mask, 1)
-    if mask is None:
-        return call.argument(batch, context)
-    if not mask.any():
-        return only_nulls(len(batch))
-    return call.argument(batch.where(mask), context).take(np.cumsum(mask) - 1).with_nulls(~mask)
+    argument = None if call.argument is None else evaluator(call.argument)
+    test = None if call.filter is None else tester(call.filter)
+
+    def run(batch: Batch, context: ExecutionContext) -> Vector:
+        mask = None if test is None else test(batch, context)
+        if argument is None:
+            return Numbers(Kind.BOOLEAN, np.ones(len(batch), bool), None if mask is None else ~mask, 1)
+        if mask is None:
+            return argument(batch, context)
+        if not mask.any():
+            return only_nulls(len(batch))
+        return argument(batch.where(mask), context).take(np.cumsum(mask) - 1).with_nulls(~mask)
+
+    return run

@@ -29,13 +29,12 @@ from mynode.sql.execution.vectors.columns import (
     Batch,
     Objects,
     Vectors,
-    kind_of,
     portions,
     repeated,
     vector_of,
 )
 from mynode.sql.execution.vectors.export import exported as exported
-from mynode.sql.execution.vectors.expressions import evaluator, tester
+from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
 from mynode.sql.execution.vectors.sorting import Key, Sort
@@ -43,7 +42,6 @@ from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.optimizer.use_index import without_index
 from mynode.sql.plan.expressions import (
-    AggregateCall,
     ColumnValue,
     Expression,
     OuterValue,
@@ -104,7 +102,7 @@ def _sorted(node: plan.Sort, builder: RowBuilder) -> Batches:
 def _sort_key(key: plan.SortKey) -> Key:
     column = PlanColumn(0, "", key.value.type, nullable=True)
     (by_python,) = sort_passes([replace(key, value=ColumnValue(column))], [column])
-    return Key(evaluator(key.value), kind_of(key.value.type), key.descending, key.nulls_first, by_python)
+    return Key(key.value, key.descending, key.nulls_first, by_python)
 
 
 def instead_of_index(node: plan.QueryNode, builder: RowBuilder) -> Instead:
@@ -240,13 +238,8 @@ class _Builder:
 
     def _project(self, node: plan.Project) -> Vectors:
         source = self.input(node.input, columns_of(node.values))
-        values = {column.id: evaluator(value) for column, value in zip(node.columns, node.values, strict=True)}
-
-        def run(context: ExecutionContext) -> Iterator[Batch]:
-            for batch in source(context):
-                yield Batch(len(batch), {id_: value(batch, context) for id_, value in values.items()})
-
-        return run
+        values = Computed.of({column.id: value for column, value in zip(node.columns, node.values, strict=True)})
+        return lambda context: values.beside(_later(source, context), (), context)
 
     def _renamed(self, node: plan.QueryNode, columns: Sequence[PlanColumn], wanted: Set[PlanColumn]) -> Vectors:
         own = {new.id: old for new, old in zip(columns, node.columns, strict=True) if new in wanted}
@@ -268,24 +261,21 @@ class _Builder:
         return run
 
     def _grouped(self, source: plan.QueryNode, keys: dict[PlanColumn, Expression]) -> Vectors:
-        used = columns_of(keys.values())
-        values = {column.id: (key.type, evaluator(key)) for column, key in keys.items()}
-        return Aggregation(self.input(source, used), values, (), _ids(used))
+        rows = self.input(source, columns_of(keys.values()))
+        return Aggregation(rows, {column.id: key for column, key in keys.items()}, ())
 
     def _aggregation(self, node: plan.Aggregation) -> Vectors:
         keys = dict(zip(node.columns, node.keys, strict=False))
         results = list(zip(node.aggregates, node.columns[len(keys) :], strict=True))
         if node.aggregates and node.aggregates[0].distinct and (argument := node.aggregates[0].argument) is not None:
             value = PlanColumn(_DISTINCT_VALUE, "", argument.type, nullable=True)
-            source, used = self._grouped(node.input, {**keys, value: argument}), {*keys, value}
+            source = self._grouped(node.input, {**keys, value: argument})
             keys = {column: ColumnValue(column) for column in keys}
-            calls = [Call(call.aggregate, evaluator(ColumnValue(value)), None, each.id) for call, each in results]
+            calls = [Call(call.aggregate, ColumnValue(value), None, each.id) for call, each in results]
         else:
-            used = columns_of((*node.keys, *node.aggregates))
-            source = self.input(node.input, used)
-            calls = [_call(call, column) for call, column in results]
-        values = {column.id: (key.type, evaluator(key)) for column, key in keys.items()}
-        return Aggregation(source, values, calls, _ids(used))
+            source = self.input(node.input, columns_of((*node.keys, *node.aggregates)))
+            calls = [Call(call.aggregate, call.argument, call.filter, each.id) for call, each in results]
+        return Aggregation(source, {column.id: key for column, key in keys.items()}, calls)
 
     def lookup_join(
         self, node: plan.LookupJoin, wanted: Set[PlanColumn]
@@ -312,11 +302,6 @@ class _Builder:
 
         scan = self._scan(lookup.scan, needed, by_path=False)
         return scanned_or_looked_up(join, scan, lookup, look_up), set(columns)
-
-
-def _call(call: AggregateCall, result: PlanColumn) -> Call:
-    argument = None if call.argument is None else evaluator(call.argument)
-    return Call(call.aggregate, argument, None if call.filter is None else tester(call.filter), result.id)
 
 
 def _later(source: Vectors, context: ExecutionContext) -> Iterator[Batch]:

@@ -157,12 +157,15 @@ def if_many_entries(scan: plan.Scan, ranges: Ranges, by_vectors: Callable[[], In
 
 
 def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[plan.Scan]] | None:
-    """An aggregation without a vector form, such as `array_agg`, over a part that computes its keys and arguments."""
-    arguments = [call.argument for call in node.aggregates if call.argument and call.filter is None]
+    """An aggregation without a vector form, such as `array_agg`, over a part that computes its keys and numbers."""
+    unfiltered = (call.argument for call in node.aggregates if call.filter is None)
+    arguments = [each for each in unfiltered if each is not None and each.type.base in _NUMBERS]
     calculated: list[Expression] = [each for each in (*node.keys, *arguments) if isinstance(each, Call)]
     computed = {each: column_for(each) for each in calculated}
     scans = list(filter(None, map(_large_scan, _part(node.input)))) if computed and not has_vector_form(node) else []
     if not scans or node.more_keys or outer_columns(node) or is_volatile_plan(node) or _is_too_deep(node):
+        return None
+    if any(column.deferred for column in node.input.columns):  # Passing such a value on would raise its error.
         return None
 
     def lifted(value: Expression) -> Expression:

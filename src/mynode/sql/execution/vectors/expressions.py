@@ -18,14 +18,16 @@ no error, that code would have none either. After an error, that code computes t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
+from math import inf
 from typing import Any, Final, TypeAlias, TypeVar
 
 import numpy as np
 
 from mynode.base.invariant import unreachable
+from mynode.base.limits import MIB
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
@@ -78,6 +80,11 @@ T = TypeVar("T")
 
 _MOST_PARTS: Final = 400
 """Larger expressions are left to the code for rows, which can compile them in parts."""
+_FIRST_OPERAND: Final = -2_000_000
+_FIRST_ROWS: Final = 64
+_GROWTH: Final = 8
+_LONG_BYTES: Final = 8 * MIB
+"""About the most memory for the long values of a batch."""
 _ONE_ROW: Final = Batch(1, {})
 
 
@@ -91,6 +98,43 @@ def tester(condition: Expression) -> Test:
     """A function that tells for which rows the condition is TRUE. It raises as `evaluator` does."""
     exact = _truth(_by_row(IsTruth(condition, True)), True)
     return exact if _is_large(condition) else _checked(_test(condition, True), exact)
+
+
+def may_be_long(expression: Expression) -> bool:
+    """Whether its values can need much more memory than the columns from which they are computed."""
+    if isinstance(expression, ColumnValue) or kind_of(expression.type) is not None or not columns_in(expression):
+        return False
+    if (member := documents.member_in(expression)) is not None:
+        return may_be_long(member.document)
+    return not isinstance(expression, Call) or times.time_argument(expression) is None
+
+
+class Computed:
+    """Expressions by the ids of their results. Those that can be long are computed for fewer rows at a time."""
+
+    def __init__(self, values: Mapping[int, Evaluate], long: Iterable[int]) -> None:
+        self._values, self._long = values, list(long)
+
+    @staticmethod
+    def of(expressions: Mapping[int, Expression]) -> Computed:
+        """For plain expressions."""
+        long = [id_ for id_, each in expressions.items() if may_be_long(each)]
+        return Computed({id_: evaluator(each) for id_, each in expressions.items()}, long)
+
+    def beside(self, batches: Iterable[Batch], kept: Iterable[int], context: ExecutionContext) -> Iterator[Batch]:
+        """The rows with the results, and with these of their own columns."""
+        step = _FIRST_ROWS if self._long else inf
+        for batch in batches:
+            start = 0
+            while start < len(batch):
+                end = int(min(start + step, len(batch)))
+                part = batch if end - start == len(batch) else batch.take(np.arange(start, end))
+                results = {id_: value(part, context) for id_, value in self._values.items()}
+                if self._long:
+                    size_bytes = sum([results[id_].size_bytes for id_ in self._long])
+                    step = min(_GROWTH * step, 1 + len(part) * _LONG_BYTES // size_bytes)
+                start = end
+                yield part.beside(results, kept)
 
 
 def _is_large(expression: Expression) -> bool:
@@ -146,17 +190,24 @@ def _by_python(expression: Expression) -> Evaluate:
 
 
 def _over_operands(expression: Expression) -> tuple[Expression, Callable[[Batch, ExecutionContext], Batch]]:
-    """The expression with a column for each operand that varies, and a function that computes these columns."""
-    parts, operands = list(children(expression)), {}
-    for at, part in enumerate(parts):
-        if columns_in(part):
-            operands[at] = _value(part)
-            parts[at] = ColumnValue(PlanColumn(at, "", part.type, nullable=True))
+    """The expression with columns for its operands, and a function that computes these columns.
 
-    def run(batch: Batch, context: ExecutionContext) -> Batch:
-        return Batch(len(batch), {at: operand(batch, context) for at, operand in operands.items()})
+    An operand that can be long, such as `a || b`, stays inside, so that only one of its values exists at a time.
+    """
+    operands: dict[int, Evaluate] = {}
 
-    return with_children(expression, parts), run
+    def lifted(part: Expression) -> Expression:
+        if isinstance(part, ColumnValue) or not columns_in(part):
+            return part
+        if may_be_long(part):
+            return with_children(part, list(map(lifted, children(part)))) if isinstance(part, Call) else part
+        id_ = _FIRST_OPERAND - len(operands)
+        operands[id_] = _value(part)
+        return ColumnValue(PlanColumn(id_, "", part.type, nullable=True))
+
+    top = with_children(expression, list(map(lifted, children(expression))))
+    kept = {column.id for column in columns_in(top)}.difference(operands)
+    return top, lambda batch, context: batch.beside({id_: each(batch, context) for id_, each in operands.items()}, kept)
 
 
 def _is_for_python(expression: Expression) -> bool:

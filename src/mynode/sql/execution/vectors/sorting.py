@@ -23,10 +23,12 @@ from mynode.sql.execution.vectors.columns import (
     as_numbers,
     as_objects,
     joined,
+    kind_of,
 )
-from mynode.sql.execution.vectors.expressions import Evaluate
+from mynode.sql.execution.vectors.expressions import Computed
 from mynode.sql.execution.vectors.keys import grouped
-from mynode.sql.execution.vectors.spilling import Held
+from mynode.sql.execution.vectors.spilling import LOOSE_BYTES, Held
+from mynode.sql.plan.expressions import Expression
 from mynode.values.types import Row
 
 Rows: TypeAlias = Iterator[list[Row]]
@@ -42,18 +44,18 @@ class Key(Frozen):
         by_python: sorts rows whose first column has the key's values, as the key wants them.
     """
 
-    value: Evaluate
-    kind: Kind | None
+    value: Expression
     descending: bool
     nulls_first: bool
     by_python: SortPass
 
     def arrays(self, vector: Vector, context: ExecutionContext) -> list[Array]:
         """Arrays whose ascending order is that of the rows. The first one has the highest priority."""
-        numbers = None if self.kind is None else as_numbers(vector, self.kind)
+        kind = kind_of(self.value.type)
+        numbers = None if kind is None else as_numbers(vector, kind)
         if numbers is None or numbers.is_long:
             return [self._ranks(vector, context)]
-        data = numbers.data if not self.descending else -numbers.data if self.kind is Kind.FLOAT else ~numbers.data
+        data = numbers.data if not self.descending else -numbers.data if kind is Kind.FLOAT else ~numbers.data
         if numbers.nulls is None:
             return [data]
         return [numbers.nulls != self.nulls_first, np.where(numbers.nulls, 0, data)]
@@ -84,21 +86,22 @@ class Sort:
         by_rows: Callable[[Rows, ExecutionContext], Rows],
     ) -> None:
         self._keys = {_FIRST_KEY - ordinal: key for ordinal, key in enumerate(keys)}
+        self._computed = Computed.of({id_: key.value for id_, key in self._keys.items()})
         self._wanted = list(wanted)
         self._as_rows = as_rows
         self._by_rows = by_rows
 
     def run(self, batches: Iterator[Batch], most: int | None, context: ExecutionContext) -> Rows:
         """The sorted rows, or only so many of the first ones."""
+        keyed = self._computed.beside(batches, self._wanted, context)
         with closing(Held(context.memory, 0)) as held:
-            for batch in batches:
-                keys = {id_: key.value(batch, context) for id_, key in self._keys.items()}
-                keyed = batch.beside(keys, self._wanted)
-                held.add((keyed if most is None else self._candidates(keyed, most, context)).compact())
-                if most is not None and held.rows > most + max(most, BATCH_ROWS // 8):
+            for batch in keyed:
+                held.add((batch if most is None else self._candidates(batch, most, context)).compact())
+                is_much = held.rows > BATCH_ROWS // 8 or held.size_bytes > LOOSE_BYTES or held.must_spill
+                if most is not None and is_much and held.rows > 2 * most:
                     held.add(self._sorted(joined(held.close()), most, context).compact())
                 if held.must_spill:
-                    yield from self._by_rows(self._as_rows(chain(_popped(held.close()), batches)), context)
+                    yield from self._by_rows(self._as_rows(chain(_popped(held.close()), keyed)), context)
                     return
             if held.rows:
                 held.batches[:] = [joined(held.batches)]

@@ -11,7 +11,7 @@ from typing import Final
 
 import numpy as np
 
-from mynode.base.limits import KIB
+from mynode.base.limits import KIB, MIB
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.spool import Spool
@@ -23,6 +23,8 @@ NUMBER: Final = -1
 """The id of the column with the row's number."""
 HELD_ROWS: Final = 2**20
 """An operator holds no more rows than this, whatever `work_mem` is, because sorting them takes a tenth of a second."""
+LOOSE_BYTES: Final = 16 * MIB
+"""An operator that can reduce its rows does so when they take more than this."""
 _PARTITIONS: Final = 16, 64
 _PARTITION_BYTES: Final = 512 * KIB
 """The fewest and the most partitions. Each gets this much of `work_mem`. With more, rows are seldom spread twice."""
@@ -41,13 +43,13 @@ class Held:
         self._memory = memory
         self._depth = depth
         self.batches: list[Batch] = []
-        self.rows = self._size_bytes = 0
+        self.rows = self.size_bytes = 0
 
     def add(self, batch: Batch) -> None:
         """Hold a `compact` batch. Raises `QueryMemoryError`."""
         size_bytes = batch.size_bytes + _WORKING_BYTES * len(batch)
         self._memory.take(size_bytes)
-        self._size_bytes += size_bytes
+        self.size_bytes += size_bytes
         self.rows += len(batch)
         self.batches.append(batch)
 
@@ -56,12 +58,12 @@ class Held:
         """Whether the operator holds too much."""
         if self._depth == _DEEPEST or (self._depth and self.rows <= _FEW_ROWS):
             return False
-        return self._memory.must_spill(self._size_bytes if self.rows <= HELD_ROWS else 2**62)
+        return self._memory.must_spill(self.size_bytes if self.rows <= HELD_ROWS else 2**62)
 
     def close(self) -> list[Batch]:
         """Stop counting the batches, and return them."""
-        self._memory.release(self._size_bytes)
-        batches, self.batches, self.rows, self._size_bytes = self.batches, [], 0, 0
+        self._memory.release(self.size_bytes)
+        batches, self.batches, self.rows, self.size_bytes = self.batches, [], 0, 0
         return batches
 
 
