@@ -1,4 +1,4 @@
-"""Sorts vectors. Each key becomes arrays of numbers, and only the rows that are read become Python values."""
+"""Sorts vectors. Each key becomes arrays of integers, and only the rows that are read become Python values."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.sort import SortPass, in_order
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
+    LIMIT,
     Array,
     Batch,
     Kind,
@@ -50,12 +51,16 @@ class Key(Frozen):
     by_python: SortPass
 
     def arrays(self, vector: Vector, context: ExecutionContext) -> list[Array]:
-        """Arrays whose ascending order is that of the rows. The first one has the highest priority."""
+        """Arrays of integers whose ascending order is that of the rows. The first one has the highest priority."""
         kind = kind_of(self.value.type)
         numbers = None if kind is None else as_numbers(vector, kind)
         if numbers is None or numbers.is_long:
             return [self._ranks(vector, context)]
-        data = numbers.data if not self.descending else -numbers.data if kind is Kind.FLOAT else ~numbers.data
+        data = numbers.data
+        if kind is Kind.FLOAT:  # Its bits are in the right order, except for the sign. Adding 0 turns -0 into 0.
+            bits = (data + 0.0).view(np.int64)
+            data = np.where(bits < 0, bits ^ (LIMIT - 1), bits)
+        data = ~data if self.descending else data
         if numbers.nulls is None:
             return [data]
         return [numbers.nulls != self.nulls_first, np.where(numbers.nulls, 0, data)]
@@ -121,10 +126,17 @@ class Sort:
     def _sorted(self, batch: Batch, most: int | None, context: ExecutionContext) -> Batch:
         order: Ordinals = np.arange(len(batch))
         for id_, key in reversed(self._keys.items()):
-            for array in reversed(key.arrays(batch[id_], context)):
+            for digits in chain.from_iterable(map(_digits, reversed(key.arrays(batch[id_], context)))):
                 pause_if_due()
-                order = order.take(np.argsort(array.take(order), kind="stable"))
+                order = order.take(np.argsort(digits.take(order), kind="stable"))
         return batch.take(order[:most])
+
+
+def _digits(array: Array) -> Iterator[Array]:
+    """The integers in parts of 16 bits, the lowest first. numpy sorts these so fast that no pause is needed."""
+    offsets = (array.astype(np.int64) - int(array.min())).view(np.uint64)
+    for shift in range(0, int(offsets.max()).bit_length(), 16):
+        yield (offsets >> shift).astype(np.uint16)
 
 
 def _popped(batches: list[Batch]) -> Iterator[Batch]:
