@@ -6,18 +6,20 @@ becomes
 
     SELECT *, (SELECT count(*) FROM t WHERE a > 1) FROM t WHERE a > 1 ORDER BY id LIMIT 20
 
-The table is read twice. But the total needs few columns, and the page can use an index for its order.
+The table is read twice, which can double the time of a costly filter. But the total needs few columns, and the page can
+use an index for its order.
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.optimizer.copies import copied, is_plain, new_columns, renamed
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.rewriting import column_for
+from mynode.sql.optimizer.rewriting import change_inputs, column_for
 from mynode.sql.plan.expressions import DEFAULT_FRAME, AggregateCall, Window, WindowCall
 from mynode.sql.plan.parts import is_volatile_plan, outer_columns
 
@@ -27,6 +29,13 @@ _MOST_TOTALS: Final = 2
 
 
 def total_apart(node: plan.QueryNode) -> plan.QueryNode:
+    return change_inputs(node, _for_page) if isinstance(node, plan.Limit) and node.limit is not None else node
+
+
+def _for_page(node: plan.QueryNode) -> plan.QueryNode:
+    if isinstance(node, plan.Project | plan.Sort | plan.Apply):
+        below = _for_page(node.input)
+        return node if below is node.input else replace(node, input=below)
     if not isinstance(node, plan.Windowed) or not all(map(_is_total, node.calls)) or not is_plain(node.input):
         return node
     if len(node.calls) > _MOST_TOTALS or estimated_rows(node.input) < _LEAST_ROWS:
