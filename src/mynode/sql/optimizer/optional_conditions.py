@@ -48,6 +48,7 @@ _WORDS: Final = re.compile(r"\b(?:or|case|coalesce)\b", re.IGNORECASE)
 _CHOOSING: Final = (plan.Filter, plan.Join, plan.Sort)
 _SIMPLE: Final = (ParameterValue, Constant, And, Or, Not, IsNull, IsTruth, IsDistinct, InList, Coalesce)
 _MOST_TESTS: Final = 64
+"""A statement with more takes too long to plan again."""
 
 
 def tests_of_parameters(node: plan.Plan, text: str) -> tuple[Expression, ...]:
@@ -61,7 +62,7 @@ def tests_of_parameters(node: plan.Plan, text: str) -> tuple[Expression, ...]:
 
     if len(text) > PORTION or _WORDS.search(text):
         rewrite_plan(node, note)
-    return tuple(found)[:_MOST_TESTS]
+    return tuple(found) if len(found) <= _MOST_TESTS else ()
 
 
 def _tests_in(expression: Expression) -> Iterator[Expression]:
