@@ -16,6 +16,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.vectors import scan
 from mynode.sql.execution.vectors.columns import Batch, Kind, Numbers, Objects
+from mynode.sql.execution.vectors.expressions import Computed
 from mynode.sql.execution.vectors.spilling import NUMBER, merged
 from mynode.sql.functions import dates
 from mynode.values.time_zones import use_session_zone
@@ -466,3 +467,11 @@ def test_long_values_are_computed_for_few_rows_at_a_time(monkeypatch, sql, expec
             assert tracemalloc.get_traced_memory()[1] < 30 * 2**20  # All values together have 75 MB.
         finally:
             tracemalloc.stop()
+
+
+def test_long_values_that_are_only_passed_on_do_not_shrink_the_batches(monkeypatch):
+    monkeypatch.setattr("mynode.sql.execution.vectors.expressions._LONG_BYTES", 2**18)
+    batch = Batch(4000, {1: Objects.of([f"{number:0200}" for number in range(4000)])})
+    parts = list(Computed({2: lambda part, _: part[1]}, long=[2]).beside([batch], (), None))
+    assert sum(map(len, parts)) == 4000
+    assert 4 <= len(parts) <= 8

@@ -131,7 +131,7 @@ class Computed:
                 part = batch if end - start == len(batch) else batch.take(np.arange(start, end))
                 results = {id_: value(part, context) for id_, value in self._values.items()}
                 if self._long:
-                    size_bytes = sum([results[id_].size_bytes for id_ in self._long])
+                    size_bytes = sum([results[id_].compact().size_bytes for id_ in self._long])
                     step = min(_GROWTH * step, 1 + len(part) * _LONG_BYTES // size_bytes)
                 start = end
                 yield part.beside(results, kept)
