@@ -94,8 +94,10 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[pla
 
 
 def _sorts_vectors(node: plan.QueryNode) -> TypeGuard[plan.Sort]:
-    """A sort can be the top of a part. But the first few of many different texts are found faster among rows."""
-    return isinstance(node, plan.Sort) and (node.first is None or node.keys[0].value.type.base in _NUMBERS)
+    """A large sort can top a part. But the first few of many different texts are found faster among rows."""
+    if not isinstance(node, plan.Sort) or estimated_rows(node.input) * _ESTIMATE_ERROR <= LARGE_ROWS:
+        return False
+    return node.first is None or node.keys[0].value.type.base in _NUMBERS
 
 
 def _fetching(node: plan.QueryNode) -> list[plan.Scan]:

@@ -82,7 +82,7 @@ _MOST_PARTS: Final = 400
 """Larger expressions are left to the code for rows, which can compile them in parts."""
 _FIRST_OPERAND: Final = -2_000_000
 _FIRST_ROWS: Final = 64
-_GROWTH: Final = 8
+_GROWTH: Final = 32
 _LONG_BYTES: Final = 8 * MIB
 """About the most memory for the long values of a batch."""
 _ONE_ROW: Final = Batch(1, {})
