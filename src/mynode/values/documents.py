@@ -100,7 +100,7 @@ class Jsonb(Json):
         return self.order < other.order
 
     def __hash__(self) -> int:
-        return hash(self.text if "." not in self.text else _FRACTION.sub(_without_last_zeros, self.text))
+        return hash(without_last_zeros(self.text))
 
     @classmethod
     def parse(cls, text: str) -> Jsonb:
@@ -108,7 +108,12 @@ class Jsonb(Json):
         return cls(canonical(text))
 
 
-def _without_last_zeros(fraction: re.Match[str]) -> str:
+def without_last_zeros(text: str) -> str:
+    """A text that is the same for equal documents: `[1.50, 2.0]` becomes `[1.5, 2]`. Strings can change, too."""
+    return _FRACTION.sub(_shortest, text) if "." in text else text
+
+
+def _shortest(fraction: re.Match[str]) -> str:
     pause_if_due()
     return fraction[0].rstrip("0.")
 

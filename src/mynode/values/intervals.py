@@ -86,8 +86,15 @@ def interval_of(duration: timedelta) -> Interval:
 
 def of_microseconds(count: int) -> Interval:
     """The interval in days and a time, as in a difference of two times."""
-    whole = multiple(count, MICROSECONDS_PER_DAY)
-    return Interval(0, whole // MICROSECONDS_PER_DAY, count - whole)
+    return Interval(0, *carried(0, count, MICROSECONDS_PER_DAY))
+
+
+def carried(larger: int, smaller: int, size: int) -> tuple[int, int]:
+    """Carry each full `size` of the smaller unit into the larger unit, and give both numbers the same sign."""
+    total = larger * size + smaller
+    sign = -1 if total < 0 else 1
+    larger, smaller = divmod(abs(total), size)
+    return sign * larger, sign * smaller
 
 
 def last_unit(fields: int) -> str:

@@ -15,8 +15,9 @@ from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.vectors import scan
-from mynode.sql.execution.vectors.columns import Batch, Kind, Numbers, Objects
+from mynode.sql.execution.vectors.columns import Batch, Numbers, Objects
 from mynode.sql.execution.vectors.expressions import Computed
+from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.execution.vectors.spilling import NUMBER, merged
 from mynode.sql.functions import dates
 from mynode.values.time_zones import use_session_zone

@@ -111,7 +111,7 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import expressions, inputs, is_volatile_plan, looked_up, nodes_read_whole, outer_columns
 from mynode.sql.syntax.ast.windows import FrameMode
 from mynode.values.compare import has_equal_forms
-from mynode.values.types import BIGINT, BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
+from mynode.values.types import BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
 
 if TYPE_CHECKING:
     from mynode.sql.execution import grid_scan
@@ -127,7 +127,6 @@ _MANY_OPERATORS: Final = 100
 _MAY_RUN_AHEAD: Final = ("random", "clock_timestamp", "gen_random_uuid", "lock_row")
 """Volatile functions for which it does no harm to get rows that the query will not return."""
 _NO_PARTITIONS: Final = Catalog(0, {})
-_NO_ROW_COUNT: Final = Constant(None, BIGINT)
 _COUNTED: Final = Constant(True, BOOLEAN)
 
 index_expressions.install()
@@ -550,13 +549,11 @@ class Builder:
             case plan.Sort():
                 return self._sort(node)
             case plan.Limit():
-                parts = (node.limit or _NO_ROW_COUNT, node.offset or _NO_ROW_COUNT)
-                return operators.limited(self.query(node.input), Compiler().values(parts))
+                return operators.limited(self.query(node.input), Compiler().row_counts(node.limit, node.offset))
             case plan.TiedLimit():
-                parts = (node.limit or _NO_ROW_COUNT, node.offset or _NO_ROW_COUNT)
                 key_of = Compiler(node.columns).keys(node.keys)
                 limited = operators.limited_to_keys if node.is_dense else operators.limited_with_ties
-                return limited(self.query(node.input), Compiler().values(parts), key_of)
+                return limited(self.query(node.input), Compiler().row_counts(node.limit, node.offset), key_of)
             case plan.Aggregation():
                 return self._aggregation(node)
             case plan.Windowed():

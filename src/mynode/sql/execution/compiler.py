@@ -35,6 +35,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.values.compare import AFTER_TEXTS, LONG_KEY_CHARS, order_key_for
 from mynode.values.types import (
+    BIGINT,
     INTEGERS,
     SHORT_TYPES,
     TEXT,
@@ -98,6 +99,10 @@ class Compiler:
     def values(self, values: Sequence[Expression]) -> ContextFunction:
         """One row of values that use no input row."""
         return self._source.function(f"def f(c):\n p = c.parameters\n return {self._source.row(values)}")
+
+    def row_counts(self, limit: Expression | None, offset: Expression | None) -> ContextFunction:
+        """The row (limit, offset), with NULL for one that is missing."""
+        return self.values([each or Constant(None, BIGINT) for each in (limit, offset)])
 
     def value_rows(self, rows: Sequence[Sequence[Expression]]) -> Callable[[Context], Sequence[Row]]:
         """Rows of values that use no input row. If all are constants, they are computed only once."""

@@ -30,8 +30,8 @@ from mynode.sql.execution.compiler import Compiler, KeysFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.partitions import Partitions, fan_out
 from mynode.sql.execution.spool import Spool
-from mynode.sql.plan.expressions import Constant, PlanColumn, SortKey
-from mynode.values.types import BIGINT, Row
+from mynode.sql.plan.expressions import PlanColumn, SortKey
+from mynode.values.types import Row
 
 _FEW_ROWS: Final = 256
 _RUN_ROWS: Final = 4_096
@@ -64,7 +64,7 @@ def sort_passes(keys: Sequence[SortKey], columns: Sequence[PlanColumn]) -> list[
 
 def limits_of(node: plan.Sort) -> Callable[[ExecutionContext], Row] | None:
     """The `first` of `sorted_rows`."""
-    return node.first and Compiler().values((node.first[0], node.first[1] or Constant(None, BIGINT)))
+    return node.first and Compiler().row_counts(*node.first)
 
 
 def sorted_rows(

@@ -19,6 +19,7 @@ from mynode.values.intervals import (
     MICROSECONDS_PER_SECOND,
     MONTHS_PER_YEAR,
     Interval,
+    carried,
     multiple,
 )
 from mynode.values.time_units import unit_named
@@ -107,14 +108,6 @@ def justify_interval(value: Interval) -> Interval:
     days, microseconds = divmod(abs(total), MICROSECONDS_PER_DAY)
     months, days = divmod(days, DAYS_PER_MONTH)
     return Interval(sign * months, sign * days, sign * microseconds)
-
-
-def carried(larger: int, smaller: int, size: int) -> tuple[int, int]:
-    """Carry each full `size` of the smaller unit into the larger unit, and give both numbers the same sign."""
-    total = larger * size + smaller
-    sign = -1 if total < 0 else 1
-    larger, smaller = divmod(abs(total), size)
-    return sign * larger, sign * smaller
 
 
 # --- parts -----------------------------------------------------------------------------------------------------------

@@ -25,7 +25,7 @@ from mynode.base.sql_errors import (
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.json_reading import INDEX, SCALARS, all_members, member
 from mynode.values.arrays import Array, dimensions
-from mynode.values.documents import Json, Jsonb
+from mynode.values.documents import Json, Jsonb, without_last_zeros
 from mynode.values.json_texts import (
     by_key,
     elements,
@@ -67,7 +67,7 @@ def _texts_in(text: str) -> list[str]:
     found, key = [], ""
     for token, is_key in tokens(text):
         if not is_key and token not in "[]{}":
-            found.append(key + (token.rstrip("0").rstrip(".") if token[0] != '"' and "." in token else token))
+            found.append(key + (token if token[0] == '"' else without_last_zeros(token)))
         key = f"{token}: " if is_key else ""
     return found
 

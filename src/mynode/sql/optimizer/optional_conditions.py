@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import replace
 from typing import Final, TypeAlias
 
 from mynode.base.limits import PORTION
@@ -21,7 +20,6 @@ from mynode.sql.plan.expressions import (
     And,
     Call,
     Case,
-    CaseValue,
     Coalesce,
     Constant,
     Expression,
@@ -38,6 +36,7 @@ from mynode.sql.plan.expressions import (
     rewrite,
     substitute,
     walk,
+    without_operand,
 )
 from mynode.sql.plan.parts import expressions
 from mynode.values.types import BOOLEAN
@@ -91,12 +90,8 @@ def _as_case(part: Expression) -> Expression | None:
     match part:
         case Coalesce((first, second)) if _is_of_parameters(first) and columns_of([second]):
             return Case(None, 0, ((IsNull(first), second),), first, part.type)
-        case Case(operand, id_) if operand is not None and _is_of_parameters(operand):
-
-            def value(each: Expression) -> Expression | None:
-                return operand if isinstance(each, CaseValue) and each.id == id_ else None
-
-            return replace(part, operand=None, branches=tuple((rewrite(a, value), b) for a, b in part.branches))
+        case Case(operand) if operand is not None and _is_of_parameters(operand):
+            return without_operand(part)
     return None
 
 

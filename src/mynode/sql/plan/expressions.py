@@ -413,6 +413,15 @@ def substitute(expression: Expression, change: Callable[[Expression], Expression
     return with_children(expression, new_parts)
 
 
+def without_operand(case: Case) -> Case:
+    """`CASE a WHEN 1 THEN …` as `CASE WHEN a = 1 THEN …`, which computes `a` again for each condition."""
+
+    def change(part: Expression) -> Expression | None:
+        return case.operand if isinstance(part, CaseValue) and part.id == case.id else None
+
+    return replace(case, operand=None, branches=tuple((rewrite(test, change), then) for test, then in case.branches))
+
+
 def as_outer(expression: Expression, columns: Set[PlanColumn]) -> Expression:
     """The expression with these columns turned into references to the outer row."""
 

@@ -16,7 +16,7 @@ that: whatever has no exact form for vectors is left to the code for rows, be it
 
 | module | job |
 |---|---|
-| `choice` | which parts of a plan run here, and when; the only module that is loaded without numpy |
+| `choice`, `kinds` | which parts of a plan run here, and when; the only modules that are loaded without numpy |
 | `columns` | vectors and batches |
 | `decoding`, `scan` | from records to vectors |
 | `expressions` | values and conditions |

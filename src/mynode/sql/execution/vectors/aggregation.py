@@ -25,7 +25,6 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
-    Kind,
     Numbers,
     Objects,
     Ordinals,
@@ -37,6 +36,7 @@ from mynode.sql.execution.vectors.columns import (
 )
 from mynode.sql.execution.vectors.expressions import Computed, Evaluate, evaluator, may_be_long, tester
 from mynode.sql.execution.vectors.keys import grouped
+from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.execution.vectors.partials import Partial, finished, partials_of
 from mynode.sql.execution.vectors.spilling import (
     LOOSE_BYTES,
@@ -61,9 +61,6 @@ class Call(Frozen):
     argument: Expression | None
     filter: Expression | None
     column: int
-
-
-# --- the operator -----------------------------------------------------------------------------------------------------
 
 
 class Aggregation:

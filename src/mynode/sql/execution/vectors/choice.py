@@ -27,6 +27,7 @@ from mynode.sql import plan
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.scan import Ranges
+from mynode.sql.execution.vectors.kinds import kind_of
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.sql.optimizer.barriers import computes_keys
@@ -34,19 +35,7 @@ from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Expression, columns_of
 from mynode.sql.plan.parts import are_read_whole, expressions, inputs, is_volatile_plan, nodes, outer_columns
-from mynode.values.types import (
-    BOOLEAN,
-    DATE,
-    FLOAT,
-    INTEGERS,
-    INTERVAL,
-    NUMERIC,
-    REAL,
-    TIMESTAMP,
-    TIMESTAMPTZ,
-    Row,
-    has_rows,
-)
+from mynode.values.types import Row, has_rows
 
 Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[list[Row]] | None]
 """Takes the µs that another operator would need. Returns the same rows, or None if it would not be faster."""
@@ -69,7 +58,6 @@ _ROW_US: Final = 0.5
 _FEW_LOOKUPS: Final = 32
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply)
-_NUMBERS: Final = (*INTEGERS, NUMERIC, REAL, FLOAT, BOOLEAN, DATE, TIMESTAMP, TIMESTAMPTZ, INTERVAL)
 _AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.second is None)
 
 
@@ -97,7 +85,7 @@ def _sorts_vectors(node: plan.QueryNode) -> TypeGuard[plan.Sort]:
     """A large sort can top a part. But the first few of many different texts are found faster among rows."""
     if not isinstance(node, plan.Sort) or estimated_rows(node.input) * _ESTIMATE_ERROR <= LARGE_ROWS:
         return False
-    return node.first is None or node.keys[0].value.type.base in _NUMBERS
+    return node.first is None or kind_of(node.keys[0].value.type) is not None
 
 
 def _fetching(node: plan.QueryNode) -> list[plan.Scan]:
@@ -160,14 +148,14 @@ def if_many_entries(scan: plan.Scan, ranges: Ranges, by_vectors: Callable[[], In
 
 def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[plan.Scan]] | None:
     """An aggregation without a vector form, such as `array_agg`, over a part that computes its keys and numbers."""
-    unfiltered = (call.argument for call in node.aggregates if call.filter is None)
-    arguments = [each for each in unfiltered if each is not None and each.type.base in _NUMBERS]
-    calculated: list[Expression] = [each for each in (*node.keys, *arguments) if isinstance(each, Call)]
-    computed = {each: column_for(each) for each in calculated}
-    scans = list(filter(None, map(_large_scan, _part(node.input)))) if computed and not has_vector_form(node) else []
+    scans = [] if has_vector_form(node) else list(filter(None, map(_large_scan, _part(node.input))))
     if not scans or node.more_keys or outer_columns(node) or is_volatile_plan(node) or _is_too_deep(node):
         return None
-    if any(column.deferred for column in node.input.columns):  # Passing such a value on would raise its error.
+    unfiltered = (call.argument for call in node.aggregates if call.filter is None)
+    arguments = [each for each in unfiltered if each is not None and kind_of(each.type)]
+    calculated: list[Expression] = [each for each in (*node.keys, *arguments) if isinstance(each, Call)]
+    computed = {each: column_for(each) for each in calculated}
+    if not computed or any(each.deferred for each in node.input.columns):  # Passing one on would raise its error.
         return None
 
     def lifted(value: Expression) -> Expression:
@@ -317,7 +305,7 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return bool(node.columns)
         case plan.Join():
             # Without keys, each pair is tested, which is faster than for rows only if the columns have numbers.
-            is_fast = bool(node.keys) or all(each.type.base in _NUMBERS for each in columns_of(expressions(node)))
+            is_fast = bool(node.keys) or all(kind_of(each.type) for each in columns_of(expressions(node)))
             return node.kind is not plan.JoinKind.FULL and is_fast
         case plan.LookupJoin():
             return lookup_of(node) is not None

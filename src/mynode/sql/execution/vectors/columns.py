@@ -18,7 +18,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 from decimal import Decimal
-from enum import Enum, auto
 from itertools import repeat
 from typing import Any, Final, TypeAlias
 
@@ -27,24 +26,13 @@ from numpy.typing import NDArray
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.values.datetimes import EPOCH_UTC, from_microseconds, microseconds_of
 from mynode.values.infinite_times import Infinite, extreme, infinite_date, infinite_timestamp, sign_of_extreme
 from mynode.values.intervals import MICROSECONDS_PER_DAY, Interval, of_microseconds
 from mynode.values.numeric import EXACT, scale_of
 from mynode.values.sizes import value_bytes
-from mynode.values.types import (
-    BOOLEAN,
-    DATE,
-    FLOAT,
-    INTEGERS,
-    INTERVAL,
-    NUMERIC,
-    REAL,
-    TIMESTAMP,
-    TIMESTAMPTZ,
-    SqlType,
-    Value,
-)
+from mynode.values.types import SqlType, Value
 
 Array: TypeAlias = NDArray[Any]
 Mask: TypeAlias = NDArray[np.bool_]
@@ -67,41 +55,6 @@ BATCH_ROWS: Final = 65_536
 _SAMPLED: Final = 16
 _LONG_BYTES: Final = 40
 _NARROW: Final = ((2**7, np.int8), (2**15, np.int16), (2**31, np.int32))
-
-
-class Kind(Enum):
-    """What the numbers of a vector mean.
-
-    Dates count days from 0001-01-01, and times microseconds from 1970. Infinite ones are extreme numbers, as on disk.
-    Intervals count microseconds, and only those fit that are a difference of times: `1 day 12:00`, but not `36:00`.
-    """
-
-    INTEGER = auto()
-    BOOLEAN = auto()
-    NUMERIC = auto()
-    FLOAT = auto()
-    DATE = auto()
-    TIMESTAMP = auto()
-    TIMESTAMPTZ = auto()
-    INTERVAL = auto()
-
-
-_KINDS: Final = {
-    **dict.fromkeys(INTEGERS, Kind.INTEGER),
-    BOOLEAN: Kind.BOOLEAN,
-    NUMERIC: Kind.NUMERIC,
-    FLOAT: Kind.FLOAT,
-    REAL: Kind.FLOAT,
-    INTERVAL: Kind.INTERVAL,
-    DATE: Kind.DATE,
-    TIMESTAMP: Kind.TIMESTAMP,
-    TIMESTAMPTZ: Kind.TIMESTAMPTZ,
-}
-
-
-def kind_of(type_: SqlType) -> Kind | None:
-    """The kind of `Numbers` for this type, if there is one."""
-    return _KINDS.get(type_.base)
 
 
 @dataclass(frozen=True, slots=True, eq=False)

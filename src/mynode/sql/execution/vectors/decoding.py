@@ -21,17 +21,8 @@ import numpy as np
 
 from mynode.relation.records import decode_records
 from mynode.relation.rows import TableRows
-from mynode.sql.execution.vectors.columns import (
-    MOST_DIGITS,
-    POWERS,
-    Array,
-    Kind,
-    Numbers,
-    Objects,
-    Vector,
-    as_numbers,
-    kind_of,
-)
+from mynode.sql.execution.vectors.columns import MOST_DIGITS, POWERS, Array, Numbers, Objects, Vector, as_numbers
+from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.values.types import has_rows
 
 NIL: Final = 0xC0

@@ -35,7 +35,6 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors import documents, times
 from mynode.sql.execution.vectors.columns import (
     Batch,
-    Kind,
     Mask,
     Numbers,
     Objects,
@@ -43,18 +42,17 @@ from mynode.sql.execution.vectors.columns import (
     as_numbers,
     as_objects,
     concatenated,
-    kind_of,
     portions,
     repeated,
     vector_of,
 )
 from mynode.sql.execution.vectors.kernels import COMPARISONS, Kernel, kernel_of, shortened
 from mynode.sql.execution.vectors.keys import same_values
+from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.sql.plan.expressions import (
     And,
     Call,
     Case,
-    CaseValue,
     Coalesce,
     ColumnValue,
     Expression,
@@ -67,9 +65,9 @@ from mynode.sql.plan.expressions import (
     PlanColumn,
     children,
     columns_in,
-    rewrite,
     walk,
     with_children,
+    without_operand,
 )
 
 Evaluate: TypeAlias = Callable[[Batch, ExecutionContext], Vector]
@@ -327,9 +325,9 @@ def _of_documents(call: Call, member: documents.Member) -> Evaluate:
 
 
 def _case(case: Case) -> Evaluate:
-    if (operand := case.operand) is not None:
-        plain = rewrite(case, lambda part: operand if isinstance(part, CaseValue) and part.id == case.id else None)
-        return _by_python(case) if _is_large(plain) else _case(replace(case, operand=None, branches=_branches(plain)))
+    if case.operand is not None:
+        plain = without_operand(case)
+        return _by_python(case) if _is_large(replace(plain, operand=case.operand)) else _case(plain)
     branches = [(_test(condition, True), _value(result)) for condition, result in case.branches]
     otherwise = _value(case.otherwise)
 
@@ -352,10 +350,6 @@ def _case(case: Case) -> Evaluate:
         return concatenated(parts).take(order)
 
     return run
-
-
-def _branches(case: Expression) -> tuple[tuple[Expression, Expression], ...]:
-    return case.branches if isinstance(case, Case) else ()
 
 
 # --- conditions -------------------------------------------------------------------------------------------------------

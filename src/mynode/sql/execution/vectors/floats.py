@@ -10,7 +10,8 @@ from typing import Final
 
 import numpy as np
 
-from mynode.sql.execution.vectors.columns import LIMIT, MOST_DIGITS, Kind, Numbers, nulls_of
+from mynode.sql.execution.vectors.columns import LIMIT, MOST_DIGITS, Numbers, nulls_of
+from mynode.sql.execution.vectors.kinds import Kind
 
 _EXACT: Final = 2**53
 """All smaller integers are floats."""

@@ -16,7 +16,6 @@ from mynode.sql.execution.vectors.choice import Lookup
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
-    Kind,
     Mask,
     Numbers,
     Ordinals,
@@ -26,13 +25,21 @@ from mynode.sql.execution.vectors.columns import (
 )
 from mynode.sql.execution.vectors.expressions import Evaluate, Test
 from mynode.sql.execution.vectors.keys import KeyIndex
+from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice
-from mynode.sql.execution.vectors.spilling import NUMBER, Held, merged, numbered, read, spread, stored, without_numbers
+from mynode.sql.execution.vectors.spilling import (
+    FIRST_KEY,
+    NUMBER,
+    Held,
+    merged,
+    numbered,
+    read,
+    spread,
+    stored,
+    without_numbers,
+)
 from mynode.sql.plan import ONE_SIDED, JoinKind
 from mynode.values.types import BOOLEAN, SqlType
-
-_FIRST_KEY: Final = -2
-"""The values of the keys are columns with the ids -2, -3 and so on."""
 
 
 class Side(Frozen):
@@ -44,8 +51,8 @@ class Side(Frozen):
     def keyed(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The rows with these columns, and with their keys as further columns."""
         for batch in batches:
-            keys = {_FIRST_KEY - ordinal: key(batch, context) for ordinal, key in enumerate(self.keys)}
-            same = {} if keys else {_FIRST_KEY: Numbers(Kind.BOOLEAN, np.zeros(len(batch), bool))}
+            keys = {FIRST_KEY - ordinal: key(batch, context) for ordinal, key in enumerate(self.keys)}
+            same = {} if keys else {FIRST_KEY: Numbers(Kind.BOOLEAN, np.zeros(len(batch), bool))}
             yield batch.beside(keys or same, self.columns)
 
 
@@ -108,7 +115,7 @@ class HashJoin:
         self._kind = kind
         self._left = left
         self._right = right
-        self._keys = {_FIRST_KEY - ordinal: type_ for ordinal, type_ in enumerate(types or [BOOLEAN])}
+        self._keys = {FIRST_KEY - ordinal: type_ for ordinal, type_ in enumerate(types or [BOOLEAN])}
         self._test = test
         self._wanted = [*wanted, NUMBER]
 

@@ -18,16 +18,8 @@ from typing import Any, Final, TypeAlias
 import numpy as np
 
 from mynode.sql.execution.vectors import arithmetic, floats, times
-from mynode.sql.execution.vectors.columns import (
-    MOST_DIGITS,
-    Kind,
-    Numbers,
-    Objects,
-    Vector,
-    concatenated,
-    kind_of,
-    nulls_of,
-)
+from mynode.sql.execution.vectors.columns import MOST_DIGITS, Numbers, Objects, Vector, concatenated, nulls_of
+from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.values.casts import MOST

@@ -15,18 +15,17 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.sql.execution.vectors.columns import (
     LIMIT,
     PYTHON_ROWS,
-    Kind,
     Numbers,
     Objects,
     Ordinals,
     Vector,
     as_numbers,
     as_objects,
-    kind_of,
     only_nulls,
     vector_of,
 )
 from mynode.sql.execution.vectors.floats import of_reals
+from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.function import Aggregate
 from mynode.values.types import BIGINT, FLOAT, INTEGERS, NUMERIC, REAL

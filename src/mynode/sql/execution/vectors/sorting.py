@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing
 from itertools import chain
-from typing import Any, Final, TypeAlias
+from typing import Any, TypeAlias
 
 import numpy as np
 
@@ -18,24 +18,20 @@ from mynode.sql.execution.vectors.columns import (
     LIMIT,
     Array,
     Batch,
-    Kind,
     Ordinals,
     Vector,
     as_numbers,
     as_objects,
     joined,
-    kind_of,
 )
 from mynode.sql.execution.vectors.expressions import Computed
 from mynode.sql.execution.vectors.keys import grouped
-from mynode.sql.execution.vectors.spilling import LOOSE_BYTES, Held
+from mynode.sql.execution.vectors.kinds import Kind, kind_of
+from mynode.sql.execution.vectors.spilling import FIRST_KEY, LOOSE_BYTES, Held
 from mynode.sql.plan.expressions import Expression
 from mynode.values.types import Row
 
 Rows: TypeAlias = Iterator[list[Row]]
-
-_FIRST_KEY: Final = -2
-"""The values of the keys are columns with the ids -2, -3 and so on."""
 
 
 class Key(Frozen):
@@ -90,7 +86,7 @@ class Sort:
         as_rows: Callable[[Iterable[Batch]], Rows],
         by_rows: Callable[[Rows, ExecutionContext], Rows],
     ) -> None:
-        self._keys = {_FIRST_KEY - ordinal: key for ordinal, key in enumerate(keys)}
+        self._keys = {FIRST_KEY - ordinal: key for ordinal, key in enumerate(keys)}
         self._computed = Computed.of({id_: key.value for id_, key in self._keys.items()})
         self._wanted = list(wanted)
         self._as_rows = as_rows
@@ -117,7 +113,7 @@ class Sort:
         """The rows that can be among the first ones, as far as the first key tells."""
         if not 0 < most < len(batch):
             return batch
-        *nulls, data = self._keys[_FIRST_KEY].arrays(batch[_FIRST_KEY], context)
+        *nulls, data = self._keys[FIRST_KEY].arrays(batch[FIRST_KEY], context)
         are_early = ~nulls[0] if nulls else np.ones(len(batch), bool)
         if len(early := data[are_early]) < most:
             return batch

@@ -15,12 +15,15 @@ from mynode.base.limits import KIB, MIB
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.spool import Spool
-from mynode.sql.execution.vectors.columns import Batch, Kind, Numbers, Ordinals, enlarged, joined
+from mynode.sql.execution.vectors.columns import Batch, Numbers, Ordinals, enlarged, joined
 from mynode.sql.execution.vectors.keys import hashes
+from mynode.sql.execution.vectors.kinds import Kind
 from mynode.values.types import SqlType
 
 NUMBER: Final = -1
 """The id of the column with the row's number."""
+FIRST_KEY: Final = -2
+"""The values of the keys are columns with the ids -2, -3 and so on."""
 HELD_ROWS: Final = 2**20
 """An operator holds no more rows than this, whatever `work_mem` is, because sorting them takes a tenth of a second."""
 LOOSE_BYTES: Final = 16 * MIB

@@ -16,16 +16,9 @@ import numpy as np
 
 from mynode.base.pausing import with_pauses
 from mynode.sql.execution.vectors import floats
-from mynode.sql.execution.vectors.columns import (
-    EPOCH_DAY,
-    Array,
-    Kind,
-    Numbers,
-    Ordinals,
-    may_be_infinite,
-    nulls_of,
-)
+from mynode.sql.execution.vectors.columns import EPOCH_DAY, Array, Numbers, Ordinals, may_be_infinite, nulls_of
 from mynode.sql.execution.vectors.keys import grouped
+from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.date_arithmetic import plus
 from mynode.sql.functions.dates import DATE_PARTS
@@ -126,11 +119,10 @@ def seconds(function: Function, times: Numbers, others: Others) -> Numbers | Non
     """The results of `extract(epoch …)`; None for other functions."""
     if function.name not in _EXTRACTING or unit_named(others[0]) != "epoch" or may_be_infinite(times):
         return None
+    exact = Numbers(Kind.NUMERIC, times.data, times.nulls, times.most, 6)
     if function.result is NUMERIC:
-        return Numbers(Kind.NUMERIC, times.data, times.nulls, times.most, 6)
-    if times.kind is Kind.INTERVAL:
-        return floats.nearest(Numbers(Kind.NUMERIC, times.data, times.nulls, times.most, 6))
-    return Numbers(Kind.FLOAT, times.wide / 1e6, times.nulls)
+        return exact
+    return floats.nearest(exact) if times.kind is Kind.INTERVAL else Numbers(Kind.FLOAT, times.wide / 1e6, times.nulls)
 
 
 # --- kernels ----------------------------------------------------------------------------------------------------------
