@@ -147,6 +147,12 @@ def test_other_forms_of_optional_conditions(jobs, rest, for_null):
     assert "job_pkey" in str(jobs.rows(f"EXPLAIN {sql}", (7,)))
 
 
+def test_an_optional_condition_can_have_a_cast_that_is_not_immutable(jobs):
+    sql = "SELECT count(*) FROM job WHERE $1::date::timestamptz IS NULL OR id = 7"
+    assert [jobs.rows(sql, (value,)) for value in ("2026-01-05", None)] == [[(1,)], [(50,)]]
+    assert "job_pkey" in str(jobs.rows(f"EXPLAIN {sql}", ("2026-01-05",)))
+
+
 def test_a_parameter_chooses_the_order(jobs):
     sql = "SELECT id FROM job ORDER BY CASE WHEN $1 THEN id END DESC, CASE WHEN NOT $1 THEN id END LIMIT 1"
     assert [jobs.rows(sql, (value,)) for value in (True, False)] == [[(50,)], [(1,)]]

@@ -14,6 +14,8 @@ from typing import Final, TypeAlias
 
 from mynode.base.limits import PORTION
 from mynode.sql import plan
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Function
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan
 from mynode.sql.plan.expressions import (
@@ -77,12 +79,17 @@ def _is_of_parameters(expression: Expression) -> bool:
     waiting, has_parameter = [expression], False
     while waiting:
         part = waiting.pop()
-        is_call = isinstance(part, Call) and part.function.routine is None and is_immutable(part.function)
-        if not (is_call or isinstance(part, _SIMPLE)):
+        if not (_is_known_at_start(part.function) if isinstance(part, Call) else isinstance(part, _SIMPLE)):
             return False
         has_parameter |= isinstance(part, ParameterValue)
         waiting += children(part)
     return has_parameter
+
+
+def _is_known_at_start(function: Function) -> bool:
+    """A cast may depend on the session's time zone, as from DATE to TIMESTAMPTZ."""
+    is_plain_cast = function.name.startswith(CAST_SYMBOL) and not function.takes_context
+    return function.routine is None and (is_plain_cast or is_immutable(function))
 
 
 def _as_case(part: Expression) -> Expression | None:

@@ -20,8 +20,8 @@ from functools import partial
 from typing import Final, TypeAlias
 
 from mynode.sql import plan
+from mynode.sql.optimizer import copies
 from mynode.sql.optimizer.choose_joins import equated_sides
-from mynode.sql.optimizer.copies import copied, is_plain, new_columns
 from mynode.sql.optimizer.estimate import different_values, estimated_rows
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.trial import final_cost
@@ -84,9 +84,9 @@ def _reduced(
     for source in _sources(other_side, scan):
         is_few = estimated_rows(source) <= _FEW * different_values(key, costly.input)
         if is_few and not outer_columns(source) and not is_volatile_plan(source):
-            columns = new_columns(source)
+            columns = copies.new_columns(source)
             condition = replace(equality, arguments=(key, ColumnValue(columns[scan.table_columns[ordinal]])))
-            joined = plan.Join(plan.JoinKind.SEMI, costly.input, copied(source, columns), condition)
+            joined = plan.Join(plan.JoinKind.SEMI, costly.input, copies.copied(source, columns), condition)
             candidates.append(replace(costly, input=joined))
     return min(candidates, key=final_cost) if len(candidates) > 1 else costly
 
@@ -105,4 +105,4 @@ def _is_inner(node: plan.QueryNode) -> bool:
     """Whether it has only tables, filters and inner joins."""
     if isinstance(node, plan.Filter) or (isinstance(node, plan.Join) and node.kind is plan.JoinKind.INNER):
         return all(map(_is_inner, inputs(node)))
-    return isinstance(node, plan.Scan) and is_plain(node)
+    return isinstance(node, plan.Scan) and copies.is_plain(node)

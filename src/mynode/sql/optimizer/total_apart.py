@@ -17,7 +17,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.functions.function import Aggregate
-from mynode.sql.optimizer.copies import copied, is_plain, new_columns, renamed
+from mynode.sql.optimizer import copies
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import change_inputs, column_for
 from mynode.sql.plan.expressions import DEFAULT_FRAME, AggregateCall, Window, WindowCall
@@ -36,7 +36,7 @@ def _for_page(node: plan.QueryNode) -> plan.QueryNode:
     if isinstance(node, plan.Project | plan.Sort | plan.Apply):
         below = _for_page(node.input)
         return node if below is node.input else replace(node, input=below)
-    if not isinstance(node, plan.Windowed) or not all(map(_is_total, node.calls)) or not is_plain(node.input):
+    if not isinstance(node, plan.Windowed) or not all(map(_is_total, node.calls)) or not copies.is_plain(node.input):
         return node
     if len(node.calls) > _MOST_TOTALS or estimated_rows(node.input) < _LEAST_ROWS:
         return node
@@ -45,11 +45,11 @@ def _for_page(node: plan.QueryNode) -> plan.QueryNode:
     rows = node.input
     for call, result in zip(node.calls, node.results, strict=True):
         assert isinstance(call.function, Aggregate)
-        columns = new_columns(node.input)
-        argument = renamed(call.arguments[0], columns) if call.arguments else None
-        condition = call.filter and renamed(call.filter, columns)
+        columns = copies.new_columns(node.input)
+        argument = copies.renamed(call.arguments[0], columns) if call.arguments else None
+        condition = call.filter and copies.renamed(call.filter, columns)
         total = AggregateCall(call.function, argument, distinct=False, filter=condition)
-        subquery = plan.Aggregation(copied(node.input, columns), (), (total,), (column_for(total),))
+        subquery = plan.Aggregation(copies.copied(node.input, columns), (), (total,), (column_for(total),))
         rows = plan.Apply(rows, subquery, plan.OnlyValue(), result)
     return rows
 
