@@ -1,17 +1,12 @@
-"""ALTER TABLE and TRUNCATE: they write new catalog records. Existing rows are only checked, and rarely rewritten.
-
-A check reads all rows, so the statement conflicts with concurrent changes of them.
-"""
+"""ALTER TABLE and TRUNCATE: they write new catalog records. Existing rows are only checked, and rarely rewritten."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from mynode.base.errors import ErrorSubject, InvariantViolation
-from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
+from mynode.base.errors import InvariantViolation
 from mynode.mvcc.keyspace import after_prefix
 from mynode.mvcc.locks import ACCESS_EXCLUSIVE
 from mynode.mvcc.transaction import Transaction
@@ -31,9 +26,8 @@ from mynode.relation.catalog import (
     with_new_sequences,
 )
 from mynode.relation.index_build import create_index
-from mynode.relation.keys import index_prefix, row_prefix
+from mynode.relation.keys import index_prefix, row_prefix, table_record_key
 from mynode.relation.names import RelationKey
-from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.relation.statistics.records import statistics_of
@@ -41,12 +35,11 @@ from mynode.sql import plan
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
-from mynode.sql.execution.deferral import reference_of
+from mynode.sql.execution.existing_rows import check_rows, refuse_nulls
 from mynode.sql.execution.row_checks import completed
-from mynode.sql.execution.violations import nothing_referred_to
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.sequences import next_number
-from mynode.sql.plan.expressions import ColumnValue, IsTruth, columns_of
+from mynode.sql.plan.expressions import ColumnValue, columns_of
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
 
@@ -68,6 +61,8 @@ def alter_table(node: plan.AlterTable) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
+        record = table_record_key(before.key, transaction.database)
+        are_enforced = after.only_validates and transaction.writes.find(record) is None
         missing = dict(zip([slot for slot, _ in after.missing], values(context), strict=True))
         columns = tuple(
             replace(column, missing=missing[column.slot]) if column.slot in missing else column
@@ -77,13 +72,15 @@ def alter_table(node: plan.AlterTable) -> Execute:
         if rewrite is not None:
             table = emptied(transaction, table)
         _put(transaction, before, table, after)
+        for foreign_key in () if are_enforced else after.foreign_keys:
+            put_table(transaction, _current(transaction, foreign_key.table))  # Its open writers have not checked it.
         if rewrite is not None:
             rewrite(TableRows(table), context)
         for draft in after.indexes:
             online = after.is_alone and transaction.notes.builds_online
             create_index(transaction, _current(transaction, table.key), draft, online=online)
         if (after.not_null and rewrite is None) or after.rules.checks or after.foreign_keys:
-            _check_rows(context, TableRows(table), after)
+            check_rows(context, table, after, are_enforced=are_enforced)
         return Completion("ALTER TABLE", -1)
 
     return without_rows(run)
@@ -112,8 +109,6 @@ def _put(transaction: Transaction, before: Table, table: Table, after: plan.Alte
     parents = {foreign_key.table for foreign_key in (*before.foreign_keys, *table.foreign_keys)} | {table.key}
     for key in sorted(parents):
         link(transaction, key, [each.key for each in (table, *after.others)])
-    for foreign_key in after.foreign_keys:  # Open transactions that write the parent have not checked it.
-        put_table(transaction, _current(transaction, foreign_key.table))
 
 
 def _current(transaction: Transaction, key: RelationKey) -> Table:
@@ -147,7 +142,7 @@ def _rewriting(
 
     def rewrite(new: TableRows, context: ExecutionContext) -> None:
         transaction, table = context.transaction, new.table
-        not_null = [column.name for column in table.columns if column.not_null]
+        not_null = [ordinal for ordinal, column in enumerate(table.columns) if column.not_null]
         row_id = None if table.primary_key else new.row_ids(transaction, microseconds(context.now))
         numbered = {ordinal: table.columns[ordinal] for ordinal in node.numbered}
         counters = {ordinal: next_number(column) for ordinal, column in numbered.items()}
@@ -156,7 +151,7 @@ def _rewriting(
             batch = compute(decode(records), context)
             batch = [with_numbers(row, counters, context) for row in batch] if counters else batch
             batch = batch if complete is None else complete(batch, context)
-            _refuse_nulls(table, batch, not_null)
+            refuse_nulls(table, batch, not_null)
             ids = None if row_id is None else list(map(row_id, range(count, count + len(keys))))
             new.insert_all(transaction, batch, ids)
             count += len(keys)
@@ -170,41 +165,6 @@ def _only_copied(node: plan.Rewrite, new: TableRows) -> set[int]:
     needed = [value for at, value in enumerate(node.values) if at in keyed or not isinstance(value, ColumnValue)]
     used = columns_of(needed)
     return {ordinal for ordinal, column in enumerate(node.columns) if column not in used}
-
-
-def _check_rows(context: ExecutionContext, rows: TableRows, after: plan.Alteration) -> None:
-    transaction, table = context.transaction, rows.table
-    tests = [
-        (check.name, Compiler(after.rules.columns).rows(IsTruth(check.condition, False), None))
-        for check in after.rules.checks
-    ]
-    references: list[Reference] = []
-    decode = rows.decoder(set() if tests or after.foreign_keys else set(range(len(table.columns))))
-    for _, records in rows.batches(transaction, "checking rows"):
-        for foreign_key in after.foreign_keys if records and not references else ():  # A new table needs none.
-            parent = rows if foreign_key.table == table.key else TableRows(_current(transaction, foreign_key.table))
-            references.append(reference_of(foreign_key, rows, parent, context.unrecorded_catalog()))
-        batch = decode(records)
-        _refuse_nulls(table, batch, after.not_null)
-        for name, test in tests:
-            if test(batch, context):
-                raise CheckViolationError(
-                    f'check constraint "{name}" of relation "{table.name}" is violated by some row',
-                    subject=ErrorSubject(table.name, constraint=name),
-                )
-        for reference in references:
-            for values in with_pauses(dict.fromkeys(map(reference.of_child, batch))):
-                if values is not None and not reference.has_parent(transaction, values):
-                    raise nothing_referred_to(reference, values)
-
-
-def _refuse_nulls(table: Table, rows: Sequence[Row], names: Sequence[str]) -> None:
-    ordinals = [ordinal for ordinal, column in enumerate(table.columns) if column.name in names]
-    if (null := next((at for row in rows for at in ordinals if row[at] is None), None)) is not None:
-        name = table.columns[null].name
-        raise NotNullViolationError(
-            f'column "{name}" of relation "{table.name}" contains null values', subject=ErrorSubject(table.name, name)
-        )
 
 
 def truncate(node: plan.Truncate) -> Execute:

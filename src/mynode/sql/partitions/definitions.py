@@ -44,14 +44,17 @@ from mynode.sql.catalog.definitions import stored_text
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.partitions.bounds import check_free, evaluated
 from mynode.sql.partitions.inheritance import copy_triggers, current, fits, indexes_of, inherit
+from mynode.sql.partitions.pruning import Pruning
 from mynode.sql.partitions.references import TreeReference as TreeReference
 from mynode.sql.partitions.tree import Node
 from mynode.sql.partitions.tree import node_of as node_of
-from mynode.sql.plan.expressions import Call, columns_in, walk
+from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, walk
 from mynode.sql.schema import like
 from mynode.sql.schema.indexes import immutable
+from mynode.sql.schema.known_conditions import never_false, never_null
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
+from mynode.values.arrays import elements
 from mynode.values.types import Row, has_rows, is_comparable, is_stored
 
 # --- while the statement is planned -----------------------------------------------------------------------------------
@@ -220,13 +223,32 @@ def _revise(parent: Node, context: ExecutionContext) -> None:
     put_table(context.transaction, replace(parent.table, partitioning=partitioning))
 
 
-def _rows(node: Node, context: ExecutionContext) -> Iterator[tuple[Node, Row]]:
-    """All rows below a table, each with its partition."""
-    for leaf in node.leaves():
-        rows = TableRows(leaf.table)
-        for _, record in context.transaction.scan(rows.low, rows.high):
-            pause_if_due()
-            yield leaf, rows.decode(record)
+def _has_misplaced_row(leaf: Node, moved: Iterable[Node], context: ExecutionContext) -> bool:
+    """Whether a row is outside the bounds of the `moved` tables above it. A CHECK can save reading the rows."""
+    if all(_is_proved_within(leaf.table, node) for node in moved):
+        return False
+    rows = TableRows(leaf.table)
+    for _, record in context.transaction.scan(rows.low, rows.high):
+        pause_if_due()
+        if not leaf.contains(rows.decode(record)):
+            return True
+    return False
+
+
+def _is_proved_within(table: Table, node: Node) -> bool:
+    """Pruning takes conditions to be TRUE. A CHECK also accepts NULL, so neither keys nor constants may be NULL."""
+    if (parent := node.parent) is None:
+        return True
+    columns, conditions = never_false(table, ColumnIds())
+    names = {column.name for column in never_null(table, ColumnIds())}
+    keys = parent.key_index
+    if keys.expressions or any(parent.table.columns[key.ordinal].name not in names for key in keys.columns):
+        return False
+    return Pruning(parent, conditions, {column.name: column for column in columns}).possible(_without_null) == {node}
+
+
+def _without_null(value: Expression) -> Row:
+    return (value.value,) if isinstance(value, Constant) and None not in elements((value.value,)) else ()
 
 
 def attach(table: Table, parent_table: Table, bound: ast.PartitionBound, context: ExecutionContext) -> None:
@@ -255,8 +277,8 @@ def attach(table: Table, parent_table: Table, bound: ast.PartitionBound, context
         if changed is None:
             continue
         touch(changed.descendants(), context)
-        for leaf, row in _rows(changed, context):
-            if not leaf.contains(row):
+        for leaf in changed.leaves():
+            if _has_misplaced_row(leaf, node.ancestors() if changed is node else (changed,), context):
                 verb = "is" if changed is node else "would be"
                 message = f'{what} "{leaf.table.name}" {verb} violated by some row'
                 raise CheckViolationError(message, subject=ErrorSubject(leaf.table.name))

@@ -68,22 +68,22 @@ class Pruning:
 
     def children(self, evaluate: Evaluate) -> Sequence[Node]:
         """The partitions that can have rows, in the order of their bounds."""
-        found = self._possible(evaluate)
+        found = self.possible(evaluate)
         if found is None:
             return self._node.children
-        return list(found) if len(found) < 2 else [child for child in self._node.children if child in found]
+        return list(filter(None, found)) if len(found) < 2 else [each for each in self._node.children if each in found]
 
-    def _possible(self, evaluate: Evaluate) -> set[Node] | None:
-        """None means all."""
+    def possible(self, evaluate: Evaluate) -> set[Node | None] | None:
+        """The partitions for the keys that pass, and None for those without a partition. Returns None for all keys."""
         found = self._by_tests(evaluate)
         for operands in self._alternatives:
-            each = [operand._possible(evaluate) for operand in with_pauses(operands)]
+            each = [operand.possible(evaluate) for operand in with_pauses(operands)]
             if None not in each:
-                either = set[Node]().union(*filter(None, each))
+                either = set[Node | None]().union(*filter(None, each))
                 found = either if found is None else found & either
         return found
 
-    def _by_tests(self, evaluate: Evaluate) -> set[Node] | None:
+    def _by_tests(self, evaluate: Evaluate) -> set[Node | None] | None:
         node, strategy = self._node, self._node.partitioning.strategy
         keys: list[Row] = [()]
         for tests in self._tests:
@@ -94,10 +94,10 @@ class Pruning:
                 break
             keys = [(*key, value) for key in keys for value in values]
         else:
-            return {child for key in with_pauses(keys) if (child := node.child_for(key)) is not None}
+            return set(map(node.child_for, with_pauses(keys)))
         if strategy == "hash" or (keys == [()] and not tests):
             return None
-        found: set[Node] = set()
+        found: set[Node | None] = set()
         has_gap = len(self._tests) > 1  # A NULL in a later column goes to the default.
         for key in with_pauses(keys):
             for low, high in self._spans(key, tests, evaluate):
@@ -107,7 +107,7 @@ class Pruning:
                     has_gap |= start > reached
                     reached = end
                 has_gap |= reached < high
-        return found | {node.default} if has_gap and node.default else found
+        return found | {node.default} if has_gap else found
 
     def _spans(self, prefix: Row, tests: Sequence[_Test], evaluate: Evaluate) -> list[Span]:
         """The keys that begin with `prefix`, and whose next value passes the tests."""

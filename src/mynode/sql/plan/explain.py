@@ -251,9 +251,9 @@ def _alteration(altered: plan.Alteration | None) -> Iterator[str]:
         yield "Rewrite: all rows"
     checks = [check.name for check in altered.rules.checks]
     checks += [foreign_key.name for foreign_key in altered.foreign_keys]
-    checks += [f"{column} NOT NULL" for column in altered.not_null]
+    checks += [f"{altered.table.columns[ordinal].name} NOT NULL" for ordinal in altered.not_null]
     if checks:
-        yield f"Check of all rows: {', '.join(checks)}"
+        yield f"Check of {'the first' if altered.checks_only_new_columns() else 'all'} rows: {', '.join(checks)}"
     if altered.indexes:
         yield f"Index: {', '.join(index.name for index in altered.indexes)}"
     yield from _dropped(altered.dropped_views)

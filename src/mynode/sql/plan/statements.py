@@ -9,7 +9,7 @@ from typing import Any, TypeAlias
 from mynode.base.frozen import Frozen
 from mynode.relation.names import RelationKey
 from mynode.relation.schema import ForeignKey, Index, Schema, Sequence, Table, View
-from mynode.sql.plan.expressions import Expression, PlanColumn
+from mynode.sql.plan.expressions import Expression, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.queries import QueryNode
 from mynode.sql.syntax import ast
 
@@ -303,19 +303,20 @@ class Alteration(Frozen):
         others: the new schemas of other tables, whose foreign keys refer to the table.
         dropped_views: views that use a dropped column.
         missing: the values of new columns in existing rows, by their slots.
-        not_null, rules, foreign_keys: constraints that must be checked for all existing rows.
+        not_null, rules, foreign_keys: constraints that existing rows must be checked for. Columns are ordinals.
         indexes: indexes to build for new UNIQUE constraints.
         sequences: the sequences that have changed, or that no column uses any more.
         dropped_sequences: the sequences of dropped columns.
         rewrite: how to rewrite all rows; None if they can stay as they are. It includes the values of new columns.
         is_alone: whether this is the only action, so that a large index can be built before it.
+        only_validates: whether all actions are VALIDATE CONSTRAINT.
     """
 
     table: Table
     others: tuple[Table, ...]
     dropped_views: tuple[View, ...]
     missing: tuple[tuple[int, Expression], ...]
-    not_null: tuple[str, ...]
+    not_null: tuple[int, ...]
     rules: RowRules
     foreign_keys: tuple[ForeignKey, ...]
     indexes: tuple[Index, ...]
@@ -323,6 +324,18 @@ class Alteration(Frozen):
     dropped_sequences: tuple[Sequence, ...]
     rewrite: Rewrite | None
     is_alone: bool
+    only_validates: bool = False
+
+    def checked_ordinals(self) -> set[int]:
+        """The columns that the checks of existing rows use."""
+        used = columns_of([check.condition for check in self.rules.checks])
+        ordinals = {ordinal for ordinal, column in enumerate(self.rules.columns) if column in used}
+        return ordinals.union(self.not_null, *(key.columns for key in self.foreign_keys))
+
+    def checks_only_new_columns(self) -> bool:
+        """Whether the checks have the same result for all existing rows."""
+        slots = {self.table.columns[ordinal].slot for ordinal in self.checked_ordinals()}
+        return slots <= dict(self.missing).keys() and not any(is_volatile(each.condition) for each in self.rules.checks)
 
 
 class AlterTable(Frozen):

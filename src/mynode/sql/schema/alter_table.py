@@ -42,7 +42,7 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.catalog.definitions import columns_in, columns_of
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, is_volatile
-from mynode.sql.schema.column_types import check_new_identity, converted, is_widening, refuse_viewed, with_type
+from mynode.sql.schema.column_types import check_new_identity, converted, keeps_values, refuse_viewed, with_type
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import with_stored_default
 from mynode.sql.schema.foreign_keys import define_foreign_key, incompatible, parent_of
@@ -54,6 +54,7 @@ from mynode.sql.schema.generated import (
     without_expression,
 )
 from mynode.sql.schema.indexes import change_expressions, unique_index
+from mynode.sql.schema.known_conditions import never_null
 from mynode.sql.schema.moving import move_table
 from mynode.sql.schema.operator_classes import with_checked_classes
 from mynode.sql.schema.renaming import rename_column
@@ -100,7 +101,7 @@ def plan_alter_table(
     planner = _Alteration(table, tables, ids)
     for alteration in statement.alterations:
         planner.apply(alteration)
-    return planner.planned(is_alone=len(statement.alterations) == 1)
+    return planner.planned(statement.alterations)
 
 
 class _Alteration:
@@ -109,7 +110,7 @@ class _Alteration:
     Attributes:
         others: the new schemas of other tables that change with it, by name.
         missing: the values of new columns in existing rows, by the columns' slots.
-        not_null, checks, foreign_keys: names of columns and constraints that existing rows must be checked for.
+        not_null, checks, foreign_keys: what existing rows must be checked for: slots of columns, names of constraints.
         indexes: indexes that must be built.
         values: the new values of columns whose type changes, by their slots, computed from the old columns.
         rewrites: whether all rows must be written again.
@@ -123,7 +124,7 @@ class _Alteration:
         self._others: dict[RelationKey, Table] = {}
         self._dropped_views: dict[RelationKey, View] = {}
         self._missing: dict[int, Expression] = {}
-        self._not_null: list[str] = []
+        self._not_null: set[int] = set()
         self._checks: list[str] = []
         self._foreign_keys: list[str] = []
         self._indexes: list[Index] = []
@@ -132,7 +133,7 @@ class _Alteration:
         self._values: dict[int, Expression] = {}
         self._rewrites = False
 
-    def planned(self, *, is_alone: bool) -> plan.AlterTable:
+    def planned(self, actions: tuple[ast.TableAlteration, ...]) -> plan.AlterTable:
         table = self._table
         rules = row_rules(table, self._ids)
         rewrite = self._rewrite() if self._rewrites else None
@@ -147,16 +148,23 @@ class _Alteration:
                 tuple(self._others.values()),
                 tuple(self._dropped_views.values()),
                 () if self._rewrites else tuple(self._missing.items()),
-                tuple(self._not_null),
+                self._maybe_null(),
                 replace(rules, checks=tuple(check for check in rules.checks if check.name in self._checks)),
                 tuple(key for key in table.foreign_keys if key.name in self._foreign_keys),
                 tuple(self._indexes),
                 tuple(self._changed_sequences()),
                 tuple(self._dropped_sequences),
                 rewrite,
-                is_alone,
+                len(actions) == 1,
+                all(isinstance(action, ast.ValidateConstraint) for action in actions),
             ),
         )
+
+    def _maybe_null(self) -> tuple[int, ...]:
+        """The ordinals of the columns that become NOT NULL, except those that are known to have no NULL."""
+        known = never_null(self._before, self._ids) if self._not_null else ()
+        slots = self._not_null - {column.slot for column in known if column.slot not in self._values}
+        return tuple(at for at, column in enumerate(self._table.columns) if column.not_null and column.slot in slots)
 
     def _rewrite(self) -> plan.Rewrite:
         slots = [column.slot for column in self._before.columns]
@@ -256,7 +264,7 @@ class _Alteration:
         self._table = with_generated(self._table, definition, self._ids)
         self._missing[column.slot] = value
         if column.not_null:
-            self._not_null.append(column.name)
+            self._not_null.add(column.slot)
         for constraint in action.constraints:
             self._add_constraint(constraint)
 
@@ -358,7 +366,7 @@ class _Alteration:
             self._refuse_identity(column, action.column)
         self._change_column(ordinal, replace(column, not_null=action.not_null))
         if action.not_null:
-            self._not_null.append(column.name)
+            self._not_null.add(column.slot)
 
     def _set_identity(self, action: ast.SetIdentity) -> None:
         """Existing rows keep their values, and a new identity begins with 1, as in PostgreSQL: `setval` can follow."""
@@ -388,7 +396,8 @@ class _Alteration:
         refuse_type_change(self._table, ordinal, action)
         changed = with_type(column, action, self._ids)
         self._checks += [changed.domain.name] if changed.domain else []
-        if action.using is None and is_widening(column.type, changed.type):
+        has_old_values = column.slot not in self._missing and column.slot not in self._values  # USING reads those.
+        if (action.using is None or has_old_values) and keeps_values(action, column, changed):
             self._change_column(ordinal, changed)
             return
         before = [column.slot for column in self._before.columns]
@@ -576,7 +585,7 @@ class _Alteration:
         ordinals = key_ordinals(constraint, {column.name: number for number, column in enumerate(table.columns)})
         for ordinal in ordinals:
             self._change_column(ordinal, replace(self._table.columns[ordinal], not_null=True))
-            self._not_null.append(table.columns[ordinal].name)
+            self._not_null.add(table.columns[ordinal].slot)
         return ordinals
 
     def _add_primary_key(self, constraint: ast.PrimaryKey) -> None:

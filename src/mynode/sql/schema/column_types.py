@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import abc
 from dataclasses import replace
+from typing import Final
 
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
@@ -23,7 +24,9 @@ from mynode.sql.plan.expressions import Expression, PlanColumn
 from mynode.sql.schema.views import uses_column
 from mynode.sql.syntax import ast
 from mynode.values.casts import MOST, CastLevel
-from mynode.values.types import BPCHAR, INTEGERS, NUMERIC, TEXTS, SqlType
+from mynode.values.types import BPCHAR, INTEGERS, NUMERIC, TEXTS, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, SqlType
+
+_MICROSECONDS: Final = (6,)
 
 
 def with_type(column: Column, action: ast.SetType, ids: ColumnIds) -> Column:
@@ -72,7 +75,19 @@ def check_new_identity(column: Column, what: str, position: int) -> None:
         )
 
 
-def is_widening(old: SqlType, new: SqlType) -> bool:
+def keeps_values(action: ast.SetType, column: Column, changed: Column) -> bool:
+    """Whether the stored values stay the same. Django and others write `USING column::type` even then."""
+    new, using = changed.type, action.using
+    while isinstance(using, ast.Cast):
+        between = resolve_column_type(using.type)
+        if domain_named(using.type) not in (None, changed.domain) or not _is_widening(between, new):
+            return False
+        new, using = between, using.operand
+    is_column = isinstance(using, ast.ColumnReference) and (using.table, using.column) == (None, column.name)
+    return (using is None or is_column) and _is_widening(column.type, new)
+
+
+def _is_widening(old: SqlType, new: SqlType) -> bool:
     """Whether the new type stores all values of the old type in the same way, so that rows need no rewrite."""
     if old.base in TEXTS and new.base in TEXTS:
         is_long_enough = not new.modifiers or (bool(old.modifiers) and old.modifiers <= new.modifiers)
@@ -81,6 +96,8 @@ def is_widening(old: SqlType, new: SqlType) -> bool:
         return INTEGERS.index(old) <= INTEGERS.index(new)
     if old.base is not new.base:
         return False
+    if new.base in (TIME, TIMETZ, TIMESTAMP, TIMESTAMPTZ):
+        return (old.modifiers or _MICROSECONDS) <= (new.modifiers or _MICROSECONDS)
     if not new.modifiers or old == new:
         return new.base is NUMERIC or old == new
     if not old.modifiers:
