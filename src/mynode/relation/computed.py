@@ -7,7 +7,7 @@ computes them (`sql.execution.index_expressions`).
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from typing import Final, NamedTuple, Protocol, TypeAlias
+from typing import Final, Protocol, TypeAlias
 
 from mynode.base.invariant import unreachable
 from mynode.relation.schema import Index, Table
@@ -18,18 +18,8 @@ Compute: TypeAlias = Callable[[Row], Row | None]
 
 Returns None if a partial index does not have the row. Raises the `SqlError` of an expression.
 """
-
-
-class RowTerms(NamedTuple):
-    """Finds what an inverted index contains of a row.
-
-    Attributes:
-        of_row: returns the row's terms as parts of keys, each once, in an order that does not depend on hash seeds.
-        ordinals: the table's columns on which the terms depend.
-    """
-
-    of_row: Callable[[Row], Collection[bytes]]
-    ordinals: Sequence[int]
+RowTerms: TypeAlias = Callable[[Row], Collection[bytes]]
+"""Returns a row's terms for an inverted index as parts of keys, each once, in an order without hash seeds."""
 
 
 class IndexExpressions(Protocol):
@@ -41,6 +31,9 @@ class IndexExpressions(Protocol):
     def terms(self, table: Table, index: Index) -> RowTerms:
         """The same for an inverted index."""
 
+    def inputs(self, table: Table, index: Index) -> Collection[int]:
+        """The ordinals of the table's columns on which the entries depend."""
+
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         """The columns of the index for an error message."""
 
@@ -51,6 +44,9 @@ class _Unknown:
 
     def terms(self, table: Table, index: Index) -> RowTerms:
         unreachable(f'the terms of index "{index.name}" of table "{table.name}" need mynode.sql')
+
+    def inputs(self, table: Table, index: Index) -> Collection[int]:
+        unreachable(f'the expressions of index "{index.name}" of table "{table.name}" need mynode.sql')
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         unreachable(f'the expressions of index "{index.name}" of table "{table.name}" need mynode.sql')

@@ -109,19 +109,20 @@ def create_index(transaction: Transaction, table: Table, draft: Index, *, online
         return
     table = add_index(transaction, table, draft)
     rows, entries = TableRows(table), entries_of(table, table.indexes[-1])
-    is_sorted = entries.is_plain and draft.is_unique
-    target, count = transaction.writes.sibling() if is_sorted else transaction.writes, 0
+    is_sorted = entries.takes_batches and draft.is_unique
+    target, count, wanted = transaction.writes.sibling() if is_sorted else transaction.writes, 0, 0
     for keys, records in rows.batches(transaction, SCANNING, entries.index.id):
         count += len(keys)
         if online and (count > ROWS_INDEXED_AT_ONCE or target.size_bytes > _MOST_BYTES):
             raise IndexTooBigError(table, draft)
         batch = rows.indexed_values(records)
-        if entries.is_plain:  # Nobody else can write to the index yet, so it needs no locks.
-            target.put_all(entries.keys_of(batch, keys), keys)
-            continue
-        for key, row in zip(keys, with_pauses(batch), strict=True):
-            entries.add_existing(transaction, row, key)
-    if is_sorted and _add_in_order(transaction, entries, target, count) < count:
+        if not entries.takes_batches:
+            for key, row in zip(keys, with_pauses(batch), strict=True):
+                entries.add_existing(transaction, row, key)
+        elif (new := entries.batch(batch, keys)).keys:
+            target.put_all(*new)  # Nobody else can write to the index yet, so it needs no locks.
+            wanted += len(new.keys)
+    if is_sorted and _add_in_order(transaction, entries, target, wanted) < wanted:
         _report_duplicate(transaction, rows, entries, target)
     if is_sorted:
         target.close()
@@ -149,7 +150,8 @@ def _report_duplicate(transaction: Transaction, rows: TableRows, entries: IndexE
     """
     sorter.forget(entries.prefix[:TABLE_BYTES])
     for keys, records in rows.batches(transaction, SCANNING, entries.index.id):
-        sorter.put_all(list(map(add, entries.keys_of(rows.indexed_values(records), keys), keys)), keys)
+        if (batch := entries.batch(rows.indexed_values(records), keys)).keys:
+            sorter.put_all(list(map(add, *batch)), batch.row_keys)
     found = (item for chunk in sorter.chunks(entries.prefix, None) or () for item in zip(*chunk, strict=True))
     for (first, first_row), (second, second_row) in with_pauses(pairwise(found)):
         if first_row and second_row and (entry := first.removesuffix(first_row)) == second.removesuffix(second_row):

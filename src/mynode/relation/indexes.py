@@ -15,16 +15,16 @@ the entry of the first, or conflicts with it.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from itertools import count, islice
-from typing import Final
+from collections.abc import Collection, Iterable, Sequence
+from itertools import compress, count, islice
+from typing import Final, NamedTuple
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.limits import MAX_KEY_BYTES
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
-from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_UPDATE
+from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_UPDATE, Modes
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.computed import Compute, RowTerms, index_expressions
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, index_prefix
@@ -37,16 +37,24 @@ from mynode.values.types import Row, Value
 _interval_index: Final = LateModule("mynode.relation.interval_index", "indexes of ranges")
 
 
+class EntryBatch(NamedTuple):
+    """The keys of some entries, and those of their rows."""
+
+    keys: Sequence[bytes]
+    row_keys: Sequence[bytes]
+
+
 class IndexEntries:
     """Access to the entries of one index, ready or not. Their keys begin with `prefix`."""
 
-    __slots__ = ("_columns", "_encoders", "_table", "index", "prefix")
+    __slots__ = ("_columns", "_encoders", "_inputs", "_table", "index", "prefix")
 
     def __init__(self, table: Table, index: Index) -> None:
         self.index = index
         self.prefix = index_prefix(table.id, index.id)
         self._table = table
         self._columns = _ordinals(table, index)
+        self._inputs: Collection[int] | None = None if index.expressions else self._columns
         self._encoders = [
             (ordinal, column_encoder(descending=column.descending, nulls_first=column.nulls_first))
             for ordinal, column in zip(self._columns, index.columns, strict=True)
@@ -56,6 +64,13 @@ class IndexEntries:
     def table(self) -> Table:
         """The table with the index."""
         return self._table
+
+    @property
+    def inputs(self) -> Collection[int]:
+        """The ordinals of the columns on which a row's entries depend."""
+        if self._inputs is None:
+            self._inputs = index_expressions().inputs(self._table, self.index)
+        return self._inputs
 
     def check(self, transaction: Transaction, values: Row) -> None:
         """For a deferrable constraint: do the check that `add` has put into `Transaction.postponed`."""
@@ -73,37 +88,45 @@ class IndexEntries:
         return key
 
     @property
-    def is_plain(self) -> bool:
-        """Whether each row has one entry, of its columns, which nothing but a unique key constrains."""
-        return type(self) is IndexEntries and self.index.is_ready
+    def takes_batches(self) -> bool:
+        """Whether it is ready, and a row has at most one entry, which nothing but a unique key constrains."""
+        return type(self) in (IndexEntries, _ComputedEntries) and self.index.is_ready
 
-    def keys_of(self, rows: Sequence[Row], row_keys: Sequence[bytes]) -> list[bytes]:
-        """The key of each row's entry, if the index `is_plain`. Raises `ProgramLimitExceededError`."""
+    def batch(self, rows: Sequence[Row], row_keys: Sequence[bytes]) -> EntryBatch:
+        """The entries of the rows, for an index that `takes_batches`. Raises `ProgramLimitExceededError`."""
         if self.index.is_unique and any(None in [row[ordinal] for row in rows] for ordinal in self._columns):
-            return list(map(self._key, rows, row_keys))
+            return EntryBatch(list(map(self._key, rows, row_keys)), row_keys)
         keys = encode_columns(self.prefix, rows, self._encoders)
         if not self.index.is_unique:
             keys = [key + row_key[ROW_PREFIX_BYTES:] for key, row_key in zip(keys, row_keys, strict=True)]
         if max(set(map(len, keys))) > MAX_KEY_BYTES:
             raise self._too_long(max(keys, key=len))
-        return keys
+        return EntryBatch(keys, row_keys)
 
-    def can_add(self, transaction: Transaction, keys: Sequence[bytes]) -> bool:
+    def can_add(self, transaction: Transaction, batch: EntryBatch) -> bool:
         """Whether `add_all` may add these entries. If not, `add` finds out why."""
-        return not self.index.is_unique or transaction.are_new(keys)
+        return not self.index.is_unique or not batch.keys or transaction.are_new(batch.keys)
 
-    def add_all(self, transaction: Transaction, keys: Sequence[bytes], row_keys: Sequence[bytes]) -> None:
-        """Add entries with the keys from `keys_of`, after `can_add`."""
-        if self.index.is_unique:
-            transaction.notes.need_all(keys, FOR_NO_KEY_UPDATE)
-        transaction.writes.put_all(keys, row_keys)
+    def add_all(self, transaction: Transaction, batch: EntryBatch) -> None:
+        """Add entries, after `can_add`."""
+        self._write_all(transaction, batch.keys, batch.row_keys, FOR_NO_KEY_UPDATE)
 
     def remove_all(self, transaction: Transaction, rows: Sequence[Row], row_keys: Sequence[bytes]) -> None:
-        """Remove the entries of rows that are deleted, if the index `is_plain`."""
-        keys = self.keys_of(rows, row_keys)
-        if self.index.is_unique:
-            transaction.notes.need_all(keys, FOR_UPDATE)
-        transaction.writes.put_all(keys, [None] * len(keys))
+        """Remove the entries of rows that are deleted."""
+        if self.takes_batches:
+            keys = self.batch(rows, row_keys).keys
+            self._write_all(transaction, keys, [None] * len(keys), FOR_UPDATE)
+            return
+        for row, row_key in zip(with_pauses(rows), row_keys, strict=True):
+            self.remove(transaction, row, row_key)
+
+    def _write_all(
+        self, transaction: Transaction, keys: Sequence[bytes], values: Sequence[bytes | None], lock: Modes
+    ) -> None:
+        if keys:
+            if self.index.is_unique:
+                transaction.notes.need_all(keys, lock)
+            transaction.writes.put_all(keys, values)
 
     def _too_long(self, key: bytes) -> ProgramLimitExceededError:
         return ProgramLimitExceededError(
@@ -219,6 +242,11 @@ class _ComputedEntries(IndexEntries):
         extended = self._extended(row)
         return () if extended is None else (self._key(extended, row_key),)
 
+    def batch(self, rows: Sequence[Row], row_keys: Sequence[bytes]) -> EntryBatch:
+        extended = list(map(self._extended, with_pauses(rows)))
+        kept = list(compress(row_keys, extended))
+        return super().batch(list(filter(None, extended)), kept) if kept else EntryBatch((), ())
+
     def find(self, transaction: Transaction, row: Row) -> bytes | None:
         extended = self._extended(row)
         return None if extended is None else super().find(transaction, extended)
@@ -318,7 +346,7 @@ class _InvertedEntries(IndexEntries):
         return self._terms
 
     def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:
-        return self._keys(self.terms.of_row(row), row_key)
+        return self._keys(self.terms(row), row_key)
 
     def _keys(self, terms: Iterable[bytes], row_key: bytes) -> list[bytes]:
         prefix, suffix = self.prefix, row_key[ROW_PREFIX_BYTES:]
@@ -340,7 +368,7 @@ class _InvertedEntries(IndexEntries):
         """Only the entries that differ are written. During a build, the old row may lack its entries."""
         if self.index.is_ready and not self.differs(old, new):
             return False
-        before, after = self.terms.of_row(old), self.terms.of_row(new)
+        before, after = self.terms(old), self.terms(new)
         for key in with_pauses(self._keys((term for term in before if term not in after), row_key)):
             transaction.delete(key)
         added = (term for term in after if term not in before or not self.index.is_ready)
@@ -349,7 +377,7 @@ class _InvertedEntries(IndexEntries):
         return False
 
     def differs(self, old: Row, new: Row) -> bool:
-        return any(exact(old[ordinal]) != exact(new[ordinal]) for ordinal in self.terms.ordinals)
+        return any(exact(old[ordinal]) != exact(new[ordinal]) for ordinal in self.inputs)
 
 
 def entries_of(table: Table, index: Index) -> IndexEntries:

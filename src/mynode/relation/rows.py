@@ -5,7 +5,7 @@ The record of a row (`relation.records`) holds all columns, including those of t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence, Set, Sized
+from collections.abc import Callable, Collection, Iterator, Sequence, Set
 from copy import copy
 from functools import partial
 from itertools import compress
@@ -22,7 +22,7 @@ from mynode.mvcc.locks import FOR_KEY_SHARE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import encode_table
-from mynode.relation.indexes import IndexEntries, duplicate_key, entries_of
+from mynode.relation.indexes import EntryBatch, IndexEntries, duplicate_key, entries_of
 from mynode.relation.keys import ABOVE, ROW_ID, ROW_ID_STATEMENT, ROW_PREFIX_BYTES, row_prefix, table_record_key
 from mynode.relation.paths import primary_key_encoder
 from mynode.relation.records import arranger, record_decoder, record_encoder, records_encoder, scan_decoder
@@ -113,11 +113,15 @@ class TableRows:
         self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes] | None = None
     ) -> Sequence[bytes]:
         """Like `insert` for each row, or like `insert_at` if `keys` are given, but faster. Returns the keys."""
-        if self._can_batch(rows) and (checked := self._checked(transaction, rows, keys)) is not None:
-            keys, records, entries = checked
+        if len(rows) >= _FEWEST_BATCHED and (checked := self._checked(transaction, rows, keys)) is not None:
+            keys, records, batches = checked
             transaction.writes.put_all(keys, records)
-            for index, each in zip(self.indexes, entries, strict=True):
-                index.add_all(transaction, each, keys)
+            for index, batch in batches.items():
+                index.add_all(transaction, batch)
+            if others := [index for index in self.indexes if index not in batches]:
+                for key, row in zip(keys, with_pauses(rows), strict=True):
+                    for index in others:
+                        index.add(transaction, row, key)
             return keys
         if keys is None:
             return [self.insert(transaction, row) for row in with_pauses(rows)]
@@ -125,20 +129,17 @@ class TableRows:
             self.insert_at(transaction, key, row)
         return keys
 
-    def _can_batch(self, rows: Sized) -> bool:
-        return len(rows) >= _FEWEST_BATCHED and all(index.is_plain for index in self.indexes)
-
     def _checked(
         self, transaction: Transaction, rows: Sequence[Row], given: Sequence[bytes] | None
-    ) -> tuple[Sequence[bytes], list[bytes], list[list[bytes]]] | None:
-        """The keys, the records and the keys in each index; None unless all rows can be inserted."""
+    ) -> tuple[Sequence[bytes], list[bytes], dict[IndexEntries, EntryBatch]] | None:
+        """The keys, the records, and the entries of the indexes that take batches. None if any of them is refused."""
         try:
             keys = self._keys_of(rows) if given is None else given
             if given is None and not transaction.are_new(keys):
                 return None
-            entries = [index.keys_of(rows, keys) for index in with_pauses(self.indexes)]
-            is_free = all(index.can_add(transaction, each) for index, each in zip(self.indexes, entries, strict=True))
-            return (keys, self.encode_all(rows), entries) if is_free else None
+            batches = {index: index.batch(rows, keys) for index in with_pauses(self.indexes) if index.takes_batches}
+            is_free = all(index.can_add(transaction, batch) for index, batch in batches.items())
+            return (keys, self.encode_all(rows), batches) if is_free else None
         except ProgramLimitExceededError:
             return None
 
@@ -177,7 +178,7 @@ class TableRows:
 
     def remove_all(self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes]) -> None:
         """Like `remove` for each of these different keys, but faster. `rows` are what the statement has read there."""
-        if not self._can_batch(keys):
+        if len(keys) < _FEWEST_BATCHED:
             for key in with_pauses(keys):
                 self.remove(transaction, key)
             return
@@ -196,9 +197,7 @@ class TableRows:
 
     def keyed_columns(self) -> set[int]:
         """The ordinals of the columns on which the keys of a row and of its index entries may depend."""
-        if not all(index.is_plain for index in self.indexes):
-            return set(range(len(self.table.columns)))
-        return {*self._key_columns, *(column.ordinal for index in self.table.indexes for column in index.columns)}
+        return set(self._key_columns).union(*(index.inputs for index in self.indexes))
 
     def indexed_values(self, records: Sequence[bytes]) -> list[Row]:
         """The rows of these records. Columns that no index can need may be left encoded."""
@@ -208,10 +207,7 @@ class TableRows:
     def keeps_entries(self, assigned: Collection[int]) -> bool:
         """Whether an update of these columns certainly changes no index entry."""
         changing = {*assigned, *(ordinal for ordinal, column in enumerate(self.table.columns) if column.generated)}
-        return all(
-            each.is_plain and changing.isdisjoint(column.ordinal for column in each.index.columns)
-            for each in self.indexes
-        )
+        return all(each.index.is_ready and changing.isdisjoint(each.inputs) for each in self.indexes)
 
     def batches(
         self, transaction: Transaction, phase: str, index_id: int = 0

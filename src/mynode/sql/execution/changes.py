@@ -195,7 +195,7 @@ def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, r
             if len(batch) == 1:
                 rows.remove(transaction, _key(batch[0], width))
             else:
-                rows.remove_all(transaction, batch, _keys(batch, width))
+                rows.remove_all(transaction, [row[:width] for row in batch], _keys(batch, width))
             if consequences is not None:
                 for row_and_key in batch:
                     consequences.deleted(table_id, row_and_key[:width])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
@@ -11,11 +11,11 @@ from typing import Any, Final, TypeVar
 
 from mynode.relation.computed import Compute, RowTerms, use_expressions
 from mynode.relation.schema import Index, Table
-from mynode.sql.binding.index_expressions import bound_index, shown_keys
+from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_keys
 from mynode.sql.binding.late import inverted, routines
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler, RowsFunction
-from mynode.sql.plan.expressions import columns_in
+from mynode.sql.plan.expressions import PlanColumn, columns_in
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
 
@@ -40,22 +40,28 @@ class _Expressions:
     """Implements `relation.computed.IndexExpressions`."""
 
     def compiled(self, table: Table, index: Index) -> Compute:
-        columns = ColumnIds().of_new_row(table)
-        bound = _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
+        columns, bound = _bound(table, index)
         values = [key for key, column in zip(bound.keys, index.columns, strict=True) if column.expression is not None]
         return _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, values))
 
     def terms(self, table: Table, index: Index) -> RowTerms:
-        columns = ColumnIds().of_new_row(table)
-        bound = _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
+        columns, bound = _bound(table, index)
         compute = _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, bound.keys))
         find = inverted.term_finder(table, index)
+        return lambda row: () if (values := compute(row)) is None else find(values)
+
+    def inputs(self, table: Table, index: Index) -> Collection[int]:
+        columns, bound = _bound(table, index)
         used = {column for part in (*bound.keys, bound.condition) if part is not None for column in columns_in(part)}
-        ordinals = [ordinal for ordinal, column in enumerate(columns) if column in used]
-        return RowTerms(lambda row: () if (values := compute(row)) is None else find(values), ordinals)
+        return [ordinal for ordinal, column in enumerate(columns) if column in used]
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         return _in_its_catalog(table, index, lambda: shown_keys(table, index.columns, pretty=True))
+
+
+def _bound(table: Table, index: Index) -> tuple[Sequence[PlanColumn], BoundIndex]:
+    columns = ColumnIds().of_new_row(table)
+    return columns, _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
 
 
 def _in_its_catalog(table: Table, index: Index, bind: Callable[[], T]) -> T:

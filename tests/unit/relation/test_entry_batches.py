@@ -1,0 +1,75 @@
+"""Statements on many rows keep all kinds of indexes right, also if they leave some values encoded."""
+
+import pytest
+
+from mynode.base.sql_errors import ExclusionViolationError, UniqueViolationError
+from mynode.relation.index_check import check_indexes
+from tests.support.sql_database import SqlDatabase
+
+PARTS = [
+    "CREATE UNIQUE INDEX ON t (lower(s)) WHERE price > 1",
+    "CREATE INDEX ON t ((price * 2) DESC, n)",
+    "CREATE INDEX ON t (n) WHERE day IS NULL",
+    "CREATE INDEX ON t USING gin (doc)",
+    "ALTER TABLE t ADD EXCLUDE USING gist (daterange(day, day + 1) WITH &&)",
+    "ALTER TABLE t ADD UNIQUE (n) DEFERRABLE",
+]
+ROWS = """SELECT g, g, 'S' || g, g / 50.0, DATE '2024-01-01' + g, jsonb_build_object('k', g % 3), now()
+          FROM generate_series($1::INT, $2) g"""
+
+
+@pytest.fixture
+def database():
+    database = SqlDatabase()
+    columns = "id INT PRIMARY KEY, gone INT, n INT, s TEXT, price NUMERIC, day DATE, doc JSONB, at TIMESTAMPTZ"
+    database.execute(f"CREATE TABLE t ({columns})")
+    database.execute("ALTER TABLE t DROP gone")
+    database.execute(f"INSERT INTO t {ROWS}", (1, 100))
+    for sql in PARTS:
+        database.execute(sql)
+    return database
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "INSERT INTO t SELECT id + 100, n + 100, s || 'x', price, day + 100, doc FROM t",
+        "INSERT INTO t SELECT id + 100, n + 100, s, 0, day + 100 FROM t",
+        "DELETE FROM t USING generate_series(20, 90) g WHERE id = g RETURNING g",
+        "UPDATE t SET at = NULL",
+        "UPDATE t SET price = 2 - price",
+        "UPDATE t SET day = day + 500 WHERE id = 7",
+        "UPDATE t SET doc = '[1]'",
+        "ALTER TABLE t ADD serial SERIAL",
+    ],
+)
+def test_the_entries_follow_the_rows(database, sql):
+    database.execute(sql)
+    assert check_indexes(database.view) == []
+
+
+def test_a_rewrite_copies_encoded_values(database):
+    sql = "SELECT id, price, day, doc, at FROM t ORDER BY id"
+    before = database.rows(sql)
+    database.execute("ALTER TABLE t DROP CONSTRAINT t_pkey")
+    assert database.rows(sql) == before
+
+
+@pytest.mark.parametrize(
+    ("values", "error"),
+    [
+        ("n + 100, lower(s), 2, day + 100", UniqueViolationError),
+        ("n + 100, 'same', 2, day + 100", UniqueViolationError),
+        ("200, s, 0, day + 100", UniqueViolationError),
+        ("n + 100, s, 0, day + 99", ExclusionViolationError),
+    ],
+)
+def test_a_batch_violates_what_one_of_its_rows_does(database, values, error):
+    with pytest.raises(error):
+        database.execute(f"INSERT INTO t SELECT id + 100, {values} FROM t")
+
+
+def test_a_new_partial_index_reports_its_lowest_duplicate(database):
+    with pytest.raises(UniqueViolationError) as caught:
+        database.execute("CREATE UNIQUE INDEX ON t ((n % 10)) WHERE id > 88")
+    assert "=(0) is duplicated" in caught.value.detail
