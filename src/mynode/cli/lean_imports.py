@@ -39,7 +39,8 @@ _OWN: Final = """
     sql.schema.alter_table sql.schema.comments sql.schema.like sql.schema.schemas sql.schema.types
     sql.syntax.parser.alter sql.syntax.parser.copying sql.syntax.parser.merge sql.syntax.parser.types
     sql.execution.insert_or sql.execution.kept_filter sql.execution.recursion sql.execution.with_changes
-    sql.optimizer.copies sql.syntax.other_databases values.json_paths"""
+    sql.execution.set_operations sql.planning.with_changes sql.optimizer.copies sql.syntax.other_databases
+    values.json_paths"""
 POSTPONED_FIRST: Final = ("msgspec.inspect", "msgspec.toml", "msgspec.yaml")
 """These come with `mynode.base.errors`, before the command line is read."""
 POSTPONED: Final = (*_OF_LIBRARIES.split(), *(f"mynode.{name}" for name in _OWN.split()))

@@ -105,7 +105,7 @@ class AccessPath(Frozen):
 
     def fetched(self, transaction: Transaction, entries: Iterable[Item]) -> Iterator[Item]:
         """For an index: the keys and records of the rows that these entries refer to."""
-        return _records(transaction, [(key for _, key in entries)])
+        return records_at(transaction, [(key for _, key in entries)])
 
     def rows_with(
         self, transaction: Transaction, prefixes: Iterable[bytes], *, reverse: bool = False, ahead: int
@@ -115,17 +115,17 @@ class AccessPath(Frozen):
             scans = (transaction.scan(low, low + ABOVE, reverse=reverse) for low in with_pauses(prefixes))
             return chain.from_iterable(scans)
         values_in = transaction.values_in
-        return _records(transaction, (values_in(low, low + ABOVE, reverse=reverse, ahead=ahead) for low in prefixes))
+        return records_at(transaction, (values_in(low, low + ABOVE, reverse=reverse, ahead=ahead) for low in prefixes))
 
     def find(self, transaction: Transaction, key: bytes) -> Item | None:
         """For a unique path: the key and record of the row whose full key in the path, without NULLs, is `key`."""
         found = transaction.get(key)
         if found is None:
             return None
-        return (key, found) if self.is_primary else next(_records(transaction, [[found]]), None)
+        return (key, found) if self.is_primary else next(records_at(transaction, [[found]]), None)
 
 
-def _records(transaction: Transaction, ranges: Iterable[Iterable[bytes]]) -> Iterator[Item]:
+def records_at(transaction: Transaction, ranges: Iterable[Iterable[bytes]]) -> Iterator[Item]:
     """The rows that the entries refer to, except those that the statement itself has deleted since the scan began."""
     for keys in ranges:
         pause_if_due()

@@ -4,6 +4,8 @@ from dataclasses import replace
 from random import Random
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from mynode.base.errors import OperationRefusedError
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidBinaryRepresentationError
@@ -12,7 +14,10 @@ from mynode.relation.catalog import Catalog, put_table
 from mynode.relation.counters import Numbers
 from mynode.relation.index_check import check_indexes
 from mynode.sql.functions.late import MEMBERS, functions_in, names_in
+from mynode.sql.text_search import documents as text_documents
+from mynode.sql.text_search.parser import tokens
 from mynode.values.late.api import BINARY, PARSERS
+from mynode.values.late.tsvector import Vector, written
 from mynode.values.types import HSTORE, TSQUERY, TSVECTOR
 from tests.support.sql_database import SqlDatabase
 
@@ -158,3 +163,59 @@ def test_binary_formats(type_, written, data):
     for damaged in (*(data[:length] for length in range(len(data))), data + b"\0"):
         with pytest.raises(InvalidBinaryRepresentationError):
             receive(damaged)
+
+
+QUERIES = ("{0}", "{0}:*", "{0}&{1}", "{0}&{1}:*", "{0}|{1}&!{2}", "{0}&!({1}:*|{2})", "!{0}", "{0}<->{1}", "{0}:A", "")
+
+
+def test_an_index_on_an_expression_finds_what_a_scan_finds():
+    random, database = Random(2), SqlDatabase(counts_rows=False)
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, s TEXT)")
+    database.execute("CREATE INDEX ON t USING gin (to_tsvector('simple', s))")
+    for number in range(40):
+        database.execute("INSERT INTO t VALUES ($1, $2)", (number, text(random) if number % 9 else None))
+    condition = "to_tsvector('simple', s) @@ $1::tsquery"
+    for form in QUERIES * 8:
+        wanted = (form.format(*random.choices([*WORDS, "re", "x" * 125], k=3)),)
+        scanned = database.rows(f"SELECT id FROM t WHERE coalesce({condition}, false) AND id % 7 > 0", wanted)
+        assert database.rows(f"SELECT id FROM t WHERE {condition} AND id % 7 > 0", wanted) == scanned, wanted
+
+
+@pytest.fixture
+def documents():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, owner INT, s TEXT, tags TEXT[])")
+    database.execute("CREATE INDEX ON t USING gin (to_tsvector('simple', s), tags)")
+    database.execute("CREATE INDEX ON t (owner)")
+    database.execute(
+        "INSERT INTO t SELECT n, n % 10, 'all w' || n, ARRAY['all', n::text] FROM generate_series(1, 1000) n"
+    )
+    database.execute("ANALYZE")
+    return database
+
+
+@pytest.mark.parametrize(("query", "parsed"), [("all & w7:*", 0), ("all & !w13", 0), ("all <-> w13", 1)])
+def test_only_a_phrase_needs_the_documents_again(documents, monkeypatch, query, parsed):
+    texts = []
+    monkeypatch.setattr(text_documents, "tokens", lambda text: texts.append(text) or tokens(text))
+    assert documents.rows("SELECT id FROM t WHERE to_tsvector('simple', s) @@ $1::tsquery AND owner = 3", (query,))
+    assert len(texts) == parsed
+
+
+@pytest.mark.parametrize(("tag", "reads_other_owners"), [("all", False), ("14", True)])
+def test_a_common_term_leaves_the_search_to_another_index(documents, tag, reads_other_owners):
+    transaction = Transaction(documents.view)
+    documents.run(transaction, "DELETE FROM t WHERE tags @> ARRAY[$1] AND owner = 3", (tag,))
+    documents.run(transaction, "INSERT INTO t VALUES (0)")
+    documents.execute("UPDATE t SET s = NULL WHERE id = 14")
+    assert documents.commit(transaction) != reads_other_owners
+
+
+@given(st.lists(st.text("ab '\\:1", min_size=1, max_size=4), max_size=6), st.text("ab '\\:1", min_size=1, max_size=3))
+def test_a_lexeme_is_found_in_the_text_of_a_vector(lexemes, wanted):
+    occurrences = {lexeme: [1] * (len(lexeme) % 2) for lexeme in sorted(lexemes)}
+    for word in (wanted, *lexemes):
+        exact = {word: occurrences[word]} if word in occurrences else {}
+        prefixed = {lexeme: found for lexeme, found in occurrences.items() if lexeme.startswith(word)}
+        assert Vector(written(occurrences)).find(word, is_prefix=False) == exact
+        assert Vector(written(occurrences)).find(word, is_prefix=True) == prefixed

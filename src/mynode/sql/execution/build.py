@@ -105,6 +105,7 @@ from mynode.sql.plan.expressions import (
     PlanColumn,
     WindowCall,
     conjunction,
+    conjuncts,
     is_volatile,
     walk,
 )
@@ -468,7 +469,7 @@ class Builder:
     def _below_filter(self, node: plan.QueryNode) -> tuple[plan.QueryNode, Expression | None]:
         """For an ordinary filter, its input and its condition; for other nodes, the node and None."""
         if isinstance(node, plan.Filter) and not (node.kept or id(node) in self._chosen or self._is_on_demand(node)):
-            return node.input, node.condition
+            return node.input, _tested(node)
         return node, None
 
     def _is_on_demand(self, node: plan.Filter | plan.Project) -> bool:
@@ -612,7 +613,7 @@ class Builder:
         give = _given(node, is_read_whole=is_read_whole, in_full_batches=(is_closed or looks_up) and is_read_whole)
         if path is None:
             table = scan(rows, None, whole((rows.low, rows.high)), give)
-            return table if node.search is None else inverted.searched(rows, node.search, table, give)
+            return table if node.search is None else inverted.searched(rows, node, node.search, table, give)
         match node.access:
             case plan.FullScan():
                 return scan(rows, path, whole(path.limits), give)
@@ -852,7 +853,15 @@ def _given(node: plan.Scan, *, is_read_whole: bool = False, in_full_batches: boo
 
 def _computed(node: plan.Filter | plan.Project) -> RowsFunction:
     compiler = Compiler(node.input.columns)
-    return compiler.rows(node.condition, None) if isinstance(node, plan.Filter) else compiler.rows(None, node.values)
+    return compiler.rows(_tested(node), None) if isinstance(node, plan.Filter) else compiler.rows(None, node.values)
+
+
+def _tested(node: plan.Filter) -> Expression | None:
+    """The condition, without what the search below has tested already."""
+    match node.input:
+        case plan.Scan(search=plan.IndexSearch(exactly=exactly, condition=done), partitions=None) if exactly:
+            return conjunction(tuple(each for each in conjuncts(node.condition) if each != done))
+    return node.condition
 
 
 def _reads_at_once(node: plan.QueryNode) -> bool:

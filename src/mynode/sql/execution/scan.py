@@ -109,6 +109,12 @@ def rows_of_keys(
     return _batches(rows, decoded, give, transaction)
 
 
+def rows_of(rows: TableRows, found: Iterator[Item], give: Given, transaction: Transaction) -> Iterator[list[Row]]:
+    """The rows of records that are fetched one by one."""
+    runs = runs_of(found, 1, 1 if give.reads_exactly(transaction) else ROWS_PER_BATCH)
+    return _batches(rows, ((keys, give.decoder.decode(records)) for keys, records in runs if keys), give, transaction)
+
+
 def _looked_up(items: Iterator[Item], give: Given) -> Iterator[Run]:
     found = runs_of(items, give.first_lookups, ROWS_PER_BATCH)
     return ((keys, give.decoder.decode(records)) for keys, records in found if keys)

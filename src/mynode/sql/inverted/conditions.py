@@ -66,7 +66,9 @@ def _by_key(call: Call, key: _Key) -> plan.IndexSearch | None:
         find = key.terms.finders.get((call.function.name, ordinal))
         others = (*call.arguments[:ordinal], *call.arguments[ordinal + 1 :])
         if find is not None and _bare(argument, key.terms) == key.value and all(map(is_fixed, others)):
-            return plan.IndexSearch((key.index,), call, others, _finding(find, key, len(others)))
+            exactly = key.terms.exactly if isinstance(key.value, Call) else None
+            searches = _finding(find, key, len(others)), exactly and _finding(exactly, key, len(others))
+            return plan.IndexSearch((key.index,), call, others, *searches)
     return None
 
 

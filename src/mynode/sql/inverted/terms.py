@@ -19,14 +19,14 @@ from mynode.relation.postings import Search, with_prefix, with_term
 from mynode.sql.execution.context import ExecutionContext
 from mynode.values.key_codec import encode_value
 
-_LONGEST: Final = 120
+LONGEST: Final = 120
 """The bytes of a term that are kept."""
 
 
 def encoded(column: int, term: bytes) -> bytes:
     """The part of an entry's key for a term of the column with this ordinal in the index."""
-    if len(term) > _LONGEST:
-        term = term[:_LONGEST] + crc32(term).to_bytes(4)
+    if len(term) > LONGEST:
+        term = term[:LONGEST] + crc32(term).to_bytes(4)
     return bytes((column + 1,)) + encode_value(term)
 
 
@@ -43,7 +43,7 @@ class Column(Frozen):
 
     def has_prefix(self, start: bytes) -> Search:
         """The rows with a term that begins like this. Both must be UTF-8."""
-        return with_prefix(self.prefix + encoded(self.ordinal, start[:_LONGEST])[:-1])
+        return with_prefix(self.prefix + encoded(self.ordinal, start[:LONGEST])[:-1])
 
 
 Finder: TypeAlias = Callable[..., Search]
@@ -57,8 +57,11 @@ class Terms(Frozen):
         of_value: the terms of a value that is not NULL. They may repeat.
         finders: by the name of an operator or function, and the ordinal of its argument that is the column.
         of_text: a CITEXT has the terms of its text.
+        exactly: finds only rows that pass any of these conditions, or else returns a search of infinite size. It is for
+            indexes on expressions, which are costly to compute again.
     """
 
     of_value: Callable[[Any], Iterable[bytes]]
     finders: Mapping[tuple[str, int], Finder]
     of_text: bool = False
+    exactly: Finder | None = None

@@ -12,11 +12,15 @@ The filter stays whole, because the index only rules rows out. An ordered index 
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.binding.late import inverted
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
+from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.plan.expressions import conjunction, conjuncts
+
+_FEW_ENTRIES: Final = 32
 
 
 def use_inverted_index(node: plan.QueryNode) -> plan.QueryNode:
@@ -26,6 +30,19 @@ def use_inverted_index(node: plan.QueryNode) -> plan.QueryNode:
             search = inverted.search_for(scan, conditions)
             if search is not None:
                 searched = replace(scan, path=None, access=plan.FullScan(), settled=(), search=search)
-                if scan.path is None or estimated_rows(searched) < estimated_rows(scan):
+                if scan.path is None or _is_faster(searched, search, scan):
                     return plan.Filter(searched, conjunction(conditions) or node.condition)
     return node
+
+
+def _is_faster(searched: plan.Scan, search: plan.IndexSearch, other: plan.Scan) -> bool:
+    """A word can be in one row or in all. So each execution asks the index how many entries the search would read."""
+    if finds_single_rows(other) and estimated_rows(other) == 1:
+        return False
+    knowledge, rows, entries = other.knowledge, other.table_rows, estimated_rows(searched)
+    can_ask = has_statistics(other) and other.table.partitioning is None and are_known_at_start(search.values)
+    if knowledge is not None and can_ask and rows > _FEW_ENTRIES:
+        test = inverted.search_test(other.table, search, rows, _FEW_ENTRIES / rows, is_work=True)
+        knowledge.asked[test] = None
+        entries = max(1, knowledge.assumed[test] * rows) if test in knowledge.assumed else entries
+    return entries < estimated_rows(other) * search.fetches_per_test

@@ -60,12 +60,14 @@ class SearchTest:
     """A search of inverted indexes, which themselves tell how many rows have its terms.
 
     Attributes:
+        is_work: the share counts the entries that the search reads, instead of the rows that it finds.
         estimate: returns that share of the rows. It takes the values and the execution context.
     """
 
     table_id: int
     condition: Expression
     values: tuple[Expression, ...]
+    is_work: bool
     estimate: Callable[..., float] = field(compare=False)
 
 

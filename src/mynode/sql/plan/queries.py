@@ -148,12 +148,20 @@ class IndexSearch:
         values: the operands in the condition that do not depend on the row.
         search: returns a `relation.postings.Search`. It gets an iterator of these values, the key prefixes of the
             indexes by name, and the context.
+        exactly: likewise, for a search that needs no test of the condition. If there is one, the scan's operator tests
+            the condition where necessary, and the filter's does not.
     """
 
     indexes: tuple[str, ...]
     condition: Expression
     values: tuple[Expression, ...]
     search: Callable[..., Any] = field(compare=False)
+    exactly: Callable[..., Any] | None = field(default=None, compare=False)
+
+    @property
+    def fetches_per_test(self) -> int:
+        """The cost of a row that is found in another way. An exact search saves parsing its document."""
+        return 1 if self.exactly is None else 50
 
 
 # --- queries ----------------------------------------------------------------------------------------------------------

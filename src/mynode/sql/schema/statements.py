@@ -20,10 +20,10 @@ from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.show import show_columns, show_indexes, show_view_columns
+from mynode.sql.planning import with_changes
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
 from mynode.sql.planning.queries import QueryPlanner
-from mynode.sql.planning.with_changes import check_repeatable, with_changes
 from mynode.sql.schema import alter_relation, alter_table, comments, like, schemas, types
 from mynode.sql.schema.analyze import plan_analyze
 from mynode.sql.schema.foreign_keys import foreign_keys
@@ -164,10 +164,10 @@ class Planner:
                     ChangePlanner(self._tables, self._parameters, self._ids, queries, in_merge=True).change(change)
                     for change in statement.changes
                 )
-                check_repeatable(merges, statement.position)
+                with_changes.check_repeatable(merges, statement.position)
                 return plan.Merge(self._tables.find(statement.table.table), merges)
             case ast.WithChanges():
-                return with_changes(statement, self._queries(), self._change, self._ids)
+                return with_changes.with_changes(statement, self._queries(), self._change, self._ids)
         assert_never(statement)
 
     def _change(self, statement: ast.Change, queries: QueryPlanner) -> plan.ChangePlan:

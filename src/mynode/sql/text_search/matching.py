@@ -9,7 +9,7 @@ which its matches end, and their common width:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Set
+from collections.abc import Callable, Collection, Set
 from typing import Final, NamedTuple, TypeAlias
 
 from mynode.base.pausing import pause_if_due
@@ -94,13 +94,6 @@ def _negated(matches: _Matches) -> _Matches:
     return matches._replace(is_negated=not matches.is_negated)
 
 
-def lexemes_for(word: Word, vector: Vector) -> Iterable[str]:
-    """The lexemes of the vector that an operand means, whatever their weights."""
-    if word.is_prefix:
-        return [lexeme for lexeme in vector if lexeme.startswith(word.lexeme)]
-    return (word.lexeme,) if word.lexeme in vector else ()
-
-
 def has_weight(word: Word, occurrence: int) -> bool:
     """Whether the operand accepts the weight of an occurrence."""
     return not word.weights or bool(word.weights >> (occurrence >> WEIGHT_SHIFT) & 1)
@@ -112,8 +105,8 @@ def matches(vector_text: str, query_text: str) -> bool:
 
     def positions(word: Word) -> Collection[int] | None:
         found: list[int] = []
-        for lexeme in lexemes_for(word, vector):
-            if not (occurrences := vector[lexeme]):
+        for occurrences in vector.find(word.lexeme, is_prefix=word.is_prefix).values():
+            if not occurrences:
                 return None
             found += [each & MAX_POSITION for each in occurrences if has_weight(word, each)]
         return found

@@ -100,8 +100,10 @@ _HOST: Final = rf"(?![0-9]++{_EXPONENT}){_LABELS}\.[A-Za-z]{{2,}}+(?![0-9])(?::[
 _NAME: Final = r"[A-Za-z0-9_][-A-Za-z0-9_]*+(?:\.[A-Za-z0-9_][-A-Za-z0-9_]*+)*"
 _STEP: Final = rf"(?:(?:\.\.?|~)/)*(?:[.~]?{_NAME}|\.\.(?=[/{_S}]|\Z))"
 _STEPS: Final = f"(?:/{_STEP})"
+_BLANKS: Final = f"[^-+&/<{_ALPHA}0-9]*+"
 _PATTERNS: Final = (
     ("ASCIIWORD", f"[A-Za-z]++(?![-_.@:/0-9{_LETTER}{_MARK}])"),
+    ("space", f"[ ,]{_BLANKS}"),
     ("SFLOAT", rf"[-+]?[0-9]++{_EXPONENT}"),
     ("EMAIL", f"(?:(?>{_LABELS})|{_NUMWORD})@{_HOST}"),
     ("HOST", rf"{_HOST}(?P<path>/[!#-;=?-\[\]_a-z~]++)?"),
@@ -119,10 +121,10 @@ _PATTERNS: Final = (
     ("word", _RUN),
     ("UINT", "[0-9]++"),
     ("ENTITY", f"&(?:[A-Za-z:_][-{_ALPHA}0-9:_.]*+|#[0-9]++|#[xX][0-9A-Fa-f]++);"),
-    ("BLANK", f"(?s:.)[^-+&/<{_ALPHA}0-9]*+"),
+    ("BLANK", f"(?s:.){_BLANKS}"),
 )
 _TOKEN: Final = re.compile("|".join(f"(?P<{name}>{pattern})" for name, pattern in _PATTERNS))
-_KINDS: Final = {**Kind.__members__, "sign": Kind.BLANK, "decimal": Kind.SFLOAT}
+_KINDS: Final = {**Kind.__members__, "space": Kind.BLANK, "sign": Kind.BLANK, "decimal": Kind.SFLOAT}
 _IN_TAG: Final = rf"""(?>(?:[-A-Za-z0-9=_#/:.&?%~{_S}]++|'(?>(?:[^'\\]++|\\.)*)'|"(?>(?:[^"\\]++|\\.)*)")*)>"""
 _TAG: Final = re.compile(
     rf"<(?:(?:/[A-Za-z]|[A-Za-z:_])[-{_ALPHA}0-9:_.]*+(?:/?>|[{_S}]{_IN_TAG})|(?:\?x|![dD]){_IN_TAG}|!--.*?-->)", re.S

@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, NullValueNotAllowedError
-from mynode.sql.text_search.matching import has_weight, holds, lexemes_for
+from mynode.sql.text_search.matching import has_weight, holds
 from mynode.sql.text_search.queries import parsed
 from mynode.values.arrays import dimensions
 from mynode.values.late.tsquery import AND, PHRASE, Operation, Query, Word, words
@@ -37,7 +37,12 @@ def _real(number: float) -> float:
     return rounded
 
 
+_USUAL_REALS: Final = list(map(_real, USUAL_WEIGHTS))
+
+
 def _weights(given: tuple[Any, ...]) -> list[float]:
+    if given is USUAL_WEIGHTS:
+        return _USUAL_REALS
     if len(dimensions(given)) != 1:
         raise ArraySubscriptError("array of weight must be one-dimensional")
     if len(given) < len(USUAL_WEIGHTS):
@@ -59,10 +64,8 @@ def rank(given: tuple[Any, ...], vector_text: str, query_text: str, normalizatio
     weights, vector, query = _weights(given), Vector(vector_text), parsed(query_text)
     if query is None or not vector:
         return 0.0
-    distinct = {word.lexeme: word for word in reversed(list(words(query)))}
-    found = [
-        [vector[lexeme] for lexeme in lexemes_for(distinct[each], vector)] for each in with_pauses(sorted(distinct))
-    ]
+    are_prefixes = {word.lexeme: word.is_prefix for word in reversed(list(words(query)))}
+    found = [[*vector.find(each, is_prefix=are_prefixes[each]).values()] for each in with_pauses(sorted(are_prefixes))]
     needs_all = isinstance(query, Operation) and query.operator in (AND, PHRASE) and len(found) > 1
     result = (_by_nearness if needs_all else _by_frequency)(weights, found)
     divisors: _Divisors = (
@@ -150,9 +153,9 @@ def rank_by_covers(given: tuple[Any, ...], vector_text: str, query_text: str, no
 def _hits(query: Query, vector: Vector) -> list[_Hit]:
     found: defaultdict[tuple[int, int, str], list[Word]] = defaultdict(list)
     for word in dict.fromkeys(words(query)):
-        for lexeme in lexemes_for(word, vector):
+        for lexeme, occurrences in vector.find(word.lexeme, is_prefix=word.is_prefix).items():
             pause_if_due()
-            for each in vector[lexeme]:
+            for each in occurrences:
                 if has_weight(word, each):
                     found[each & MAX_POSITION, each >> WEIGHT_SHIFT, lexeme].append(word)
     return [_Hit(*key, found[key]) for key in with_pauses(sorted(found))]

@@ -1,14 +1,26 @@
-"""The operator class of TSVECTOR: a term for each lexeme. Positions, weights and `!` are checked on the row."""
+"""The operator class of TSVECTOR: a term for each lexeme. Positions and weights are checked on the row."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
+from functools import partial
+from itertools import islice
+from math import inf
 from typing import Final
 
+from mynode.base.frozen import Frozen
+from mynode.base.pausing import with_pauses
+from mynode.mvcc.transaction import Transaction
 from mynode.relation.postings import EVERYTHING, NOTHING, Search, all_of, any_of
-from mynode.sql.inverted.terms import Column, Terms
+from mynode.sql.inverted.terms import LONGEST, Column, Terms
+from mynode.sql.text_search.matching import holds
 from mynode.sql.text_search.queries import parsed
-from mynode.values.late.tsquery import NOT, OR, Query, Word
+from mynode.values.late.tsquery import NOT, OR, PHRASE, Query, Word, words
 from mynode.values.late.tsvector import Vector
+
+_MOST_WORDS: Final = 32
+_ENTRIES_PER_DOCUMENT: Final = 200
+"""Reading so many entries takes as long as `to_tsvector` of a short document."""
 
 
 def _search(column: Column, query: Query | None) -> Search:
@@ -21,6 +33,46 @@ def _search(column: Column, query: Query | None) -> Search:
     return (any_of if query.operator == OR else all_of)(_search(column, part) for part in query.parts)
 
 
+class _Matching(Frozen):
+    """The candidates whose entries satisfy a query without phrases and weights."""
+
+    candidates: Search
+    query: Query
+    words: Mapping[Word, Search]
+
+    def size(self, transaction: Transaction) -> float:
+        size = self.candidates.size(transaction)
+        listed = sum(each.size(transaction) for word, each in self.words.items() if word.is_prefix)
+        return size if listed <= _ENTRIES_PER_DOCUMENT * size else inf
+
+    def rows(self, transaction: Transaction) -> Iterator[bytes]:
+        listed = {word: set(with_pauses(each.rows(transaction))) for word, each in self.words.items() if word.is_prefix}
+
+        def positions(row: bytes, word: Word) -> tuple[()] | None:
+            is_there = row in listed[word] if word.is_prefix else self.words[word].allows(transaction, row)
+            return None if is_there else ()
+
+        return (row for row in self.candidates.rows(transaction) if holds(self.query, partial(positions, row)))
+
+    def allows(self, transaction: Transaction, row: bytes) -> bool:
+        return self.candidates.allows(transaction, row)
+
+
+def _exactly(column: Column, text: str) -> Search:
+    if (query := parsed(text)) is None:
+        return NOTHING
+    found = list(islice(words(query), _MOST_WORDS + 1))
+    if len(found) > _MOST_WORDS or _has_phrase(query):
+        return EVERYTHING
+    if any(word.weights or len(word.lexeme.encode()) > LONGEST for word in found):
+        return EVERYTHING
+    return _Matching(_search(column, query), query, {word: _search(column, word) for word in found})
+
+
+def _has_phrase(query: Query) -> bool:
+    return not isinstance(query, Word) and (query.operator == PHRASE or any(map(_has_phrase, query.parts)))
+
+
 TERMS: Final = Terms(
     lambda vector: map(str.encode, Vector(vector)),
     {
@@ -28,4 +80,5 @@ TERMS: Final = Terms(
         for symbol in ("@@", "@@@")
         for ordinal in (0, 1)
     },
+    exactly=_exactly,
 )

@@ -37,6 +37,9 @@ _OCCURRENCE: Final = re.compile(r"([0-9]++)[dD]*+([a-cA-C*]?)[0-9]*+")
 _ESCAPE: Final = re.compile(r"\\(.)", re.DOTALL)
 _ESCAPE_IN_QUOTES: Final = re.compile(r"[\\'](.)", re.DOTALL)
 _CANONICAL: Final = re.compile(r"'((?>(?:[^']++|'')+))'(?::([^ ]++))?")
+_IS_SEARCHABLE: Final = re.compile(r"[^' \\:][^' \\]*").fullmatch
+"""Where such a word follows a space and a quote, a lexeme begins. Any other quote is followed by one of `' :`."""
+_MOST_SEARCHES: Final = 16
 _SHORT: Final = 16_384
 
 
@@ -117,6 +120,8 @@ def written(lexemes: Lexemes) -> str:
 
 
 def _written(occurrences: Sequence[int]) -> str:
+    if len(occurrences) == 1 and occurrences[0] <= MAX_POSITION:
+        return f":{occurrences[0]}"
     weights: dict[int, int] = {}
     for each in with_pauses(occurrences) if len(occurrences) > _MOST_OCCURRENCES else occurrences:
         position = each & MAX_POSITION
@@ -126,26 +131,46 @@ def _written(occurrences: Sequence[int]) -> str:
 
 
 class Vector(Mapping[str, Sequence[int]]):
-    """The lexemes of a canonical text, in order. Occurrences are parsed on demand, because a query needs few."""
+    """The lexemes of a canonical text, in order. They are parsed on demand, because a query needs few."""
 
-    __slots__ = ("_occurrences",)
+    __slots__ = ("_parsed", "_searches", "_text")
 
     def __init__(self, text: str) -> None:
-        pairs: Iterable[tuple[str, str]]
-        if len(text) < _SHORT:
-            pairs = _CANONICAL.findall(text)
-        else:
-            pairs = ((found[1], found[2] or "") for found in with_pauses(_CANONICAL.finditer(text)))
-        if "''" in text or "\\" in text:
-            pairs = ((_ESCAPE_IN_QUOTES.sub(r"\1", lexeme), occurrences) for lexeme, occurrences in pairs)
-        self._occurrences = dict(pairs)
+        self._text, self._searches = text, 0
+        self._parsed: dict[str, str] | None = None
+
+    @property
+    def _occurrences(self) -> dict[str, str]:
+        if self._parsed is None:
+            text = self._text
+            pairs: Iterable[tuple[str, str]]
+            if len(text) < _SHORT:
+                pairs = _CANONICAL.findall(text)
+            else:
+                pairs = ((found[1], found[2] or "") for found in with_pauses(_CANONICAL.finditer(text)))
+            if "''" in text or "\\" in text:
+                pairs = ((_ESCAPE_IN_QUOTES.sub(r"\1", lexeme), occurrences) for lexeme, occurrences in pairs)
+            self._parsed = dict(pairs)
+        return self._parsed
+
+    def find(self, wanted: str, *, is_prefix: bool) -> Lexemes:
+        """The lexeme `wanted`, or all that begin with it. The first few calls only search the text."""
+        self._searches += 1
+        if self._searches > _MOST_SEARCHES or not _IS_SEARCHABLE(wanted):
+            if is_prefix:
+                return {each: self[each] for each in self if each.startswith(wanted)}
+            return {wanted: self[wanted]} if wanted in self else {}
+        text, head, found = self._text, f"'{wanted}", {}
+        start = 0 if text.startswith(head) else text.find(f" {head}") + 1
+        while text.startswith(head, start) and (each := _CANONICAL.match(text, start)):
+            if not is_prefix:
+                return {wanted: _parsed(each[2] or "")} if each[1] == wanted else {}
+            pause_if_due()
+            found[_ESCAPE_IN_QUOTES.sub(r"\1", each[1])], start = _parsed(each[2] or ""), each.end() + 1
+        return found
 
     def __getitem__(self, lexeme: str) -> Sequence[int]:
-        return [
-            int(each) if each[-1] <= "9" else WEIGHTS.index(each[-1]) << WEIGHT_SHIFT | int(each[:-1])
-            for each in self._occurrences[lexeme].split(",")
-            if each
-        ]
+        return _parsed(self._occurrences[lexeme])
 
     def __contains__(self, lexeme: object) -> bool:
         return lexeme in self._occurrences
@@ -155,6 +180,17 @@ class Vector(Mapping[str, Sequence[int]]):
 
     def __len__(self) -> int:
         return len(self._occurrences)
+
+    def __bool__(self) -> bool:
+        return bool(self._text)
+
+
+def _parsed(occurrences: str) -> list[int]:
+    return [
+        int(each) if each[-1] <= "9" else WEIGHTS.index(each[-1]) << WEIGHT_SHIFT | int(each[:-1])
+        for each in occurrences.split(",")
+        if each
+    ]
 
 
 def send(text: str) -> bytes:
