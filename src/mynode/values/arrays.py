@@ -14,9 +14,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from datetime import date, datetime
 from decimal import Decimal
 from math import prod
 from typing import Any, Final, TypeAlias
+from uuid import UUID
 
 from mynode.base.limits import MAX_ARRAY_ELEMENTS, MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import with_pauses
@@ -38,6 +40,8 @@ MAX_DIMENSIONS: Final = 6
 MAX_ELEMENTS: Final = MAX_ARRAY_ELEMENTS
 _SHORT_NUMERIC_BYTES: Final = Decimal().__sizeof__()
 _FEW: Final = 1_000
+_SHORT: Final = frozenset((int, float, bool, UUID, date, datetime, type(None)))
+_OF_ANY_LENGTH: Final = (str, bytes, tuple, Citext, Json, Record)
 _TOKEN: Final = re.compile(
     r'\s*(?:([{},])|"((?:[^"\\]|\\.)*+)"|((?:[^\s{},"\\]|\\.)(?:[^{},"\\]|\\.)*+))', re.ASCII | re.DOTALL
 )
@@ -88,13 +92,11 @@ def within_limits(array: Array) -> Array:
     The elements can share memory, so the array can be much larger in a row than here.
     """
     count = prod(dimensions(array))
-    if count <= _FEW and not any(
-        isinstance(element, str | bytes | tuple | Citext | Json | Record) for element in array
-    ):
+    types = set(map(type, array)) if count == len(array) <= _AT_ONCE else {tuple}
+    if types <= _SHORT or (count <= _FEW and not any(issubclass(each, _OF_ANY_LENGTH) for each in types)):
         return array
-    if count == len(array) <= _AT_ONCE and set(map(type, array)) == {int}:
-        return array
-    if count > MAX_ELEMENTS or sum(map(_length, elements(array))) > MAX_ROW_BYTES:
+    lengths = map(len, array) if types == {str} else map(_length, elements(array))
+    if count > MAX_ELEMENTS or sum(lengths) > MAX_ROW_BYTES:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
     return array
 
