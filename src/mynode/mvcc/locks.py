@@ -129,7 +129,7 @@ class LockNotes(Struct):
         is_compound: whether it consists of several changes, as with WITH and MERGE.
         is_merge: whether it is a MERGE.
         skipped: the rows that SKIP LOCKED has left out.
-        predicates: see `Transaction.scan_for`. Exclusion constraints note them at every isolation level.
+        predicates: see `Transaction.for_search_in`. Exclusion constraints note them at every isolation level.
         reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
         builds_online: whether the session builds an index of a big table in batches, while others write to it.
         is_copy: whether it inserts rows of a COPY.

@@ -12,6 +12,7 @@ same keys cannot be stale, and a write affects only the stretch that it falls in
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
+from dataclasses import replace
 from itertools import count
 from typing import Any, Final, Protocol
 from weakref import ref
@@ -49,14 +50,18 @@ class Stretch(Frozen):
 def stretches(transaction: Transaction, low: bytes, high: bytes) -> Iterator[Stretch]:
     """The stretches of the range, in key order, as the transaction sees it now. Nothing enters the read set.
 
-    Where the transaction has written, or sees a past or an overlay, the whole range is one stretch without twigs.
+    A stretch in which it has written has no twigs. In a past or an overlay, the whole range is one such stretch.
     """
     view = transaction.view
     is_overlaid = isinstance(view.tree, OverlaidTree) and not view.tree.is_plain(low, high)
-    if type(view) is not ReadView or is_overlaid or transaction.has_written_in(low, high):
+    if type(view) is not ReadView or is_overlaid:
         return iter((Stretch(low, high, (), transaction),))
     reader = Transaction(view, record_reads=False)
-    return (Stretch(*part, reader) for part in view.tree.twigs(low, high, TWIGS))
+    clean = (Stretch(*part, reader) for part in view.tree.twigs(low, high, TWIGS))
+    if not transaction.has_written_in(low, high):
+        return clean
+    own = transaction.at_present()
+    return (replace(each, twigs=(), reader=own) if own.has_written_in(each.low, each.high) else each for each in clean)
 
 
 class Sized(Protocol):

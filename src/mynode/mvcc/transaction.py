@@ -258,11 +258,11 @@ class Transaction:
             self._reads.add_range(low, high)
         return values[::-1] if reverse else values
 
-    def scan_for(self, low: bytes, high: bytes, matters: Callable[[bytes, bytes | None], bool]) -> Iterator[Item]:
-        """Like `scan`. Below SERIALIZABLE, only the changes that `matters` accepts conflict with it."""
+    def for_search_in(self, low: bytes, high: bytes, matters: Callable[[bytes, bytes | None], bool]) -> Transaction:
+        """`for_search` in a range. Below SERIALIZABLE, only the changes that `matters` accepts conflict with it."""
         if not self.records_searches and table_of(low) not in self.notes.whole:
             self.notes.predicates.append(Predicate(low, high, matters))
-        return self.for_search().scan(low, high)
+        return self.for_search()
 
     def scan_runs(
         self,

@@ -13,16 +13,19 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextvars import ContextVar
 from functools import partial
+from itertools import compress
 from typing import Final
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
+from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.indexes import IndexEntries, shown_columns
 from mynode.relation.paths import AccessPath, access_paths
-from mynode.relation.rows import TableRows
+from mynode.relation.records import scan_decoder
+from mynode.relation.rows import TableRows, values_at
 from mynode.relation.schema import ForeignKey, Table
 from mynode.values.types import Row, Value
 
@@ -159,8 +162,7 @@ class Reference:
     def children(self, transaction: Transaction, wanted: Mapping[Row, object]) -> Iterator[tuple[bytes, Row]]:
         """The keys and rows of the children that refer to a parent with one of the `wanted` values."""
         if self._path is None:
-            items = transaction.scan_for(self.child.low, self.child.high, partial(self._refers, frozenset(wanted)))
-            yield from self._matching(items, wanted)
+            yield from self._scanned(transaction, frozenset(wanted))
             return
         path, order = self._path
         encode = path.encoder()
@@ -168,6 +170,18 @@ class Reference:
             pause_if_due()
             prefix = encode([values[number] for number in order])
             yield from self._matching(path.rows_with(transaction, [prefix], ahead=_AHEAD), {values: wanted[values]})
+
+    def _scanned(self, transaction: Transaction, wanted: frozenset[Row]) -> Iterator[tuple[bytes, Row]]:
+        """Without an index. Only the rows that match are decoded in full."""
+        rows, values_of = self.child, values_at(self.child_columns)
+        search = transaction.for_search_in(rows.low, rows.high, partial(self._refers, wanted))
+        decoder = scan_decoder(rows.table, set(range(len(rows.table.columns))).difference(self.child_columns))
+        runs = search.scan_runs(rows.low, rows.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH, decoder=decoder)
+        for keys, batch in runs:
+            pause_if_due()
+            arranged = batch if rows.arrange is None else map(rows.arrange, batch)
+            for key in compress(keys, map(wanted.__contains__, map(values_of, arranged))):
+                yield key, rows.read_again(transaction, key)
 
     def _refers(self, wanted: frozenset[Row], _key: bytes, record: bytes | None) -> bool:
         return record is not None and self.of_child(self.child.decode(record)) in wanted

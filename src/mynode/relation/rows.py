@@ -77,7 +77,7 @@ class TableRows:
         self.catalog_record = encode_table(table)
         self.indexes = tuple(entries_of(table, index) for index in table.indexes)
         self._key_columns = table.primary_key.columns if table.primary_key else ()
-        self._key_values = _values_at(self._key_columns)
+        self._key_values = values_at(self._key_columns)
         self.encode_key = primary_key_encoder(table)
         self._indexed: Callable[[Sequence[bytes]], list[Row]] | None = None
 
@@ -245,7 +245,8 @@ class TableRows:
         return duplicate_key(self.table, primary_key.name if primary_key else "", self._key_columns, row)
 
 
-def _values_at(ordinals: Sequence[int]) -> Callable[[Row], Row]:
+def values_at(ordinals: Sequence[int]) -> Callable[[Row], Row]:
+    """A function that returns these values of a row."""
     if len(ordinals) > 1:
         return itemgetter(*ordinals)
     return itemgetter(slice(ordinals[0], ordinals[0] + 1) if ordinals else slice(0))

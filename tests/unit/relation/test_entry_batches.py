@@ -73,3 +73,14 @@ def test_a_new_partial_index_reports_its_lowest_duplicate(database):
     with pytest.raises(UniqueViolationError) as caught:
         database.execute("CREATE UNIQUE INDEX ON t ((n % 10)) WHERE id > 88")
     assert "=(0) is duplicated" in caught.value.detail
+
+
+def test_children_without_an_index_are_decoded_in_full(database):
+    database.execute("CREATE TABLE parent (id INT PRIMARY KEY)")
+    database.execute("INSERT INTO parent VALUES (1), (2)")
+    database.execute("ALTER TABLE t ADD parent INT DEFAULT 1 REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE")
+    database.execute("UPDATE t SET parent = 2 WHERE id > 60")
+    database.execute("UPDATE parent SET id = 3 WHERE id = 2")
+    database.execute("DELETE FROM parent WHERE id = 1")
+    assert database.rows("SELECT count(*), min(parent) FROM t") == [(40, 3)]
+    assert check_indexes(database.view) == []

@@ -405,6 +405,14 @@ def test_columns_without_room_are_decoded_only_for_rows_that_pass(long, decoding
     assert "Rows Removed by Filter: 497" in str(long.rows(f"EXPLAIN ANALYZE {sql}"))
 
 
+def test_own_writes_leave_the_other_stretches_in_the_cache(long, decodings):
+    long.rows("SELECT sum(v) FROM t")
+    transaction = Transaction(long.view)
+    long.run(transaction, "UPDATE t SET v = 2 WHERE id = 250")
+    assert long.run(transaction, "SELECT sum(v) FROM t").rows == [(501,)]
+    assert 500 < sum(decodings) < 600
+
+
 def test_a_transaction_sees_its_writes_and_a_statement_does_not(long):
     long.rows("SELECT sum(v) FROM t")
     transaction = Transaction(long.view)

@@ -24,6 +24,7 @@ from mynode.relation.computed import index_expressions
 from mynode.relation.keys import ABOVE, table_record_key
 from mynode.relation.names import RelationKey
 from mynode.relation.records import decode_record
+from mynode.relation.rows import values_at
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Partition, Partitioning, Table
 from mynode.sql.binding.index_expressions import column_types
 from mynode.sql.binding.names import TableNames
@@ -110,7 +111,9 @@ class Node:
         """Computes the partition key of a row."""
         table, index = self.table, self.key_index
         computed = count(len(table.columns))
-        key_of = picker([column.ordinal if column.expression is None else next(computed) for column in index.columns])
+        key_of = values_at(
+            [column.ordinal if column.expression is None else next(computed) for column in index.columns]
+        )
         if not index.expressions:
             return key_of
         compute = index_expressions().compiled(table, index)
@@ -265,12 +268,7 @@ def ordinals_in(source: Table, target: Table) -> list[int]:
 def converter(source: Table, target: Table) -> Callable[[Row], Row]:
     """A function from a row of one table of a tree to the same row in another."""
     ordinals = ordinals_in(source, target)
-    return tuple if ordinals == sorted(ordinals) else picker(ordinals)
-
-
-def picker(ordinals: Sequence[int]) -> Callable[[Row], Row]:
-    """A function that returns these values of a row."""
-    return itemgetter(*ordinals) if len(ordinals) > 1 else itemgetter(slice(ordinals[0], ordinals[0] + 1))
+    return tuple if ordinals == sorted(ordinals) else values_at(ordinals)
 
 
 def read_definition(table: Table, transaction: Transaction) -> None:
