@@ -14,7 +14,7 @@ from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
-from mynode.sql.execution.scan import Given, rows_between, rows_of_keys
+from mynode.sql.execution.scan import Given, rows_between, rows_of
 from mynode.values.key_codec import column_encoder
 from mynode.values.types import Row, Value
 
@@ -36,9 +36,9 @@ def grid_scan(rows: TableRows, path: AccessPath, access: plan.KeyGrid, give: Giv
             for _, (low, high) in with_pauses(grid.ranges(reverse=give.reverse)):
                 yield from rows_between(rows, path, low, high, give, transaction)
         else:
-            is_exact = give.reads_exactly(transaction) and transaction.record_reads
-            items = grid.items(transaction, reverse=give.reverse, is_exact=is_exact)
-            yield from rows_of_keys(rows, path, items, give, transaction, is_exact=is_exact)
+            items = grid.items(transaction, reverse=give.reverse, is_exact=give.reads_exactly(transaction))
+            found = items if path.is_primary or give.bare else path.fetched(transaction, items)
+            yield from rows_of(rows, found, give, transaction)
 
     return run
 

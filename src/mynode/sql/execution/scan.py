@@ -52,7 +52,7 @@ class Given(Frozen):
 
     def reads_exactly(self, transaction: Transaction) -> bool:
         """See `LockNotes.reads_exactly`."""
-        return transaction.notes.reads_exactly and not self.is_read_whole
+        return transaction.notes.reads_exactly and transaction.record_reads and not self.is_read_whole
 
     @property
     def first_lookups(self) -> int:
@@ -75,49 +75,30 @@ def rows_between(
     rows: TableRows, path: AccessPath | None, low: bytes, high: bytes, give: Given, transaction: Transaction
 ) -> Iterator[list[Row]]:
     """The result of `scan` for these keys."""
-    if give.reads_exactly(transaction) and transaction.record_reads:
-        items = (
-            transaction.scan(low, high, reverse=give.reverse)
-            if path is None
-            else path.rows(transaction, low, high, reverse=give.reverse)
-        )
-        runs: Iterator[Run] = (([key], give.decoder.decode([record])) for key, record in items)
-    elif path is None or path.is_primary or give.bare:
-        decoder = None if give.bare else give.decoder
-        runs = transaction.scan_runs(
-            low,
-            high,
-            reverse=give.reverse,
-            first=ROWS_PER_BATCH if give.in_full_batches else _FIRST_STEP,
-            longest=ROWS_PER_BATCH,
-            decoder=decoder,
-            all_keys=give.with_key,
-        )
-    else:
-        runs = _looked_up(path.rows(transaction, low, high, reverse=give.reverse), give)
+    if path is None and give.reads_exactly(transaction):
+        return rows_of(rows, transaction.scan(low, high, reverse=give.reverse), give, transaction)
+    if path is not None and (give.reads_exactly(transaction) or not (path.is_primary or give.bare)):
+        return rows_of(rows, path.rows(transaction, low, high, reverse=give.reverse), give, transaction)
+    runs = transaction.scan_runs(
+        low,
+        high,
+        reverse=give.reverse,
+        first=ROWS_PER_BATCH if give.in_full_batches else _FIRST_STEP,
+        longest=ROWS_PER_BATCH,
+        decoder=None if give.bare else give.decoder,
+        all_keys=give.with_key,
+    )
     return _batches(rows, runs, give, transaction)
 
 
-def rows_of_keys(
-    rows: TableRows, path: AccessPath, items: Iterator[Item], give: Given, transaction: Transaction, *, is_exact: bool
+def rows_of(
+    rows: TableRows, found: Iterator[Item], give: Given, transaction: Transaction, first: int | None = None
 ) -> Iterator[list[Row]]:
-    """The rows for keys of a path, which come with their values. If `is_exact`, none is read in advance."""
-    if not (path.is_primary or give.bare):
-        items = path.fetched(transaction, items)
-    runs = runs_of(items, 1, 1) if is_exact else runs_of(items, give.first_lookups, ROWS_PER_BATCH)
+    """The rows of records that are found one by one. `first` replaces `give.first_lookups`."""
+    sizes = (1, 1) if give.reads_exactly(transaction) else (first or give.first_lookups, ROWS_PER_BATCH)
+    runs = runs_of(found, *sizes)
     decoded = runs if give.bare else ((keys, give.decoder.decode(records)) for keys, records in runs if keys)
     return _batches(rows, decoded, give, transaction)
-
-
-def rows_of(rows: TableRows, found: Iterator[Item], give: Given, transaction: Transaction) -> Iterator[list[Row]]:
-    """The rows of records that are fetched one by one."""
-    runs = runs_of(found, 1, 1 if give.reads_exactly(transaction) else ROWS_PER_BATCH)
-    return _batches(rows, ((keys, give.decoder.decode(records)) for keys, records in runs if keys), give, transaction)
-
-
-def _looked_up(items: Iterator[Item], give: Given) -> Iterator[Run]:
-    found = runs_of(items, give.first_lookups, ROWS_PER_BATCH)
-    return ((keys, give.decoder.decode(records)) for keys, records in found if keys)
 
 
 def _batches(rows: TableRows, runs: Iterator[Run], give: Given, transaction: Transaction) -> Iterator[list[Row]]:
@@ -219,7 +200,7 @@ def key_points(
         transaction = context.transaction.for_scan(is_locked=give.is_locked)
         if fetches_rows and not give.reads_exactly(transaction):
             items = path.rows_with(transaction, wanted(context), reverse=give.reverse, ahead=ahead)
-            yield from _batches(rows, _looked_up(items, give), give, transaction)
+            yield from rows_of(rows, items, give, transaction)
             return
         for prefix in wanted(context):
             yield from rows_between(rows, path, prefix, prefix + ABOVE, give, transaction)

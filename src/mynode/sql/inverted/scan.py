@@ -33,7 +33,9 @@ def searched(rows: TableRows, scan: plan.Scan, node: plan.IndexSearch, whole_tab
             if search.size(transaction) == inf:
                 yield from otherwise(context)
             else:
-                yield from rows_of(rows, records_at(transaction, [search.rows(transaction)]), give, transaction)
+                yield from rows_of(
+                    rows, records_at(transaction, [search.rows(transaction)]), give, transaction, first=1
+                )
 
         return run
 
