@@ -10,10 +10,11 @@ both tables, and conflicts with transactions that write rows without knowing of 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from functools import partial
 from itertools import compress
+from math import isnan, nan
 from typing import Final
 
 from mynode.base.errors import ErrorSubject
@@ -27,7 +28,7 @@ from mynode.relation.paths import AccessPath, access_paths
 from mynode.relation.records import scan_decoder
 from mynode.relation.rows import TableRows, values_at
 from mynode.relation.schema import ForeignKey, Table
-from mynode.values.types import Row, Value
+from mynode.values.types import FLOAT, REAL, Row, Value
 
 _AHEAD: Final = 16
 IS_REPLICA: Final = ContextVar("whether the session acts as a replica", default=False)
@@ -43,6 +44,14 @@ def unique_ordinals(table: Table) -> Iterator[tuple[int, ...]]:
             yield tuple(column.ordinal for column in index.columns)
 
 
+def _picker(table: Table, ordinals: Sequence[int]) -> Callable[[Row], Row]:
+    """Like `values_at`, but every NaN becomes the same object, so that dicts find it."""
+    pick = values_at(ordinals)
+    if not any(table.columns[ordinal].type.base in (REAL, FLOAT) for ordinal in ordinals):
+        return pick
+    return lambda row: tuple([nan if type(value) is float and isnan(value) else value for value in pick(row)])
+
+
 class Reference:
     """One foreign key with the tables at both ends.
 
@@ -51,7 +60,10 @@ class Reference:
         child_columns, parent_columns: ordinals of the columns that must be equal, in the order of the foreign key.
     """
 
-    __slots__ = ("_index", "_key_order", "_path", "child", "child_columns", "foreign_key", "parent", "parent_columns")
+    __slots__ = (
+        "_in_child", "_in_parent", "_index", "_key_order", "_path", "child", "child_columns", "foreign_key", "parent",
+        "parent_columns",
+    )  # fmt: skip
 
     def __init__(self, foreign_key: ForeignKey, child: TableRows, parent: TableRows) -> None:
         self.foreign_key = foreign_key
@@ -60,6 +72,8 @@ class Reference:
         self.child_columns = foreign_key.columns
         ordinals = [parent.table.ordinal_of(name) for name in foreign_key.referenced]
         self.parent_columns = tuple(ordinal for ordinal in ordinals if ordinal is not None)
+        self._in_child = _picker(child.table, self.child_columns)
+        self._in_parent = _picker(parent.table, self.parent_columns)
         self._key_order, self._index = self._unique_key()
         self._path = self._best_path()
 
@@ -116,7 +130,7 @@ class Reference:
 
         Raises `ForeignKeyViolationError` if MATCH FULL forbids the mixture of NULLs and values.
         """
-        values = tuple([row[ordinal] for ordinal in self.child_columns])
+        values = self._in_child(row)
         if None not in values:
             return values
         if self.foreign_key.match_full and any(value is not None for value in values):
@@ -130,7 +144,7 @@ class Reference:
 
     def of_parent(self, row: Row) -> Row | None:
         """The values with which children refer to a parent row; None if one is NULL, so that it has no children."""
-        values = tuple([row[ordinal] for ordinal in self.parent_columns])
+        values = self._in_parent(row)
         return None if None in values else values
 
     def shown_child(self, values: Row) -> str:
@@ -173,7 +187,7 @@ class Reference:
 
     def _scanned(self, transaction: Transaction, wanted: frozenset[Row]) -> Iterator[tuple[bytes, Row]]:
         """Without an index. Only the rows that match are decoded in full."""
-        rows, values_of = self.child, values_at(self.child_columns)
+        rows, values_of = self.child, self._in_child
         search = transaction.for_search_in(rows.low, rows.high, partial(self._refers, wanted))
         decoder = scan_decoder(rows.table, set(range(len(rows.table.columns))).difference(self.child_columns))
         runs = search.scan_runs(rows.low, rows.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH, decoder=decoder)

@@ -7,8 +7,10 @@ from mynode.base.sql_errors import (
     ForeignKeyViolationError,
     NotNullViolationError,
     StringTooLongError,
+    UniqueViolationError,
 )
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.keys import table_record_key
 from tests.support.sql_database import SqlDatabase
 
 
@@ -69,6 +71,27 @@ def test_a_bad_value_is_refused_unless_there_are_no_rows(database, action, error
     database.run(transaction, f"ALTER TABLE t {action}")
     database.execute("INSERT INTO t VALUES (5000)")
     assert not database.commit(transaction)
+
+
+@pytest.mark.parametrize("using", ["", "USING n::BIGINT"])
+def test_expressions_are_computed_again_for_a_wider_type(database, using):
+    database.execute("UPDATE t SET n = -1 WHERE id = 2000")
+    database.execute("ALTER TABLE t ADD CONSTRAINT short CHECK (length(to_hex(n)) <= 8)")
+    with pytest.raises(CheckViolationError):
+        database.execute(f"ALTER TABLE t ALTER n TYPE BIGINT {using}")
+    database.execute("CREATE UNIQUE INDEX ON t (to_hex(n))")
+    database.execute(f"ALTER TABLE t DROP CONSTRAINT short, ALTER n TYPE BIGINT {using}")
+    with pytest.raises(UniqueViolationError):
+        database.execute("INSERT INTO t (id, n) VALUES (0, -1)")
+
+
+def test_a_second_foreign_key_conflicts_with_open_writers_of_the_parent(database):
+    database.execute("ALTER TABLE t ADD FOREIGN KEY (x) REFERENCES u")
+    writer = Transaction(database.view)
+    database.run(writer, "INSERT INTO u VALUES (3)")
+    database.execute("ALTER TABLE t ADD FOREIGN KEY (u) REFERENCES u NOT VALID")
+    (record,) = database.view.tree.newer([table_record_key("u", writer.database)], writer.version)
+    assert record in writer.reads.keys
 
 
 def test_using_reads_the_values_from_before_the_statement(database):
@@ -137,3 +160,22 @@ def test_a_valid_check_can_prove_that_the_default_has_no_rows_of_a_new_partition
     database.execute("ALTER TABLE p ATTACH PARTITION t DEFAULT")
     database.execute("ALTER TABLE t ADD CHECK (id < 5000)")
     assert reads_the_last_row(database, f"CREATE TABLE q PARTITION OF p FOR VALUES FROM ({low}) TO (9000)") == reads
+
+
+@pytest.mark.parametrize(("bound", "reads"), [("'2020-01-01 00:00+00'", False), ("DATE '2020-01-01'", True)])
+def test_a_check_that_depends_on_the_time_zone_proves_nothing(database, bound, reads):
+    database.execute("ALTER TABLE t ALTER at TYPE TIMESTAMPTZ, ALTER at SET NOT NULL")
+    database.execute("CREATE TABLE p (LIKE t) PARTITION BY RANGE (at)")
+    database.execute(f"ALTER TABLE t ADD CHECK (at >= {bound})")
+    attach = "ALTER TABLE p ATTACH PARTITION t FOR VALUES FROM ('2020-01-01 00:00+00') TO (MAXVALUE)"
+    assert reads_the_last_row(database, attach) == reads
+
+
+@pytest.mark.parametrize("unique", ["", "UNIQUE"])
+def test_a_nan_has_children(database, unique):
+    database.execute("CREATE TABLE p (f FLOAT PRIMARY KEY)")
+    database.execute(f"CREATE TABLE c (f FLOAT {unique} REFERENCES p)")
+    for name in "pc":
+        database.execute(f"INSERT INTO {name} VALUES ('NaN')")
+    with pytest.raises(ForeignKeyViolationError):
+        database.execute("DELETE FROM p")

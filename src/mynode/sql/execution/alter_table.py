@@ -72,8 +72,8 @@ def alter_table(node: plan.AlterTable) -> Execute:
         if rewrite is not None:
             table = emptied(transaction, table)
         _put(transaction, before, table, after)
-        for foreign_key in () if are_enforced else after.foreign_keys:
-            put_table(transaction, _current(transaction, foreign_key.table))  # Its open writers have not checked it.
+        for parent in (*after.new_parents, *(key.table for key in after.foreign_keys if not are_enforced)):
+            put_table(transaction, _current(transaction, parent))  # Its open writers have not checked the key.
         if rewrite is not None:
             rewrite(TableRows(table), context)
         for draft in after.indexes:

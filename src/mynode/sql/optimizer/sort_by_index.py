@@ -121,7 +121,7 @@ def _instead_of_search(node: plan.Sort, scan: plan.Scan, search: plan.IndexSearc
     others = [each for each in conditions if each not in (*conjuncts(search.condition), *way.settled)]
     # In order, it takes `read / share` rows to find the wanted ones. The search has `share * table_rows`.
     read = UNEVEN * wanted_rows(*node.first) / max(passing_share(others, table), 1 / scan.table_rows)
-    least = sqrt(read * search.fetches_per_test / scan.table_rows)
+    least = sqrt(read / scan.table_rows)
     if least >= _COMMON:
         return None
     knowledge.asked[test := inverted.search_test(scan.table, search, scan.table_rows, least)] = None

@@ -45,4 +45,4 @@ def _is_faster(searched: plan.Scan, search: plan.IndexSearch, other: plan.Scan) 
         test = inverted.search_test(other.table, search, rows, _FEW_ENTRIES / rows, is_work=True)
         knowledge.asked[test] = None
         entries = max(1, knowledge.assumed[test] * rows) if test in knowledge.assumed else entries
-    return entries < estimated_rows(other) * search.fetches_per_test
+    return entries < estimated_rows(other)

@@ -239,8 +239,8 @@ def _is_proved_within(table: Table, node: Node) -> bool:
     """Pruning takes conditions to be TRUE. A CHECK also accepts NULL, so neither keys nor constants may be NULL."""
     if (parent := node.parent) is None:
         return True
-    columns, conditions = never_false(table, ColumnIds())
-    names = {column.name for column in never_null(table, ColumnIds())}
+    columns, conditions = never_false(table)
+    names = {column.name for column in never_null(table)}
     keys = parent.key_index
     if keys.expressions or any(parent.table.columns[key.ordinal].name not in names for key in keys.columns):
         return False

@@ -158,11 +158,6 @@ class IndexSearch:
     search: Callable[..., Any] = field(compare=False)
     exactly: Callable[..., Any] | None = field(default=None, compare=False)
 
-    @property
-    def fetches_per_test(self) -> int:
-        """The cost of a row that is found in another way. An exact search saves parsing its document."""
-        return 1 if self.exactly is None else 50
-
 
 # --- queries ----------------------------------------------------------------------------------------------------------
 

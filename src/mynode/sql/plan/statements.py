@@ -309,6 +309,7 @@ class Alteration(Frozen):
         dropped_sequences: the sequences of dropped columns.
         rewrite: how to rewrite all rows; None if they can stay as they are. It includes the values of new columns.
         is_alone: whether this is the only action, so that a large index can be built before it.
+        new_parents: the tables to which its new foreign keys refer, also those that are NOT VALID.
         only_validates: whether all actions are VALIDATE CONSTRAINT.
     """
 
@@ -324,6 +325,7 @@ class Alteration(Frozen):
     dropped_sequences: tuple[Sequence, ...]
     rewrite: Rewrite | None
     is_alone: bool
+    new_parents: tuple[RelationKey, ...] = ()
     only_validates: bool = False
 
     def checked_ordinals(self) -> set[int]:

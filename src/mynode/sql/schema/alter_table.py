@@ -42,7 +42,14 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.catalog.definitions import columns_in, columns_of
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, is_volatile
-from mynode.sql.schema.column_types import check_new_identity, converted, keeps_values, refuse_viewed, with_type
+from mynode.sql.schema.column_types import (
+    check_new_identity,
+    computes_alike,
+    converted,
+    keeps_values,
+    refuse_viewed,
+    with_type,
+)
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import with_stored_default
 from mynode.sql.schema.foreign_keys import define_foreign_key, incompatible, parent_of
@@ -127,6 +134,7 @@ class _Alteration:
         self._not_null: set[int] = set()
         self._checks: list[str] = []
         self._foreign_keys: list[str] = []
+        self._new_parents: list[RelationKey] = []
         self._indexes: list[Index] = []
         self._columns_before = ids.of_table(table, table.name)
         self._dropped_sequences: list[Sequence] = []
@@ -156,13 +164,14 @@ class _Alteration:
                 tuple(self._dropped_sequences),
                 rewrite,
                 len(actions) == 1,
+                tuple(self._new_parents),
                 all(isinstance(action, ast.ValidateConstraint) for action in actions),
             ),
         )
 
     def _maybe_null(self) -> tuple[int, ...]:
         """The ordinals of the columns that become NOT NULL, except those that are known to have no NULL."""
-        known = never_null(self._before, self._ids) if self._not_null else ()
+        known = never_null(self._before) if self._not_null else ()
         slots = self._not_null - {column.slot for column in known if column.slot not in self._values}
         return tuple(at for at, column in enumerate(self._table.columns) if column.not_null and column.slot in slots)
 
@@ -397,7 +406,13 @@ class _Alteration:
         changed = with_type(column, action, self._ids)
         self._checks += [changed.domain.name] if changed.domain else []
         has_old_values = column.slot not in self._missing and column.slot not in self._values  # USING reads those.
-        if (action.using is None or has_old_values) and keeps_values(action, column, changed):
+        is_widening = (action.using is None or has_old_values) and keeps_values(action, column, changed)
+        checks = [check for check in self._table.checks if not check.not_valid]
+        if is_widening and computes_alike(column.type, changed.type):
+            self._change_column(ordinal, changed)
+            return
+        if is_widening and not self._is_in_an_index_expression(ordinal):
+            self._checks += [check.name for check in checks if ordinal in columns_in(check.condition, self._table)]
             self._change_column(ordinal, changed)
             return
         before = [column.slot for column in self._before.columns]
@@ -406,8 +421,8 @@ class _Alteration:
         self._values[column.slot] = converted(
             value, action, changed, self._before.name, self._columns_before, self._ids
         )
-        self._foreign_keys += self._references_of(ordinal, changed, action.column.position)
-        self._checks += [check.name for check in self._table.checks if not check.not_valid]
+        self._foreign_keys += () if is_widening else self._references_of(ordinal, changed, action.column.position)
+        self._checks += [check.name for check in checks]
         self._change_column(ordinal, changed)
         self._rewrites = True
         additions = self._tables.catalog.additions
@@ -416,6 +431,10 @@ class _Alteration:
             for each in self._table.indexes
         )
         self._table = replace(self._table, indexes=indexes)
+
+    def _is_in_an_index_expression(self, ordinal: int) -> bool:
+        texts = (text for index in self._table.indexes for text in index.expressions)
+        return any(ordinal in columns_in(text, self._table) for text in texts)
 
     def _references_of(self, ordinal: int, changed: Column, at: int) -> Iterator[str]:
         """The names of the table's foreign keys that must be checked when a column changes its type.
@@ -484,6 +503,7 @@ class _Alteration:
                 )
                 self._table = replace(table, foreign_keys=(*table.foreign_keys, foreign_key))
                 self._foreign_keys += [] if foreign_key.not_valid else [foreign_key.name]
+                self._new_parents.append(foreign_key.table)
             case ast.Unique():
                 if constraint.is_primary:
                     self._prepare_primary_key(constraint)

@@ -24,7 +24,20 @@ from mynode.sql.plan.expressions import Expression, PlanColumn
 from mynode.sql.schema.views import uses_column
 from mynode.sql.syntax import ast
 from mynode.values.casts import MOST, CastLevel
-from mynode.values.types import BPCHAR, INTEGERS, NUMERIC, TEXTS, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, SqlType
+from mynode.values.types import (
+    BPCHAR,
+    INTEGERS,
+    NUMERIC,
+    TEXT,
+    TEXTS,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    TIMETZ,
+    VARCHAR,
+    SqlType,
+    holds_the_same,
+)
 
 _MICROSECONDS: Final = (6,)
 
@@ -78,6 +91,8 @@ def check_new_identity(column: Column, what: str, position: int) -> None:
 def keeps_values(action: ast.SetType, column: Column, changed: Column) -> bool:
     """Whether the stored values stay the same. Django and others write `USING column::type` even then."""
     new, using = changed.type, action.using
+    if using is not None and not holds_the_same(column.type, new):
+        return False
     while isinstance(using, ast.Cast):
         between = resolve_column_type(using.type)
         if domain_named(using.type) not in (None, changed.domain) or not _is_widening(between, new):
@@ -85,6 +100,11 @@ def keeps_values(action: ast.SetType, column: Column, changed: Column) -> bool:
         new, using = between, using.operand
     is_column = isinstance(using, ast.ColumnReference) and (using.table, using.column) == (None, column.name)
     return (using is None or is_column) and _is_widening(column.type, new)
+
+
+def computes_alike(old: SqlType, new: SqlType) -> bool:
+    """Whether expressions have the same results for both types. `to_hex(-1)` differs for a BIGINT, for example."""
+    return old.base is new.base or {old.base, new.base} <= {TEXT, VARCHAR}
 
 
 def _is_widening(old: SqlType, new: SqlType) -> bool:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from functools import partial
 from itertools import islice
-from math import inf
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -19,8 +18,6 @@ from mynode.values.late.tsquery import NOT, OR, PHRASE, Query, Word, words
 from mynode.values.late.tsvector import Vector
 
 _MOST_WORDS: Final = 32
-_ENTRIES_PER_DOCUMENT: Final = 200
-"""Reading so many entries takes as long as `to_tsvector` of a short document."""
 
 
 def _search(column: Column, query: Query | None) -> Search:
@@ -41,9 +38,8 @@ class _Matching(Frozen):
     words: Mapping[Word, Search]
 
     def size(self, transaction: Transaction) -> float:
-        size = self.candidates.size(transaction)
         listed = sum(each.size(transaction) for word, each in self.words.items() if word.is_prefix)
-        return size if listed <= _ENTRIES_PER_DOCUMENT * size else inf
+        return self.candidates.size(transaction) + listed
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
         listed = {word: set(with_pauses(each.rows(transaction))) for word, each in self.words.items() if word.is_prefix}
