@@ -34,32 +34,21 @@ class IndexExpressions(Protocol):
     def inputs(self, table: Table, index: Index) -> Collection[int]:
         """The ordinals of the table's columns on which the entries depend."""
 
+    def has_all_rows(self, table: Table, index: Index, not_null: Collection[int]) -> bool:
+        """Whether a partial index has every row whose columns with these ordinals are not NULL."""
+
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         """The columns of the index for an error message."""
 
 
-class _Unknown:
-    def compiled(self, table: Table, index: Index) -> Compute:
-        unreachable(f'the expressions of index "{index.name}" of table "{table.name}" need mynode.sql')
-
-    def terms(self, table: Table, index: Index) -> RowTerms:
-        unreachable(f'the terms of index "{index.name}" of table "{table.name}" need mynode.sql')
-
-    def inputs(self, table: Table, index: Index) -> Collection[int]:
-        unreachable(f'the expressions of index "{index.name}" of table "{table.name}" need mynode.sql')
-
-    def shown(self, table: Table, index: Index) -> Sequence[str]:
-        unreachable(f'the expressions of index "{index.name}" of table "{table.name}" need mynode.sql')
-
-
-_in_use: Final[list[IndexExpressions]] = [_Unknown()]
+_in_use: Final[list[IndexExpressions]] = []
 
 
 def use_expressions(expressions: IndexExpressions) -> None:
     """Let this object compute all expressions from now on."""
-    _in_use[0] = expressions
+    _in_use[:] = [expressions]
 
 
 def index_expressions() -> IndexExpressions:
     """The object that computes expressions."""
-    return _in_use[0]
+    return _in_use[0] if _in_use else unreachable("the expressions of an index need mynode.sql")

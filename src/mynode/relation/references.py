@@ -23,8 +23,9 @@ from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
 from mynode.mvcc.transaction import Item, Transaction
+from mynode.relation.computed import index_expressions
 from mynode.relation.indexes import IndexEntries, shown_columns
-from mynode.relation.paths import AccessPath, access_paths
+from mynode.relation.paths import AccessPath, access_paths, path_of
 from mynode.relation.records import scan_decoder
 from mynode.relation.rows import TableRows, values_at
 from mynode.relation.schema import ForeignKey, Table
@@ -113,7 +114,7 @@ class Reference:
         None if no path begins with such a column; the whole table must then be read.
         """
         best: tuple[AccessPath, tuple[int, ...]] | None = None
-        for path in access_paths(self.child.table):
+        for path in (*access_paths(self.child.table), *self._partial_paths()):
             order: list[int] = []
             for column in path.columns:
                 if column.ordinal not in self.child_columns:
@@ -122,6 +123,14 @@ class Reference:
             if order and (best is None or len(order) > len(best[1])):
                 best = (path, tuple(order))
         return best
+
+    def _partial_paths(self) -> Iterator[AccessPath]:
+        """Those that have all children, as an index `WHERE parent_id IS NOT NULL` does."""
+        table, columns = self.child.table, self.child_columns
+        for index in table.indexes:
+            is_usable = index.is_ready and not index.is_inverted and index.columns[0].ordinal in columns
+            if is_usable and index.expressions and index_expressions().has_all_rows(table, index, columns):
+                yield path_of(table, index)
 
     # --- values -------------------------------------------------------------------------------------------------------
 

@@ -3,6 +3,7 @@
 import pytest
 
 from mynode.base.sql_errors import ExclusionViolationError, UniqueViolationError
+from mynode.mvcc.transaction import Transaction
 from mynode.relation.index_check import check_indexes
 from tests.support.sql_database import SqlDatabase
 
@@ -84,3 +85,18 @@ def test_children_without_an_index_are_decoded_in_full(database):
     database.execute("DELETE FROM parent WHERE id = 1")
     assert database.rows("SELECT count(*), min(parent) FROM t") == [(40, 3)]
     assert check_indexes(database.view) == []
+
+
+@pytest.mark.parametrize(("condition", "is_used"), [("n IS NOT NULL", True), ("n IS NOT NULL AND id > 5", False)])
+def test_a_partial_index_finds_children_if_it_has_them_all(condition, is_used):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE parent (id INT PRIMARY KEY)")
+    database.execute("CREATE TABLE child (id INT PRIMARY KEY, n INT REFERENCES parent ON DELETE CASCADE)")
+    database.execute(f"CREATE INDEX ON child (n, id) WHERE {condition}")
+    database.execute("INSERT INTO parent VALUES (1), (2)")
+    database.execute("INSERT INTO child VALUES (1, 1), (2, 2), (3, NULL)")
+    transaction = Transaction(database.view)
+    database.run(transaction, "DELETE FROM parent WHERE id = 1")
+    assert database.run(transaction, "SELECT id FROM child WHERE id = 1").rows == []
+    database.execute("DELETE FROM child WHERE id = 3")
+    assert database.commit(transaction) == is_used

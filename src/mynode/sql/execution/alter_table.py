@@ -62,7 +62,8 @@ def alter_table(node: plan.AlterTable) -> Execute:
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
         record = table_record_key(before.key, transaction.database)
-        are_enforced = after.only_validates and transaction.writes.find(record) is None
+        is_committed = transaction.writes.find(record) is None
+        are_enforced = after.only_validates and is_committed and not transaction.notes.keeps_view
         missing = dict(zip([slot for slot, _ in after.missing], values(context), strict=True))
         columns = tuple(
             replace(column, missing=missing[column.slot]) if column.slot in missing else column

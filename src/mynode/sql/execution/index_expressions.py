@@ -15,7 +15,8 @@ from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_
 from mynode.sql.binding.late import inverted, routines
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler, RowsFunction
-from mynode.sql.plan.expressions import PlanColumn, columns_in
+from mynode.sql.plan.expressions import ColumnValue, IsNull, Not, PlanColumn, columns_in
+from mynode.sql.plan.implication import all_imply
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
 
@@ -54,6 +55,11 @@ class _Expressions:
         columns, bound = _bound(table, index)
         used = {column for part in (*bound.keys, bound.condition) if part is not None for column in columns_in(part)}
         return [ordinal for ordinal, column in enumerate(columns) if column in used]
+
+    def has_all_rows(self, table: Table, index: Index, not_null: Collection[int]) -> bool:
+        columns, bound = _bound(table, index)
+        known = [Not(IsNull(ColumnValue(columns[ordinal]))) for ordinal in not_null]
+        return bound.condition is None or all_imply(known, bound.condition)
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         return _in_its_catalog(table, index, lambda: shown_keys(table, index.columns, pretty=True))
