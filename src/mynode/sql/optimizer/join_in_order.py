@@ -13,6 +13,8 @@ So the rule needs statistics, applies only if it costs less, and is one of the `
 any table can be the first. DISTINCT keeps the order, too, also without a join. So does GROUP BY, in effect: its input
 ends after enough different sort keys, since each of them has at least one group. A join without an order and a grouping
 are quick anyway. So they make the bet only if the statement can give it up.
+
+LATERAL, sub-queries and filters above the joins keep the order as well.
 """
 
 from __future__ import annotations
@@ -28,6 +30,7 @@ from mynode.sql.optimizer.costs import UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.order_joins import collect_inner_joins
 from mynode.sql.optimizer.push_down_limits import first_rows
+from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.optimizer.selectivity import are_known_at_start, known
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.trial import final_cost
@@ -43,6 +46,7 @@ from mynode.sql.plan.expressions import (
     substitute,
 )
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
+from mynode.sql.plan.parts import inputs, is_volatile_plan
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
@@ -67,7 +71,7 @@ def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> p
     match below:
         case plan.Join() if is_hedged(below):
             return _in_any_order(below, node, _wanted(counts, below))
-        case plan.Sort(input=plan.Join() as joins):
+        case plan.Sort(input=joins) if isinstance(joins, plan.Join) or _split(joins)[1]:
             return _in_order(joins, below.keys, below, _wanted(counts, joins))
         case plan.Sort(input=plan.Distinct(input=plan.Project() as chosen)):
             keys = _keys_below(below, chosen.columns, chosen.values)
@@ -145,19 +149,30 @@ def _if_cheaper(joined: plan.QueryNode | None, part: float, usual: plan.QueryNod
     return bet(joined, rows_worth(joined, usual_cost))
 
 
-def _split(joins: plan.QueryNode) -> tuple[plan.QueryNode, list[plan.Join]]:
-    """The inner joins, and the other joins above them from the top down."""
-    others: list[plan.Join] = []
-    while isinstance(joins, plan.Join) and joins.kind in _KEEP_LEFT:
+def _split(joins: plan.QueryNode) -> tuple[plan.QueryNode, list[plan.QueryNode]]:
+    """The inner joins, and from the top down the nodes above them that keep the order of their first input."""
+    others: list[plan.QueryNode] = []
+    while _keeps_order(joins):
         others.append(joins)
-        joins = joins.left
+        joins = inputs(joins)[0]
     return joins, others
+
+
+def _keeps_order(node: plan.QueryNode) -> bool:
+    match node:
+        case plan.Join():
+            return node.kind in _KEEP_LEFT
+        case plan.LookupJoin(right=each) | plan.Apply(subquery=each):
+            return not is_volatile_plan(each)
+        case plan.Filter(plan.Join() | plan.LookupJoin() | plan.Apply(), condition):
+            return not is_volatile(condition)
+    return False
 
 
 def _tables(joins: plan.QueryNode) -> list[tuple[plan.QueryNode, plan.Scan]]:
     """The inputs with which the joins can begin, with their scans: tables with statistics, perhaps filtered."""
-    inputs, _ = collect_inner_joins(_split(joins)[0])
-    scans = ((each, each.input if isinstance(each, plan.Filter) else each) for each in inputs)
+    parts, _ = collect_inner_joins(_split(joins)[0])
+    scans = ((each, each.input if isinstance(each, plan.Filter) else each) for each in parts)
     return [(each, scan) for each, scan in scans if isinstance(scan, plan.Scan) and has_statistics(scan)]
 
 
@@ -168,20 +183,27 @@ def _kept_share(table: tuple[plan.QueryNode, plan.Scan]) -> float:
 def _beginning_with(joins: plan.QueryNode, first: plan.QueryNode, start: plan.QueryNode) -> plan.QueryNode | None:
     """The joins as look-ups from `start`, which replaces the input `first`. None if an index is missing."""
     inner, others = _split(joins)
-    inputs, conditions = collect_inner_joins(inner)
-    joined = _looked_up(start, [each for each in inputs if each is not first], conditions)
-    for join in reversed(others):
-        joined = joined and _joined(replace(join, left=joined))
+    parts, conditions = collect_inner_joins(inner)
+    joined = _looked_up(start, [each for each in parts if each is not first], conditions)
+    for node in reversed(others):
+        joined = joined and _above(joined, node)
     return joined
 
 
+def _above(joined: plan.QueryNode, node: plan.QueryNode) -> plan.QueryNode | None:
+    """The node with another first input."""
+    if isinstance(node, plan.Join):
+        return _joined(replace(node, left=joined))
+    return change_inputs(node, lambda below: joined if below is inputs(node)[0] else below)
+
+
 def _looked_up(
-    joined: plan.QueryNode, inputs: list[plan.QueryNode], conditions: list[Expression]
+    joined: plan.QueryNode, parts: list[plan.QueryNode], conditions: list[Expression]
 ) -> plan.QueryNode | None:
     """Adds the inputs by look-ups, first those that leave the fewest rows. None if an input has no index for that."""
-    while inputs:
+    while parts:
         choices: list[tuple[float, int, plan.LookupJoin]] = []
-        for number, right in enumerate(inputs):
+        for number, right in enumerate(parts):
             columns = {*joined.columns, *right.columns}
             condition = conjunction(tuple(each for each in conditions if columns_in(each) <= columns))
             if (lookup := _joined(plan.Join(plan.JoinKind.INNER, joined, right, condition))) is not None:
@@ -189,7 +211,7 @@ def _looked_up(
         if not choices:
             return None
         _, number, joined = min(choices)
-        del inputs[number]
+        del parts[number]
         conditions = [each for each in conditions if not columns_in(each) <= set(joined.columns)]
     return joined
 

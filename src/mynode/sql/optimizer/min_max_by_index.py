@@ -20,8 +20,9 @@ The aggregates stay, because they return NULL for a table without rows.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import Final
 
 from mynode.sql import plan
@@ -30,6 +31,7 @@ from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
+from mynode.sql.optimizer.use_index import uses, without_index
 from mynode.sql.plan.expressions import AggregateCall, Constant, Expression, conjuncts, is_nullable, is_volatile
 from mynode.sql.plan.parts import looked_up
 from mynode.values.types import BIGINT
@@ -59,10 +61,26 @@ def _first_row(node: plan.QueryNode, call: AggregateCall) -> plan.Limit | None:
         return None
     if call.argument.type.labels:
         return None  # No index has the order of an enumerated type.
+    ways = chain([node], _other_ways(node))
+    return next(filter(None, (_first_by(way, call.argument, call) for way in ways)), None)
+
+
+def _other_ways(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
+    """The same rows by other paths that settle at least the same conditions."""
+    scan, whole = node.input if isinstance(node, plan.Filter) else node, without_index(node)
+    if not isinstance(scan, plan.Scan) or not scan.settled or finds_single_rows(scan):
+        return
+    if isinstance(whole, plan.Filter) and isinstance(whole.input, plan.Scan) and whole.input.path is None:
+        for use in uses(whole.input, parts := conjuncts(whole.condition)):
+            if all(each in use.scan.settled for each in scan.settled):
+                yield use.filtered(parts)
+
+
+def _first_by(node: plan.QueryNode, value: Expression, call: AggregateCall) -> plan.Limit | None:
     descending = call.aggregate.name == "max"
     match node:
         case plan.Scan() as scan:
-            ordered = _ordered(scan, call.argument, (), descending=descending)
+            ordered = _ordered(scan, value, (), descending=descending)
             return None if ordered is None else plan.Limit(ordered, _ONE, None)
         case plan.Barrier():
             first = _first_row(node.input, call)
@@ -70,7 +88,7 @@ def _first_row(node: plan.QueryNode, call: AggregateCall) -> plan.Limit | None:
         case plan.Filter(input=plan.Scan() as scan, condition=condition) as below if not is_volatile(condition):
             if below.kept and looked_up(condition)[0]:
                 return None  # a hash table already finds the few rows
-            ordered = _ordered(scan, call.argument, conjuncts(condition), descending=descending)
+            ordered = _ordered(scan, value, conjuncts(condition), descending=descending)
             if ordered is None:
                 return None
             filtered = replace(below, input=ordered)

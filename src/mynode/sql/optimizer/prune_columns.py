@@ -5,6 +5,7 @@
 
 The rule goes from the top of the plan down and tells each node which of its columns are wanted. Joins and sorts then
 keep narrower rows. If only the number of rows matters, as in `SELECT count(*) FROM t`, rows are not decoded at all.
+An unused look-up that cannot add rows is removed.
 """
 
 from __future__ import annotations
@@ -15,9 +16,10 @@ from typing import Final, TypeAlias, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
+from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.late import fetch_late
 from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, is_volatile
-from mynode.sql.plan.parts import expressions, is_volatile_plan, outer_columns
+from mynode.sql.plan.parts import expressions, is_plain_left_join, is_volatile_plan, outer_columns
 from mynode.values.types import SHORT_TYPES
 
 Wanted: TypeAlias = Set[PlanColumn]
@@ -76,6 +78,8 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
             else:
                 left = _narrowed(node.left, needed)
             return replace(node, left=left, right=_narrowed(node.right, needed))
+        case plan.LookupJoin() if wanted.isdisjoint(node.right.columns) and _adds_no_rows(node):
+            return _pruned(node.left, wanted)
         case plan.LookupJoin():
             left = _pruned(node.left, (wanted | outer_columns(node.right)) & frozenset(node.left.columns))
             return replace(node, left=left, right=_pruned(node.right, wanted & frozenset(node.right.columns)))
@@ -84,6 +88,19 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
         case plan.InitPlan():
             return replace(node, input=_pruned(node.input, wanted), result=prune_columns(node.result))
     assert_never(node)
+
+
+def _adds_no_rows(node: plan.LookupJoin) -> bool:
+    """Whether each left row has exactly one result, as with `LEFT JOIN LATERAL (SELECT json_agg(…) …) ON true`."""
+    right = node.right
+    while isinstance(right, plan.Project | plan.Filter | plan.Apply):
+        right = right.input
+    match right:
+        case plan.Aggregation(keys=(), more_keys=()) | plan.Limit(limit=Constant(value=1)):
+            return is_plain_left_join(node)
+        case plan.Scan(access=plan.KeyPoints((_,))):
+            return finds_single_rows(right) and is_plain_left_join(node)
+    return False
 
 
 def _fetched_late(node: plan.Limit, sort: plan.Sort, wanted: Wanted) -> plan.QueryNode | None:

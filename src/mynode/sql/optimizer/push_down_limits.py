@@ -13,6 +13,7 @@ Two rows of `t` are enough for two rows of the left join, so they can look up th
 the lower limit is 3. The rule applies to projections, sub-queries, the left side of a left join, both sides of a join
 without a condition, the branches of UNION ALL, and windows. For `(... UNION ALL ...) ORDER BY a LIMIT 2`, each branch
 is sorted, too. So is `t` for `t LEFT JOIN u ... GROUP BY t.id ORDER BY t.a LIMIT 2`, and for such a DISTINCT.
+A filter on the rank in a window without partitions is a limit, too.
 """
 
 from __future__ import annotations
@@ -23,26 +24,41 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, WindowCall, substitute
+from mynode.sql.plan.expressions import (
+    Call,
+    ColumnValue,
+    Constant,
+    Expression,
+    WindowCall,
+    conjuncts,
+    is_steady,
+    substitute,
+)
+from mynode.sql.plan.parts import is_plain_left_join
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
 from mynode.values.casts import MOST
-from mynode.values.types import BIGINT
+from mynode.values.types import BIGINT, INTEGERS
 
 _NUMBERING: Final = ("row_number", "rank", "dense_rank")
 """The window functions that need no later rows."""
+_ZERO: Final = Constant(0, BIGINT)
 _ONE: Final = Constant(1, BIGINT)
 
 
 def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
+    if isinstance(node, plan.Filter) and isinstance(node.input, plan.Windowed):
+        ranked = _first_ranks(node.input, node.condition)
+        return node if ranked is node.input.input else replace(node, input=replace(node.input, input=ranked))
     if not isinstance(node, plan.Limit) or node.limit is None:
         return node
     below = node.input
     match below:
         case plan.Project() | plan.Apply():
             return replace(below, input=push_down_limits(replace(node, input=below.input)))
-        case plan.Join() | plan.SetOperation() | plan.Sort() | plan.Windowed():
+        case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Sort() | plan.Windowed():
             return replace(node, input=_with_limits(below, first_rows(node.limit, node.offset)))
     return node
 
@@ -66,7 +82,7 @@ def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
         case plan.Sort(input=plan.Windowed() as windowed, first=None):
             is_in_order = node.keys == _order_of(windowed)[: len(node.keys)]
             return replace(node, input=_with_limits(windowed, rows)) if is_in_order else node
-        case plan.Join(kind=plan.JoinKind.LEFT):
+        case plan.Join() | plan.LookupJoin() if is_plain_left_join(node):
             return replace(node, left=_limited(node.left, rows))
         case plan.Join(kind=plan.JoinKind.INNER, condition=None):
             return replace(node, left=_limited(node.left, rows), right=_limited(node.right, rows))
@@ -100,6 +116,21 @@ def _for_windows(node: plan.Windowed, rows: Expression) -> plan.QueryNode:
     ends_with_peers = all(each == 0 or _ends_with_peers(call) for call, each in zip(node.calls, ahead, strict=True))
     keys = (*window.partition, *(key.value for key in window.order if ends_with_peers))
     return plan.TiedLimit(node.input, rows, None, keys) if keys and _has_more(node.input, rows) else node.input
+
+
+def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
+    """The input, up to the last row that a condition such as `row_number() OVER (ORDER BY a) <= 10` needs."""
+    window, names = node.calls[0].window, [call.function.name for call in node.calls]
+    numbered: dict[Expression, str] = dict(zip(map(ColumnValue, node.results), names, strict=True))
+    for test in () if window.partition else comparisons(conjuncts(condition)):
+        if test.operator in ("<", "<=", "=") and test.values[0].type in INTEGERS and is_steady(test.values[0]):
+            name, rows = numbered.get(test.operand), first_rows(test.values[0], _ZERO)
+            if name == "row_number":
+                return _for_windows(node, rows)
+            if name is not None and window.order and set(names) <= set(_NUMBERING):
+                keys = tuple(key.value for key in window.order)
+                return plan.TiedLimit(node.input, rows, None, keys, is_dense=name == "dense_rank")
+    return node.input
 
 
 def _rows_ahead(call: WindowCall) -> int | None:

@@ -20,6 +20,7 @@ from dataclasses import replace
 
 from mynode.sql import plan
 from mynode.sql.plan.expressions import ColumnValue, columns_of, is_volatile
+from mynode.sql.plan.parts import is_plain_left_join
 
 
 def push_down_sorts(node: plan.QueryNode) -> plan.QueryNode:
@@ -39,6 +40,6 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
                 return replace(node, input=_sorted(node.input, below))
         case plan.Apply() if node.column not in used:
             return replace(node, input=_sorted(node.input, keys))
-        case plan.Join(kind=plan.JoinKind.LEFT) if used <= frozenset(node.left.columns):
+        case plan.Join() | plan.LookupJoin() if is_plain_left_join(node) and used <= frozenset(node.left.columns):
             return replace(node, left=_sorted(node.left, keys))
     return plan.Sort(node, tuple(keys))

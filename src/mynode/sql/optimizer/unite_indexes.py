@@ -17,29 +17,41 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from math import inf
 from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
+from mynode.sql.optimizer.join_arrays import by_elements
 from mynode.sql.optimizer.rewriting import new_column
-from mynode.sql.optimizer.use_index import use_index
+from mynode.sql.optimizer.use_index import use_index, without_index
+from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.expressions import ColumnValue, Expression, Or, conjunction, conjuncts, is_volatile
 from mynode.values.types import TEXT
 
 MOST_PATHS: Final = 16
 """For an OR with more operands than this, the whole table is read."""
+_FEW_ROWS: Final = 400
 
 
 def unite_indexes(node: plan.QueryNode) -> plan.QueryNode:
-    match node:
-        case plan.Filter(input=plan.Scan(path=None) as scan, condition=condition):
-            parts = conjuncts(condition)
-            for part in parts:
-                if isinstance(part, Or) and len(part.operands) <= MOST_PATHS and not is_volatile(part):
-                    rows = _united(scan, part.operands)
-                    if rows is not None and cost_of(rows) < cost_of(scan):
-                        rest = conjunction(tuple(other for other in parts if other is not part))
-                        return rows if rest is None else plan.Filter(rows, rest)
+    if not isinstance(node, plan.Filter) or not isinstance(chosen := node.input, plan.Scan):
+        return node
+    ors = [part for part in conjuncts(node.condition) if isinstance(part, Or) and len(part.operands) <= MOST_PATHS]
+    if not ors or (chosen.path is not None and (finds_single_rows(chosen) or not has_statistics(chosen))):
+        return node
+    whole = without_index(node)
+    if not isinstance(whole, plan.Filter) or not isinstance(scan := whole.input, plan.Scan) or scan.path is not None:
+        return node
+    if isinstance(searched := use_inverted_index(node), plan.Filter) and isinstance(searched.input, plan.Scan):
+        chosen = searched.input  # One search can serve a whole OR.
+    most_rows = inf if chosen is scan else _FEW_ROWS  # The chosen path may have the wanted order.
+    for part in ors:
+        rows = None if is_volatile(part) else _united(scan, part.operands)
+        if rows is not None and cost_of(rows) < cost_of(chosen) and estimated_rows(rows) <= most_rows:
+            rest = conjunction(tuple(other for other in conjuncts(whole.condition) if other is not part))
+            return rows if rest is None else plan.Filter(rows, rest)
     return node
 
 
@@ -48,9 +60,7 @@ def _united(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.QueryNode
     keyed = scan if scan.key is not None else replace(scan, key=new_column("(key)", TEXT, nullable=False))
     united: plan.QueryNode | None = None
     for condition in conditions:
-        branch = use_index(plan.Filter(keyed, condition))
-        read = branch.input if isinstance(branch, plan.Filter) else branch
-        if not isinstance(read, plan.Scan) or read.path is None:
+        if (branch := _by_index(plan.Filter(keyed, condition))) is None:
             return None
         append = plan.SetOperator.UNION
         united = branch if united is None else plan.SetOperation(append, united, branch, keyed.columns)
@@ -58,3 +68,9 @@ def _united(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.QueryNode
         return None
     rows = plan.Distinct(united)
     return rows if keyed is scan else plan.Project(rows, tuple(map(ColumnValue, scan.columns)), scan.columns)
+
+
+def _by_index(filtered: plan.Filter) -> plan.QueryNode | None:
+    branch = use_inverted_index(use_index(filtered))
+    read = branch.input if isinstance(branch, plan.Filter) else branch
+    return branch if isinstance(read, plan.Scan) and (read.path or read.search) else by_elements(filtered)

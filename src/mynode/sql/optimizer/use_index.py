@@ -36,7 +36,7 @@ from mynode.base.pausing import with_pauses
 from mynode.relation.paths import AccessPath, access_paths, address_path
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
-from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.costs import cost_of, reads_most_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.loose_bounds import loose_bounds
@@ -127,8 +127,14 @@ def _best(found: Sequence[Use]) -> Use:
             return use
     if len(found) == 1:
         return found[0]
-    measure = cost_of if has_statistics(found[0].scan) else rows_in_reach
-    return min(found, key=lambda use: (measure(use.scan), not use.is_partial, not _is_grid(use.scan)))
+    return min(found, key=lambda use: (_effort(use.scan), not use.is_partial, not _is_grid(use.scan)))
+
+
+def _effort(scan: plan.Scan) -> tuple[bool, float]:
+    """A scan of most rows has the low cost of its table's scan. It still comes last, because a LIMIT would keep it."""
+    if reads_most_rows(scan):
+        return True, estimated_rows(scan)
+    return False, cost_of(scan) if has_statistics(scan) else rows_in_reach(scan)
 
 
 def _is_grid(scan: plan.Scan) -> bool:

@@ -226,3 +226,8 @@ def calls_query(*values: Expression) -> bool:
 def is_volatile_plan(node: plan.QueryNode) -> bool:
     """Whether two runs with the same outer row can return different rows, as with `random()`."""
     return any(is_volatile(expression) for part in nodes(node) for expression in expressions(part))
+
+
+def is_plain_left_join(node: plan.Join | plan.LookupJoin) -> bool:
+    """Whether it is a left join, and a LATERAL may as well run for fewer of its left rows, or in another order."""
+    return node.kind is plan.JoinKind.LEFT and (isinstance(node, plan.Join) or not is_volatile_plan(node.right))

@@ -24,8 +24,8 @@ from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, find_column, resolve_type, shown
 from mynode.sql.binding.privileges import access_of
 from mynode.sql.functions.object_names import read_name
+from mynode.sql.schema import moving
 from mynode.sql.schema.constraint_names import default_names
-from mynode.sql.schema.moving import moved
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.values.casts import MOST
@@ -155,7 +155,7 @@ def alter_sequence(
         new = relation_key(sequence.schema, change.new_name.name)
     if new != sequence.key and tables.catalog.has_relation(new):
         raise DuplicateTableError(f'relation "{shown(new)}" already exists', position=change.position)
-    return moved("ALTER SEQUENCE", tables.catalog, {sequence.key: new})
+    return moving.moved("ALTER SEQUENCE", tables.catalog, {sequence.key: new})
 
 
 def changed_sequence(
