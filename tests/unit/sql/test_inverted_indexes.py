@@ -30,6 +30,8 @@ CONDITIONS = (
     "s LIKE '%' || $1",
     "s ILIKE replace($1, 'e', '_') || '%'",
     "s ~* replace($1, ' ', '+|^')",
+    "s ILIKE ANY (string_to_array($1 || '%', ' ', 'a'))",
+    "body @> ANY (ARRAY[jsonb_build_object('k', ARRAY[$1]), NULL])",
     "s % $1",
     "left($1, 9) <% s",
 )

@@ -18,7 +18,8 @@ from mynode.sql.inverted.classes import classes_of
 from mynode.sql.inverted.terms import Column, Terms
 from mynode.sql.plan.expressions import And, Call, Expression, Or, conjuncts, is_fixed
 from mynode.sql.plan.implication import all_imply
-from mynode.values.types import CITEXT, INTEGERS, TEXT, VARCHAR, SqlType, Value, holds_the_same
+from mynode.values.arrays import Array, elements
+from mynode.values.types import CITEXT, INTEGERS, JSONB, TEXT, VARCHAR, SqlType, Value, holds_the_same
 
 
 class _Key(Frozen):
@@ -62,6 +63,8 @@ def _search(condition: Expression, keys: Sequence[_Key]) -> plan.IndexSearch | N
 
 
 def _by_key(call: Call, key: _Key) -> plan.IndexSearch | None:
+    if call.function.name.endswith(" ANY") and not call.function.takes_context:
+        return _by_any(call, key)
     for ordinal, argument in enumerate(call.arguments):
         find = key.terms.finders.get((call.function.name, ordinal))
         others = (*call.arguments[:ordinal], *call.arguments[ordinal + 1 :])
@@ -70,6 +73,19 @@ def _by_key(call: Call, key: _Key) -> plan.IndexSearch | None:
             searches = _finding(find, key, len(others)), exactly and _finding(exactly, key, len(others))
             return plan.IndexSearch((key.index,), call, others, *searches)
     return None
+
+
+def _by_any(call: Call, key: _Key) -> plan.IndexSearch | None:
+    """For `name ILIKE ANY ($1)` and `document @> ANY ($1)`."""
+    (operand, array), find = call.arguments, key.terms.finders.get((call.function.name.removesuffix(" ANY"), 0))
+    if find is None or array.type.element not in (TEXT, JSONB) or not is_fixed(array):
+        return None
+
+    def find_any(column: Column, values: Array) -> Search:
+        return any_of(find(column, each) for each in elements(values) if each is not None)
+
+    is_key = _bare(operand, key.terms) == key.value
+    return plan.IndexSearch((key.index,), call, (array,), _finding(find_any, key, 1)) if is_key else None
 
 
 def _finding(find: Callable[..., Search], key: _Key, count: int) -> Callable[..., Search]:
