@@ -27,7 +27,7 @@ from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import RUN, cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
-from mynode.sql.optimizer.join_arrays import by_elements
+from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.narrowing import Narrowing
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import use_index
@@ -155,13 +155,23 @@ def _table_lookup(
         return lookup
     if has_keys:
         return None
-    return lookup if all(_is_between(scan, left) for scan in scans) else by_elements(filtered)
+    return lookup if all(_is_between(scan, left) for scan in scans) else _by_elements(filtered)
 
 
 def _is_between(scan: plan.Scan, left: Set[PlanColumn]) -> bool:
     """Whether the scan reads a range with two ends for each left row: `ON b.at BETWEEN a.since AND a.until`."""
     access = scan.access
     return isinstance(access, plan.KeyRange) and bool(access.low and access.high and outer_columns(scan) & left)
+
+
+def _by_elements(filtered: plan.Filter) -> plan.QueryNode | None:
+    """A look-up for each element of an array, for `ON tag.id = ANY (post.tags)`."""
+    semi = join_arrays(filtered)
+    if not isinstance(semi, plan.Join) or semi.condition is None:
+        return None
+    join = plan.Join(plan.JoinKind.INNER, plan.Distinct(semi.right), semi.left, semi.condition)
+    lookup = lookup_join(replace(join, rows=estimated_rows(semi.right)), semi.condition)
+    return lookup and plan.Project(lookup, tuple(map(ColumnValue, filtered.columns)), filtered.columns)
 
 
 def _catalog_lookup(

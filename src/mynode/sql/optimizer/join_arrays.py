@@ -16,19 +16,8 @@ from __future__ import annotations
 
 from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_function, resolve_operator
-from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import new_column
-from mynode.sql.optimizer.use_index import use_index
-from mynode.sql.plan.expressions import (
-    Call,
-    ColumnValue,
-    Expression,
-    as_outer,
-    conjunction,
-    conjuncts,
-    is_fixed,
-    is_volatile,
-)
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, conjunction, conjuncts, is_fixed, is_volatile
 from mynode.sql.plan.parts import computed_keys
 
 
@@ -47,23 +36,6 @@ def join_arrays(node: plan.QueryNode) -> plan.QueryNode:
     equal = resolve_operator("=", [value.type, element.type], 0)
     elements = plan.FunctionRows((unnest,), ((array,),), (element,))
     return plan.Join(plan.JoinKind.SEMI, rows, elements, Call(equal, (value, ColumnValue(element))))
-
-
-def by_elements(filtered: plan.Filter) -> plan.QueryNode | None:
-    """The filter as a look-up for each element of an array; None if no index finds them."""
-    semi = join_arrays(filtered)
-    if not isinstance(semi, plan.Join) or semi.condition is None:
-        return None
-    rows, others = (
-        (semi.left.input, conjuncts(semi.left.condition)) if isinstance(semi.left, plan.Filter) else (semi.left, ())
-    )
-    equal = as_outer(semi.condition, frozenset(semi.right.columns))
-    lookup = use_index(plan.Filter(rows, conjunction((equal, *others)) or equal))
-    scan = lookup.input if isinstance(lookup, plan.Filter) else lookup
-    if not isinstance(scan, plan.Scan) or equal not in scan.settled:
-        return None
-    join = plan.LookupJoin(plan.JoinKind.INNER, plan.Distinct(semi.right), lookup, estimated_rows(semi.right))
-    return plan.Project(join, tuple(map(ColumnValue, filtered.columns)), filtered.columns)
 
 
 def _is_membership(condition: Expression, scan: plan.Scan) -> bool:

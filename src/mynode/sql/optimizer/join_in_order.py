@@ -71,7 +71,7 @@ def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> p
     match below:
         case plan.Join() if is_hedged(below):
             return _in_any_order(below, node, _wanted(counts, below))
-        case plan.Sort(input=joins) if isinstance(joins, plan.Join) or _split(joins)[1]:
+        case plan.Sort(input=joins) if isinstance(joins, plan.Join) or _runs_for_each_row(joins):
             return _in_order(joins, below.keys, below, _wanted(counts, joins))
         case plan.Sort(input=plan.Distinct(input=plan.Project() as chosen)):
             keys = _keys_below(below, chosen.columns, chosen.values)
@@ -87,6 +87,12 @@ def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> p
                 first = plan.TiedLimit(ordered, first_rows(limit, node.offset), None, ties, is_dense=True)
                 return replace(below, input=replace(groups, input=first))
     return None
+
+
+def _runs_for_each_row(node: plan.QueryNode) -> bool:
+    """Whether it ends with a LATERAL or a sub-query, and the statement can give up a bet on its first rows."""
+    top = node.input if isinstance(node, plan.Filter) else node
+    return isinstance(top, plan.LookupJoin | plan.Apply) and is_hedged(node)
 
 
 def _wanted(counts: tuple[Expression, ...], joins: plan.QueryNode) -> float:
@@ -165,7 +171,7 @@ def _keeps_order(node: plan.QueryNode) -> bool:
         case plan.LookupJoin(right=each) | plan.Apply(subquery=each):
             return not is_volatile_plan(each)
         case plan.Filter(plan.Join() | plan.LookupJoin() | plan.Apply(), condition):
-            return not is_volatile(condition)
+            return not is_volatile(condition) and is_hedged(node)
     return False
 
 

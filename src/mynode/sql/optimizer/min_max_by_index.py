@@ -28,7 +28,7 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet, rows_worth
 from mynode.sql.optimizer.costs import cost_of
-from mynode.sql.optimizer.estimate import finds_single_rows
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import uses, without_index
@@ -68,11 +68,13 @@ def _first_row(node: plan.QueryNode, call: AggregateCall) -> plan.Limit | None:
 def _other_ways(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
     """The same rows by other paths that settle at least the same conditions."""
     scan, whole = node.input if isinstance(node, plan.Filter) else node, without_index(node)
-    if not isinstance(scan, plan.Scan) or not scan.settled or finds_single_rows(scan):
+    if not isinstance(scan, plan.Scan) or not isinstance(scan.access, plan.KeyPoints) or finds_single_rows(scan):
         return
     if isinstance(whole, plan.Filter) and isinstance(whole.input, plan.Scan) and whole.input.path is None:
-        for use in uses(whole.input, parts := conjuncts(whole.condition)):
-            if all(each in use.scan.settled for each in scan.settled):
+        parts = conjuncts(whole.condition)
+        for use in sorted(uses(whole.input, parts), key=lambda use: estimated_rows(use.scan)):
+            is_narrow = estimated_rows(use.scan) <= estimated_rows(scan)
+            if is_narrow and all(each in use.scan.settled for each in scan.settled):
                 yield use.filtered(parts)
 
 

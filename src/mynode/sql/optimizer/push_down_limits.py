@@ -32,9 +32,9 @@ from mynode.sql.plan.expressions import (
     ColumnValue,
     Constant,
     Expression,
+    ParameterValue,
     WindowCall,
     conjuncts,
-    is_steady,
     substitute,
 )
 from mynode.sql.plan.parts import is_plain_left_join
@@ -123,8 +123,9 @@ def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
     window, names = node.calls[0].window, [call.function.name for call in node.calls]
     numbered: dict[Expression, str] = dict(zip(map(ColumnValue, node.results), names, strict=True))
     for test in () if window.partition else comparisons(conjuncts(condition)):
-        if test.operator in ("<", "<=", "=") and test.values[0].type in INTEGERS and is_steady(test.values[0]):
-            name, rows = numbered.get(test.operand), first_rows(test.values[0], _ZERO)
+        most = test.values[0]  # Anything computed could fail before its guard is tested.
+        if test.operator in ("<", "<=", "=") and isinstance(most, Constant | ParameterValue) and most.type in INTEGERS:
+            name, rows = numbered.get(test.operand), first_rows(most, _ZERO)
             if name == "row_number":
                 return _for_windows(node, rows)
             if name is not None and window.order and set(names) <= set(_NUMBERING):

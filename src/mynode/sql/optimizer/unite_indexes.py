@@ -2,14 +2,14 @@
 
     SELECT * FROM t WHERE a = 1 OR b = 2
 
-    before  Seq Scan on t                         after  Distinct
+    before  Seq Scan on t                         after  First of Each
               Filter: ((a = 1) OR (b = 2))                 ->  Append
                                                                  ->  Index Scan using t_a_idx on t
                                                                        Index Cond: (a = 1)
                                                                  ->  Index Scan using t_b_idx on t
                                                                        Index Cond: (b = 2)
 
-`Distinct` removes a row that both indexes find; rows are compared with their keys, so equal rows of a table without a
+The top node removes a row that both indexes find. It compares the keys of rows, so equal rows of a table without a
 primary key all stay. The rule does not apply if reading the whole table costs less (see `costs`).
 """
 
@@ -23,10 +23,9 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
-from mynode.sql.optimizer.join_arrays import by_elements
 from mynode.sql.optimizer.rewriting import new_column
 from mynode.sql.optimizer.use_index import use_index, without_index
-from mynode.sql.optimizer.use_inverted_index import use_inverted_index
+from mynode.sql.optimizer.use_inverted_index import entries_of, use_inverted_index
 from mynode.sql.plan.expressions import ColumnValue, Expression, Or, conjunction, conjuncts, is_volatile
 from mynode.values.types import TEXT
 
@@ -46,31 +45,35 @@ def unite_indexes(node: plan.QueryNode) -> plan.QueryNode:
         return node
     if isinstance(searched := use_inverted_index(node), plan.Filter) and isinstance(searched.input, plan.Scan):
         chosen = searched.input  # One search can serve a whole OR.
-    most_rows = inf if chosen is scan else _FEW_ROWS  # The chosen path may have the wanted order.
+    parts = conjuncts(whole.condition)
     for part in ors:
-        rows = None if is_volatile(part) else _united(scan, part.operands)
-        if rows is not None and cost_of(rows) < cost_of(chosen) and estimated_rows(rows) <= most_rows:
-            rest = conjunction(tuple(other for other in conjuncts(whole.condition) if other is not part))
-            return rows if rest is None else plan.Filter(rows, rest)
+        at = parts.index(part)
+        first, rest = parts[:at], conjunction(parts[at + 1 :])
+        if not any(map(is_volatile, (*first, part))):
+            # The chosen path may have the wanted order, so only few rows are better.
+            rows = _united(scan, first, part, inf if chosen is scan else _FEW_ROWS)
+            if rows is not None and cost_of(rows) < cost_of(chosen):
+                return rows if rest is None else plan.Filter(rows, rest)
     return node
 
 
-def _united(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.QueryNode | None:
-    """The rows that pass at least one of the conditions; None if any of them has no usable index."""
-    keyed = scan if scan.key is not None else replace(scan, key=new_column("(key)", TEXT, nullable=False))
+def _united(scan: plan.Scan, first: Sequence[Expression], either: Or, most_rows: float) -> plan.QueryNode | None:
+    """The rows that pass the conditions; None if an operand has no usable index, or they are too many.
+
+    Args:
+        first: they may guard the operands, and may lead their indexes. So each branch tests them.
+    """
+    key = scan.key or new_column("(key)", TEXT, nullable=False)
+    keyed = replace(scan, key=key)
     united: plan.QueryNode | None = None
-    for condition in conditions:
-        if (branch := _by_index(plan.Filter(keyed, condition))) is None:
+    for operand in either.operands:
+        filtered = plan.Filter(keyed, conjunction((*first, *conjuncts(operand))) or operand)
+        branch = use_inverted_index(use_index(filtered))
+        read = branch.input if isinstance(branch, plan.Filter) else branch
+        if not isinstance(read, plan.Scan) or (read.path is None and (entries_of(read) or inf) > _FEW_ROWS):
             return None
-        append = plan.SetOperator.UNION
-        united = branch if united is None else plan.SetOperation(append, united, branch, keyed.columns)
-    if united is None:
-        return None
-    rows = plan.Distinct(united)
-    return rows if keyed is scan else plan.Project(rows, tuple(map(ColumnValue, scan.columns)), scan.columns)
-
-
-def _by_index(filtered: plan.Filter) -> plan.QueryNode | None:
-    branch = use_inverted_index(use_index(filtered))
-    read = branch.input if isinstance(branch, plan.Filter) else branch
-    return branch if isinstance(read, plan.Scan) and (read.path or read.search) else by_elements(filtered)
+        if (most_rows := most_rows - estimated_rows(read)) < 0:
+            return None
+        united = branch if united is None else plan.SetOperation(plan.SetOperator.UNION, united, branch, keyed.columns)
+    rows = united and plan.FirstOfEach(united, (ColumnValue(key),))
+    return rows if scan.key else rows and plan.Project(rows, tuple(map(ColumnValue, scan.columns)), scan.columns)

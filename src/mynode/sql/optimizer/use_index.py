@@ -36,7 +36,7 @@ from mynode.base.pausing import with_pauses
 from mynode.relation.paths import AccessPath, access_paths, address_path
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
-from mynode.sql.optimizer.costs import cost_of, reads_most_rows
+from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.loose_bounds import loose_bounds
@@ -127,14 +127,8 @@ def _best(found: Sequence[Use]) -> Use:
             return use
     if len(found) == 1:
         return found[0]
-    return min(found, key=lambda use: (_effort(use.scan), not use.is_partial, not _is_grid(use.scan)))
-
-
-def _effort(scan: plan.Scan) -> tuple[bool, float]:
-    """A scan of most rows has the low cost of its table's scan. It still comes last, because a LIMIT would keep it."""
-    if reads_most_rows(scan):
-        return True, estimated_rows(scan)
-    return False, cost_of(scan) if has_statistics(scan) else rows_in_reach(scan)
+    measure = cost_of if has_statistics(found[0].scan) else rows_in_reach
+    return min(found, key=lambda use: (measure(use.scan), not use.is_partial, not _is_grid(use.scan)))
 
 
 def _is_grid(scan: plan.Scan) -> bool:
@@ -180,8 +174,9 @@ def _uses(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> I
         longer_ranges, in_longer = _ranges(longer.keys, parts, conditions)
         if _depth(longer_ranges) > len(usable.keys):
             path_of_ranges, ranges, in_ranges = longer.path, longer_ranges, in_longer
+    points, in_points = _points(usable.keys, conditions)
     accesses: list[tuple[AccessPath, plan.Access | None, list[Expression]]] = [
-        (usable.path, *_points(usable.keys, conditions)),
+        (usable.path, None if _contains(points, ranges) else points, in_points),
         (path_of_ranges, ranges, in_ranges),
     ]
     if not isinstance(ranges, plan.KeyRanges):  # The points would contain them.
@@ -192,6 +187,14 @@ def _uses(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> I
         if access is not None:
             settled = [part for part in used if all(part is not each.source for each in implied)] if implied else used
             yield Use(replace(scan, path=path, access=access, settled=(*usable.settled, *settled)), usable.is_partial)
+
+
+def _contains(points: plan.KeyPoints | None, ranges: plan.KeyRange | plan.KeyRanges | None) -> bool:
+    """Whether the ranges lie within a single point. They are better then, whatever the estimates say."""
+    if points is None or ranges is None or len(points.keys) > 1:
+        return False
+    (key,), each = points.keys, (ranges,) if isinstance(ranges, plan.KeyRange) else ranges.ranges
+    return all(one.prefix[: len(key)] == key for one in each)
 
 
 def _ranges(

@@ -30,19 +30,27 @@ def use_inverted_index(node: plan.QueryNode) -> plan.QueryNode:
             search = inverted.search_for(scan, conditions)
             if search is not None:
                 searched = replace(scan, path=None, access=plan.FullScan(), settled=(), search=search)
-                if scan.path is None or _is_faster(searched, search, scan):
+                if scan.path is None or _is_faster(searched, scan):
                     return plan.Filter(searched, conjunction(conditions) or node.condition)
     return node
 
 
-def _is_faster(searched: plan.Scan, search: plan.IndexSearch, other: plan.Scan) -> bool:
-    """A word can be in one row or in all. So each execution asks the index how many entries the search would read."""
+def _is_faster(searched: plan.Scan, other: plan.Scan) -> bool:
     if finds_single_rows(other) and estimated_rows(other) == 1:
         return False
-    knowledge, rows, entries = other.knowledge, other.table_rows, estimated_rows(searched)
-    can_ask = has_statistics(other) and other.table.partitioning is None and are_known_at_start(search.values)
-    if knowledge is not None and can_ask and rows > _FEW_ENTRIES:
-        test = inverted.search_test(other.table, search, rows, _FEW_ENTRIES / rows, is_work=True)
-        knowledge.asked[test] = None
-        entries = max(1, knowledge.assumed[test] * rows) if test in knowledge.assumed else entries
-    return entries < estimated_rows(other)
+    return (entries_of(searched) or estimated_rows(searched)) < estimated_rows(other)
+
+
+def entries_of(scan: plan.Scan) -> float | None:
+    """How many entries the scan's search reads. A word can be in one row or in all, so each execution asks the index.
+
+    None if that is not possible.
+    """
+    knowledge, rows, search = scan.knowledge, scan.table_rows, scan.search
+    if knowledge is None or search is None or not has_statistics(scan) or rows <= _FEW_ENTRIES:
+        return None
+    if scan.table.partitioning is not None or not are_known_at_start(search.values):
+        return None
+    test = inverted.search_test(scan.table, search, rows, _FEW_ENTRIES / rows, is_work=True)
+    knowledge.asked[test] = None
+    return max(1, knowledge.assumed[test] * rows) if test in knowledge.assumed else estimated_rows(scan)
