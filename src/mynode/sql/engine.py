@@ -82,8 +82,9 @@ from mynode.sql.execution.deferral import Deferral as Deferral
 from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
 from mynode.sql.execution.prepared import called_with, declared_types, discreetly
 from mynode.sql.execution.single_flight import SingleFlight
-from mynode.sql.execution.variants import by_answers, by_values, hedged
+from mynode.sql.execution.variants import by_answers, by_lengths, by_values, hedged
 from mynode.sql.functions.sequences import calls_sequence
+from mynode.sql.optimizer import array_parameters
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
@@ -549,10 +550,11 @@ def _plan(
         builder = new_builder()
         variant = partial(_variant, without_rule, new_builder, tables)
         execute = _with_fallback(builder.statement(node), node, knowledge, partial(variant, bound))
-        execute = _by_shares(execute, bound, knowledge, variant)
+        has_arrays = bool(parameters.count) and "any" in parsed.text.lower()
+        execute = _by_parameters(execute, bound, knowledge, variant, has_arrays=has_arrays)
         if parameters.count and (tests := tests_of_parameters(bound, parsed.text)):
             knowledge.is_used = True  # by the variants
-            execute = by_answers(execute, tests, partial(_answered, bound, knowledge, variant))
+            execute = by_answers(execute, tests, partial(_answered, bound, knowledge, variant, has_arrays))
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
         if catalog.holds_queries:
@@ -622,16 +624,27 @@ def _reading_exactly(execute: Execute) -> Execute:
     return run
 
 
-def _by_shares(general: Execute, bound: plan.Plan, knowledge: Knowledge, variant: _Variant) -> Execute:
-    """With variants for the shares of rows that the parameters keep, if the optimizer has asked for them."""
-    if not knowledge.asked:
+def _by_parameters(
+    general: Execute, bound: plan.Plan, knowledge: Knowledge, variant: _Variant, *, has_arrays: bool = False
+) -> Execute:
+    """With variants for the lengths of arrays, and for the shares of rows that the optimizer has asked for."""
+    if knowledge.asked:
+        general = by_values(general, tuple(knowledge.asked), lambda shares: variant(bound, knowledge.assuming(shares)))
+    if not has_arrays or not (arrays := array_parameters.arrays_in(bound)):
         return general
-    return by_values(general, tuple(knowledge.asked), lambda shares: variant(bound, knowledge.assuming(shares)))
+    knowledge.is_used = True  # by the variants
+    return by_lengths(
+        general, arrays, lambda lists: _again(array_parameters.with_lists(bound, lists), knowledge, variant)
+    )
 
 
-def _answered(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, answers: Answers) -> Execute:
-    bound, knowledge = with_answers(bound, answers), knowledge.assuming({})
-    return _by_shares(variant(bound, knowledge), bound, knowledge, variant)
+def _answered(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, has_arrays: bool, answers: Answers) -> Execute:
+    return _again(with_answers(bound, answers), knowledge, variant, has_arrays=has_arrays)
+
+
+def _again(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, *, has_arrays: bool = False) -> Execute:
+    knowledge = knowledge.assuming({})
+    return _by_parameters(variant(bound, knowledge), bound, knowledge, variant, has_arrays=has_arrays)
 
 
 def _variant(

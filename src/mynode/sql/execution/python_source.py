@@ -69,6 +69,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_steady,
 )
+from mynode.values.arrays import elements
 from mynode.values.compare import LongKey
 from mynode.values.types import BOOLEAN, BYTEA, TEXTS, Value, holds_nan
 
@@ -84,6 +85,7 @@ OF_ANY_LENGTH: Final = (*TEXTS, BYTEA)
 """Types whose values can be slow to compare."""
 _FEW_ITEMS: Final = 8
 """For up to this many items of an IN list, comparing is faster than a look-up in a set."""
+_MEMBERSHIPS: Final = ("= ANY", "<> ALL")
 _LONGEST_LOGICAL: Final = 32
 """The maximum number of operands of AND, OR and COALESCE in one Python expression."""
 _LONG_SOURCE: Final = 2_048
@@ -202,6 +204,8 @@ class PythonSource:
                 return _Code(f"p[{expression.number - 1}]", nullable=True, simple=True)
             case CaseValue() | PreviousValue():
                 return _Code(self._known_values[expression.id], nullable=True, simple=True)
+            case Call(function, (_, array)) if function.name in _MEMBERSHIPS and is_steady(array):
+                return self._in_array(expression)
             case Call():
                 return self._call(expression)
             case And() | Or():
@@ -325,6 +329,14 @@ class PythonSource:
             return self._logical(Or((replace(expression, items=tuple(steady)), replace(expression, items=rest))))
         members = self.global_name(Members(picked(steady) or _computed(steady), with_nan=with_nan))
         return _Code(f"{members}(c, {operand.text})", is_nullable(expression))
+
+    def _in_array(self, call: Call) -> _Code:
+        """Like `_in_list`, for `= ANY` or `<> ALL` with an array that is the same for all rows."""
+        operand, array = call.arguments
+        members = self.global_name(Members(_elements_of(array), with_nan=holds_nan(operand.type)))
+        found, name = f"{members}(c, {self.value(operand).text})", self.temporary()
+        is_any = call.function.name == "= ANY"
+        return _Code(found if is_any else f"(None if ({name} := {found}) is None else not {name})", nullable=True)
 
     def _codes(self, expression: And | Or | Coalesce) -> list[_Code]:
         """The operands. Many operands are split into parts, each computed by a function."""
@@ -490,6 +502,12 @@ def _computed(values: Sequence[Expression]) -> ContextFunction:
     source = PythonSource()
     compiled: ContextFunction = source.function(f"def f(c):\n p = c.parameters\n return {source.row(values)}")
     return compiled
+
+
+def _elements_of(array: Expression) -> ContextFunction:
+    """NULL counts as an array of NULL."""
+    compute = _computed([array])
+    return lambda context: tuple(elements(compute(context)))
 
 
 def _in_parts(expression: And | Or | Coalesce) -> list[Expression]:

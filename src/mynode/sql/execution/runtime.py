@@ -69,11 +69,11 @@ class Members:
 
     def __call__(self, context: Context, operand: Value) -> bool | None:
         """Whether the operand is one of the items."""
-        if operand is None:
-            return None
         known: frozenset[Value] | None = context.kept.get(self)
         if known is None:
             known = context.kept[self] = frozenset(map(canonical, with_pauses(self._items(context))))
+        if operand is None:
+            return None if known else False
         if (canonical(operand) if self._with_nan else operand) in known:
             return True
         return None if None in known else False

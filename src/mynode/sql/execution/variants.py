@@ -13,11 +13,15 @@ dozens of short executions.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from functools import partial
+from itertools import count
 from math import dist, log
 from typing import Final, TypeAlias
+
+from msgspec.structs import replace
 
 from mynode.base.limits import PLAN_VARIANTS
 from mynode.base.sql_errors import SqlError
@@ -25,14 +29,17 @@ from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.optimizer.optional_conditions import Answers
-from mynode.sql.plan.expressions import Expression
+from mynode.sql.plan.expressions import Expression, ParameterValue
 from mynode.sql.plan.knowledge import Knowledge, SearchTest, Test
 from mynode.sql.plan.result import Completion
-from mynode.values.types import Row
+from mynode.values.types import Row, Value
 
 _STEP: Final = 4
 _LEAST_SHARE: Final = _STEP**-12
 
+_LENGTHS: Final = (1, 4, 12, 32)
+
+Lists: TypeAlias = Mapping[Expression, tuple[Expression, ...]]
 _Levels: TypeAlias = tuple[int, ...]
 """For each test, the exponent of its rounded share."""
 
@@ -88,6 +95,40 @@ def by_answers(general: Execute, tests: Sequence[Expression], planned_for: Calla
         return variants.get(answers, general)(context)
 
     return run
+
+
+def by_lengths(general: Execute, arrays: Sequence[Expression], planned_for: Callable[[Lists], Execute]) -> Execute:
+    """Runs the variant for the lengths of the arrays. It finds their elements in further parameters."""
+    compute = Compiler().values(arrays)
+    variants: dict[tuple[int, ...], Execute] = {}
+
+    def run(context: ExecutionContext) -> Execution:
+        try:
+            padded = list(map(_padded, compute(context)))
+        except SqlError:
+            return general(context)
+        lengths = len(context.parameters), *map(len, padded)
+        if lengths not in variants:
+            if not any(padded) or len(variants) >= PLAN_VARIANTS:
+                return general(context)
+            numbers = count(len(context.parameters) + 1)
+            variants[lengths] = planned_for(
+                {
+                    array: tuple(ParameterValue(next(numbers), array.type.element.base) for _ in items)
+                    for array, items in zip(arrays, padded, strict=True)
+                    if items and array.type.element
+                }
+            )
+        return variants[lengths](replace(context, parameters=sum(padded, tuple(context.parameters))))
+
+    return run
+
+
+def _padded(array: Value) -> Row:
+    """The elements, with the last one repeated up to one of the `_LENGTHS`. Empty for any array without a variant."""
+    if not isinstance(array, tuple) or not 0 < len(array) <= _LENGTHS[-1] or isinstance(array[0], tuple):
+        return ()
+    return (*array, *array[-1:] * (_LENGTHS[bisect_left(_LENGTHS, len(array))] - len(array)))
 
 
 class _BetLostError(Exception):

@@ -69,12 +69,12 @@ def tests_of_parameters(node: plan.Plan, text: str) -> tuple[Expression, ...]:
 def _tests_in(expression: Expression) -> Iterator[Expression]:
     for part in walk(expression):
         if isinstance(part, Case) and part.operand is None:
-            yield from filter(_is_of_parameters, (condition for condition, _ in part.branches))
+            yield from filter(is_of_parameters, (condition for condition, _ in part.branches))
         elif isinstance(part, Or):
-            yield from filter(_is_of_parameters, (test for each in part.operands for test in conjuncts(each)))
+            yield from filter(is_of_parameters, (test for each in part.operands for test in conjuncts(each)))
 
 
-def _is_of_parameters(expression: Expression) -> bool:
+def is_of_parameters(expression: Expression) -> bool:
     """Whether it can be computed before the statement runs, and is not a constant."""
     waiting, has_parameter = [expression], False
     while waiting:
@@ -95,9 +95,9 @@ def _is_known_at_start(function: Function) -> bool:
 def _as_case(part: Expression) -> Expression | None:
     """A choice by a parameter, in the form `CASE WHEN test`."""
     match part:
-        case Coalesce((first, second)) if _is_of_parameters(first) and columns_of([second]):
+        case Coalesce((first, second)) if is_of_parameters(first) and columns_of([second]):
             return Case(None, 0, ((IsNull(first), second),), first, part.type)
-        case Case(operand) if operand is not None and _is_of_parameters(operand):
+        case Case(operand) if operand is not None and is_of_parameters(operand):
             return without_operand(part)
     return None
 
@@ -106,7 +106,7 @@ def with_answers(node: plan.Plan, answers: Answers) -> plan.Plan:
     """The plan with constants instead of the tests."""
 
     def answer(part: Expression) -> Expression | None:
-        is_known = part.type is BOOLEAN and _is_of_parameters(part) and part in answers
+        is_known = part.type is BOOLEAN and is_of_parameters(part) and part in answers
         return Constant(answers[part], BOOLEAN) if is_known else None
 
     def answered(query: plan.QueryNode) -> plan.QueryNode:

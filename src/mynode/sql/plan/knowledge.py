@@ -45,7 +45,7 @@ class ValueTest(Frozen):
         if max(map(value_bytes, values if len(values) <= 2 else with_pauses(values)), default=0) > LONGEST_BYTES:
             return min(1.0, len(values) * self.column.average_share) if is_equality else _BEYOND_LONG_VALUE
         if is_equality:
-            return min(1.0, sum(map(self.column.share_of, values if len(values) <= 2 else with_pauses(values))))
+            return min(1.0, sum(map(self.column.share_of, values if len(values) == 1 else with_pauses(set(values)))))
         low, high = b"", ABOVE
         for operator, value in zip(self.operators, values, strict=True):
             if value is None:

@@ -41,8 +41,7 @@ from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import Pending, parted, per_row, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of, is_nullable
-from mynode.sql.planning import references
-from mynode.sql.planning.conflicts import arbiters
+from mynode.sql.planning import conflicts, references
 from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
@@ -277,7 +276,7 @@ class ChangePlanner:
 
     def _on_conflict(self, target: Target, clause: ast.OnConflict) -> plan.OnConflict:
         table, name = target.with_defaults, target.name
-        names = arbiters(table, clause)
+        names = conflicts.arbiters(table, clause)
         self._tables.intend(ROW_EXCLUSIVE, table)
         if clause.update is None:
             return plan.OnConflict(names, None, clause)
