@@ -10,6 +10,7 @@
 
 With 1,000 rows in each table, the sub-query runs 1,000 times and tests 1,000,000 rows. The join reads 2,000 rows.
 `uncorrelate` explains how the condition `u.t_id = t.id` moves from the sub-query into the join.
+A simple `JOIN LATERAL` becomes an ordinary join, too.
 
 These sub-queries stay as they are:
 
@@ -27,6 +28,7 @@ from dataclasses import replace
 from itertools import takewhile
 
 from mynode.sql import plan
+from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCK_ROW
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated
 from mynode.sql.plan.expressions import (
@@ -48,6 +50,8 @@ from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_co
 def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
     if isinstance(node, plan.Apply) and isinstance(node.question, plan.AnyRow):
         return _unsorted(node)
+    if isinstance(node, plan.LookupJoin) and node.kind is plan.JoinKind.INNER:
+        return _lateral_as_join(node) or node
     if not isinstance(node, plan.Filter) or not isinstance(node.input, plan.Apply):
         return node
     conditions: list[Expression] = []
@@ -58,6 +62,19 @@ def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
     joined = _joined(node.input, conditions, set())
     rest = conjunction(tuple(conditions))
     return joined if rest is None else plan.Filter(joined, rest)
+
+
+def _lateral_as_join(node: plan.LookupJoin) -> plan.QueryNode | None:
+    """For a LATERAL that only compares the columns of one table. As a join, it can also start from that table."""
+    right = node.right
+    if not isinstance(right, plan.Project) or not isinstance(right.input, plan.Filter) or is_volatile_plan(right):
+        return None
+    outer, scan, condition = frozenset(node.left.columns), right.input.input, right.input.condition
+    calls = (part for part in walk(condition) if isinstance(part, Call))
+    if not isinstance(scan, plan.Scan) or not all(call.function.name in COMPARISONS for call in calls):
+        return None
+    values = (*map(ColumnValue, node.left.columns), *(as_inner(value, outer) for value in right.values))
+    return plan.Project(plan.Join(node.kind, node.left, scan, as_inner(condition, outer)), values, node.columns)
 
 
 def _joined(node: plan.QueryNode, conditions: list[Expression], used_above: set[PlanColumn]) -> plan.QueryNode:

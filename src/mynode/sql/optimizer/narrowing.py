@@ -52,6 +52,8 @@ class Narrowing(Frozen):
                 node, conditions = admitted(node, conditions)
             case plan.Project() if not any(map(is_volatile, node.values)):
                 conditions = _below(conditions, node.columns, node.values)
+            case plan.Aggregation(more_keys=()):
+                conditions = _below(conditions, node.columns[: len(node.keys)], node.keys)
             case plan.Windowed() | plan.FirstOfEach():
                 conditions = [part for part in conditions if columns_in(part) <= partition_columns(node)]
             case plan.Filter() | plan.Apply() | plan.Distinct() | plan.Sort(first=None):
