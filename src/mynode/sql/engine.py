@@ -84,7 +84,7 @@ from mynode.sql.execution.prepared import called_with, declared_types, discreetl
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.execution.variants import by_answers, by_lengths, by_values, hedged
 from mynode.sql.functions.sequences import calls_sequence
-from mynode.sql.optimizer import array_parameters
+from mynode.sql.optimizer import array_parameters, index_constants
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
@@ -552,7 +552,11 @@ def _plan(
         execute = _with_fallback(builder.statement(node), node, knowledge, partial(variant, bound))
         has_arrays = bool(parameters.count) and "any" in parsed.text.lower()
         execute = _by_parameters(execute, bound, knowledge, variant, has_arrays=has_arrays)
-        if parameters.count and (tests := tests_of_parameters(bound, parsed.text)):
+        has_expressions = any(index.expressions for table in tables.used.values() for index in table.indexes)
+        tests = tests_of_parameters(bound, parsed.text) if parameters.count else ()
+        if parameters.count and has_expressions:
+            tests += index_constants.tests_for_indexes(bound)
+        if tests:
             knowledge.is_used = True  # by the variants
             execute = by_answers(execute, tests, partial(_answered, bound, knowledge, variant, has_arrays))
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
@@ -589,7 +593,6 @@ def _plan(
     views = tuple((table_record_key(view.key, database), encode_view(view)) for view in tables.used_views.values())
     assumptions = Assumptions(knowledge.rows if knowledge.is_used else (), source)
     used = tuple(builder.tables.values())
-    has_expressions = any(index.expressions for rows in used for index in rows.table.indexes)
     needs_literals = parameters.needs_literals or (has_expressions and depends_on_literals(node))
     needs = Needs(tuple(tables.needs.values()))
     calls_writer = any(routine.volatility == "v" for routine, _ in calls)

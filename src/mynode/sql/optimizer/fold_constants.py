@@ -42,7 +42,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.values.types import BOOLEAN, TEXT, VARCHAR
 
-_TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
+TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
 _LONGEST: Final = 100
 """The longest computed value that a plan may hold, in characters or bytes."""
 
@@ -67,7 +67,7 @@ def folded(expression: Expression) -> Expression:
 
 def _fold(expression: Expression) -> Expression | None:
     match expression:
-        case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and function.name == _TO_TEXT:
+        case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and function.name == TO_TEXT:
             return ColumnValue(replace(column, type=TEXT)) if function.routine is None else None
         case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if _is_equality(function):
             return test

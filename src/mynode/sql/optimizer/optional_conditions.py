@@ -41,6 +41,7 @@ from mynode.sql.plan.expressions import (
     without_operand,
 )
 from mynode.sql.plan.parts import expressions
+from mynode.values.compare import has_equal_forms
 from mynode.values.types import BOOLEAN
 
 Answers: TypeAlias = Mapping[Expression, bool | None]
@@ -102,12 +103,22 @@ def _as_case(part: Expression) -> Expression | None:
     return None
 
 
+def replacement(test: Expression) -> tuple[Expression, Constant] | None:
+    """For `$1 IN ('a')`: the parameter, and the constant that can replace it if the test is true."""
+    match test:
+        case InList(operand, (Constant() as value,)) if value.type == operand.type and not has_equal_forms(value.type):
+            return operand, value
+    return None
+
+
 def with_answers(node: plan.Plan, answers: Answers) -> plan.Plan:
-    """The plan with constants instead of the tests."""
+    """The plan with constants instead of the tests, and instead of the parameters whose values they reveal."""
+    known: dict[Expression, Expression] = {test: Constant(truth, BOOLEAN) for test, truth in answers.items()}
+    known.update(filter(None, (replacement(test) for test, truth in answers.items() if truth)))
+    types = {each.type for each in known}
 
     def answer(part: Expression) -> Expression | None:
-        is_known = part.type is BOOLEAN and is_of_parameters(part) and part in answers
-        return Constant(answers[part], BOOLEAN) if is_known else None
+        return known.get(part) if part.type in types and is_of_parameters(part) else None
 
     def answered(query: plan.QueryNode) -> plan.QueryNode:
         if not isinstance(query, _CHOOSING):

@@ -17,11 +17,12 @@ from mynode.base.frozen import Frozen
 from mynode.relation.paths import ADDRESS, AccessPath, access_paths, path_of, primary_path
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.fold_constants import TO_TEXT, folded
 from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.optimizer.prefix_ranges import as_like
 from mynode.sql.optimizer.rewriting import rewrite_plan
 from mynode.sql.plan.expressions import (
+    Call,
     ColumnValue,
     Constant,
     Expression,
@@ -33,7 +34,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.implication import all_imply, implies
 from mynode.sql.plan.parts import address_of, expressions
-from mynode.values.types import BOOLEAN
+from mynode.values.types import BOOLEAN, VARCHAR
 
 
 class UsablePath(Frozen):
@@ -57,7 +58,16 @@ def usable_paths(scan: plan.Scan, conditions: Sequence[Expression] = ()) -> Iter
     for computed in scan.computed:
         if not computed.is_inverted and all(all_imply(conditions, wanted) for wanted in computed.conditions):
             settled = tuple(part for part in conditions if any(implies(known, part) for known in computed.conditions))
-            yield UsablePath(computed.path, computed.keys, settled, bool(computed.conditions))
+            keys = tuple(_as_compared(key, conditions) for key in computed.keys)
+            yield UsablePath(computed.path, keys, settled, bool(computed.conditions))
+
+
+def _as_compared(key: Expression, conditions: Sequence[Expression]) -> Expression:
+    """A VARCHAR is compared as TEXT. `fold_constants` removes this cast only from columns."""
+    for part in chain.from_iterable(map(walk, conditions if key.type is VARCHAR else ())):
+        if isinstance(part, Call) and part.function.name == TO_TEXT and part.arguments == (key,):
+            return part if part.function.routine is None else key
+    return key
 
 
 def with_primary_key(scan: plan.Scan, usable: UsablePath) -> UsablePath | None:

@@ -51,6 +51,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.sql.plan.parts import is_volatile_plan
+from mynode.sql.planning import set_operations
 from mynode.sql.planning.from_clause import FromPlanner, Rows, called
 from mynode.sql.planning.grouping import Grouping, aggregate_calls, with_determined, wrong_grouping
 from mynode.sql.planning.locking import (
@@ -65,7 +66,6 @@ from mynode.sql.planning.locking import (
 )
 from mynode.sql.planning.recursion import LastRows, in_order, recursion, recursive_terms, refuse_aggregates_of_round
 from mynode.sql.planning.select_list import HIDDEN, Output, Selection, grouped_by, ordered_by, outputs_of
-from mynode.sql.planning.set_operations import set_operation
 from mynode.sql.planning.windows import window_calls, windowed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_query
@@ -131,7 +131,7 @@ class QueryPlanner:
                 return self._ordered(self._values(query.body), "*VALUES*", query)
             case ast.SetOperation():
                 sides = [self._operand(side) for side in query.body.operands]
-                combined = set_operation(query.body, sides, self._parameters, self._ids)
+                combined = set_operations.set_operation(query.body, sides, self._parameters, self._ids)
                 return self._ordered(combined, "*RESULT*", query)
 
     def _ordered(self, node: plan.QueryNode, name: str, query: ast.Query) -> plan.QueryNode:
