@@ -68,7 +68,8 @@ def folded(expression: Expression) -> Expression:
 def _fold(expression: Expression) -> Expression | None:
     match expression:
         case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and function.name == TO_TEXT:
-            return ColumnValue(replace(column, type=TEXT)) if function.routine is None else None
+            is_plain = function.routine is None and function.result is TEXT  # COLLATE is such a cast, too.
+            return ColumnValue(replace(column, type=TEXT)) if is_plain else None
         case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if _is_equality(function):
             return test
         case Coalesce((Constant(value) as first, second), type_) if first.type is second.type is type_:

@@ -34,7 +34,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.implication import all_imply, implies
 from mynode.sql.plan.parts import address_of, expressions
-from mynode.values.types import BOOLEAN, VARCHAR
+from mynode.values.types import BOOLEAN, TEXT, VARCHAR
 
 
 class UsablePath(Frozen):
@@ -66,7 +66,7 @@ def _as_compared(key: Expression, conditions: Sequence[Expression]) -> Expressio
     """A VARCHAR is compared as TEXT. `fold_constants` removes this cast only from columns."""
     for part in chain.from_iterable(map(walk, conditions if key.type is VARCHAR else ())):
         if isinstance(part, Call) and part.function.name == TO_TEXT and part.arguments == (key,):
-            return part if part.function.routine is None else key
+            return part if part.function.routine is None and part.type is TEXT else key
     return key
 
 
