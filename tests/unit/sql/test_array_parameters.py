@@ -70,3 +70,8 @@ def test_a_variable_of_a_function_is_such_a_parameter(database):
             RETURN counts;
         END $$""")
     assert database.rows("SELECT counts()") == [(tuple(range(1, 41)),)]
+
+
+@pytest.mark.parametrize("array", [None, (), (1, 2)])
+def test_an_alternative_to_a_short_array_uses_its_index(database, array):
+    assert "Seq Scan" not in str(database.rows("EXPLAIN SELECT id FROM t WHERE id = ANY ($1) OR a = 2", (array,)))

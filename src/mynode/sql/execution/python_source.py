@@ -44,6 +44,7 @@ from mynode.sql.execution.runtime import (
 )
 from mynode.sql.functions.arithmetic import FOR_POSITIVE_DIVISOR, out_of_range
 from mynode.sql.functions.comparison import EQUALITY
+from mynode.sql.optimizer.optional_conditions import tests_rows
 from mynode.sql.plan.expressions import (
     AggregateCall,
     And,
@@ -204,7 +205,7 @@ class PythonSource:
                 return _Code(f"p[{expression.number - 1}]", nullable=True, simple=True)
             case CaseValue() | PreviousValue():
                 return _Code(self._known_values[expression.id], nullable=True, simple=True)
-            case Call(function, (_, array)) if function.name in _MEMBERSHIPS and is_steady(array):
+            case Call(function, (value, array)) if function.name in _MEMBERSHIPS and tests_rows(value, array):
                 return self._in_array(expression)
             case Call():
                 return self._call(expression)

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from functools import partial
 from itertools import count
-from math import dist, log
+from math import dist, log, prod
 from typing import Final, TypeAlias
 
 from msgspec.structs import replace
@@ -37,7 +37,9 @@ from mynode.values.types import Row, Value
 _STEP: Final = 4
 _LEAST_SHARE: Final = _STEP**-12
 
-_LENGTHS: Final = (1, 4, 12, 32)
+_LENGTHS: Final = (0, 1, 4, 12, 32)
+_MOST_COMBINATIONS: Final = 512
+"""An index on several listed columns is searched for each combination of their items."""
 
 Lists: TypeAlias = Mapping[Expression, tuple[Expression, ...]]
 _Levels: TypeAlias = tuple[int, ...]
@@ -107,27 +109,31 @@ def by_lengths(general: Execute, arrays: Sequence[Expression], planned_for: Call
             padded = list(map(_padded, compute(context)))
         except SqlError:
             return general(context)
-        lengths = len(context.parameters), *map(len, padded)
-        if lengths not in variants:
-            if not any(padded) or len(variants) >= PLAN_VARIANTS:
+        lengths = [-1 if items is None else len(items) for items in padded]
+        key = len(context.parameters), *lengths
+        if key not in variants:
+            combinations = prod(length for length in lengths if length > 0)
+            if max(lengths) < 0 or combinations > _MOST_COMBINATIONS or len(variants) >= PLAN_VARIANTS:
                 return general(context)
             numbers = count(len(context.parameters) + 1)
-            variants[lengths] = planned_for(
+            variants[key] = planned_for(
                 {
                     array: tuple(ParameterValue(next(numbers), array.type.element.base) for _ in items)
                     for array, items in zip(arrays, padded, strict=True)
-                    if items and array.type.element
+                    if items is not None and array.type.element
                 }
             )
-        return variants[lengths](replace(context, parameters=sum(padded, tuple(context.parameters))))
+        return variants[key](replace(context, parameters=sum(filter(None, padded), tuple(context.parameters))))
 
     return run
 
 
-def _padded(array: Value) -> Row:
-    """The elements, with the last one repeated up to one of the `_LENGTHS`. Empty for any array without a variant."""
-    if not isinstance(array, tuple) or not 0 < len(array) <= _LENGTHS[-1] or isinstance(array[0], tuple):
-        return ()
+def _padded(array: Value) -> Row | None:
+    """The elements, with the last one repeated up to one of the `_LENGTHS`. None for an array without a variant."""
+    if array is None:
+        return (None,)
+    if not isinstance(array, tuple) or len(array) > _LENGTHS[-1] or (array and isinstance(array[0], tuple)):
+        return None
     return (*array, *array[-1:] * (_LENGTHS[bisect_left(_LENGTHS, len(array))] - len(array)))
 
 

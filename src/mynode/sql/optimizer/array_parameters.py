@@ -12,10 +12,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from mynode.sql import plan
-from mynode.sql.optimizer.optional_conditions import is_of_parameters
+from mynode.sql.optimizer.optional_conditions import tests_rows
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan
-from mynode.sql.plan.expressions import Call, Expression, InList, columns_in, rewrite, walk
+from mynode.sql.plan.expressions import Call, Constant, Expression, InList, rewrite, walk
 from mynode.sql.plan.parts import expressions
+from mynode.values.types import BOOLEAN
 
 
 def arrays_in(node: plan.Plan) -> tuple[Expression, ...]:
@@ -34,7 +35,7 @@ def arrays_in(node: plan.Plan) -> tuple[Expression, ...]:
 def _array_of(part: Expression) -> Expression | None:
     match part:
         case Call(function, (value, array)) if function.name == "= ANY" and not function.takes_context:
-            return array if is_of_parameters(array) and columns_in(value) else None
+            return array if tests_rows(value, array) else None
     return None
 
 
@@ -43,7 +44,9 @@ def with_lists(node: plan.Plan, lists: Mapping[Expression, tuple[Expression, ...
 
     def listed(part: Expression) -> Expression | None:
         items = lists.get(array) if (array := _array_of(part)) else None
-        return InList(part.arguments[0], items) if items and isinstance(part, Call) else None
+        if items is None or not isinstance(part, Call):
+            return None
+        return InList(part.arguments[0], items) if items else Constant(False, BOOLEAN)
 
     def changed(query: plan.QueryNode) -> plan.QueryNode:
         is_condition = isinstance(query, plan.Filter | plan.Join)

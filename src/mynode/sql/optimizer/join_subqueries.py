@@ -30,6 +30,7 @@ from itertools import takewhile
 from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCK_ROW
+from mynode.sql.optimizer.choose_joins import equated_sides
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated
 from mynode.sql.plan.expressions import (
     Call,
@@ -73,8 +74,11 @@ def _lateral_as_join(node: plan.LookupJoin) -> plan.QueryNode | None:
     calls = (part for part in walk(condition) if isinstance(part, Call))
     if not isinstance(scan, plan.Scan) or not all(call.function.name in COMPARISONS for call in calls):
         return None
+    condition, own = as_inner(condition, outer), frozenset(scan.columns)
+    if not any(equated_sides(part, outer, own) for part in conjuncts(condition)):
+        return None  # A join would not look up an open range.
     values = (*map(ColumnValue, node.left.columns), *(as_inner(value, outer) for value in right.values))
-    return plan.Project(plan.Join(node.kind, node.left, scan, as_inner(condition, outer)), values, node.columns)
+    return plan.Project(plan.Join(node.kind, node.left, scan, condition), values, node.columns)
 
 
 def _joined(node: plan.QueryNode, conditions: list[Expression], used_above: set[PlanColumn]) -> plan.QueryNode:

@@ -35,6 +35,7 @@ from mynode.sql.plan.expressions import (
     children,
     columns_of,
     conjuncts,
+    is_volatile,
     rewrite,
     substitute,
     walk,
@@ -85,6 +86,11 @@ def is_of_parameters(expression: Expression) -> bool:
         has_parameter |= isinstance(part, ParameterValue)
         waiting += children(part)
     return has_parameter
+
+
+def tests_rows(value: Expression, array: Expression) -> bool:
+    """Whether `value = ANY (array)` compares many rows with one array of parameters."""
+    return is_of_parameters(array) and bool(columns_of([value])) and not is_volatile(value)
 
 
 def _is_known_at_start(function: Function) -> bool:
