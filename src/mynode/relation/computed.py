@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Final, Protocol, TypeAlias
 
 from mynode.base.invariant import unreachable
+from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Index, Table
 from mynode.values.types import Row
 
@@ -24,6 +25,9 @@ RowTerms: TypeAlias = Callable[[Row], Collection[bytes]]
 
 class IndexExpressions(Protocol):
     """What this layer needs to know about the expressions of an index."""
+
+    def kept_for(self, index: Index, catalog: Catalog) -> IndexExpressions:
+        """An object that binds the index with the types of this catalog, in whichever session first needs it."""
 
     def compiled(self, table: Table, index: Index) -> Compute:
         """The function that computes the index's expressions for a row of the table."""

@@ -26,7 +26,8 @@ from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_UPDATE, Modes
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.computed import Compute, RowTerms, index_expressions
+from mynode.relation.catalog import Catalog
+from mynode.relation.computed import Compute, IndexExpressions, RowTerms, index_expressions
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, index_prefix
 from mynode.relation.schema import Index, Table
 from mynode.values.compare import exact
@@ -47,12 +48,13 @@ class EntryBatch(NamedTuple):
 class IndexEntries:
     """Access to the entries of one index, ready or not. Their keys begin with `prefix`."""
 
-    __slots__ = ("_columns", "_encoders", "_inputs", "_table", "index", "prefix")
+    __slots__ = ("_columns", "_encoders", "_inputs", "_kept", "_table", "index", "prefix")
 
     def __init__(self, table: Table, index: Index) -> None:
         self.index = index
         self.prefix = index_prefix(table.id, index.id)
         self._table = table
+        self._kept: IndexExpressions | None = None
         self._columns = _ordinals(table, index)
         self._inputs: Collection[int] | None = None if index.expressions else self._columns
         self._encoders = [
@@ -65,11 +67,20 @@ class IndexEntries:
         """The table with the index."""
         return self._table
 
+    def use_catalog(self, catalog: Catalog) -> None:
+        """Look up the types in the index's expressions there. They are bound late, perhaps by another session."""
+        if self.index.expressions:
+            self._kept = index_expressions().kept_for(self.index, catalog)
+
+    @property
+    def _expressions(self) -> IndexExpressions:
+        return self._kept or index_expressions()
+
     @property
     def inputs(self) -> Collection[int]:
         """The ordinals of the columns on which a row's entries depend."""
         if self._inputs is None:
-            self._inputs = index_expressions().inputs(self._table, self.index)
+            self._inputs = self._expressions.inputs(self._table, self.index)
         return self._inputs
 
     def check(self, transaction: Transaction, values: Row) -> None:
@@ -234,7 +245,7 @@ class _ComputedEntries(IndexEntries):
     def _extended(self, row: Row) -> Row | None:
         """The row with the values of the expressions; None if the index does not have the row."""
         if self._compute is None:  # compiled here, because most statements only read
-            self._compute = index_expressions().compiled(self._table, self.index)
+            self._compute = self._expressions.compiled(self._table, self.index)
         values = self._compute(row)
         return None if values is None else (*row, *values)
 
@@ -282,7 +293,7 @@ class _ComputedEntries(IndexEntries):
         return super().differs(before, after)
 
     def _shown(self, row: Row) -> str:
-        names = index_expressions().shown(self._table, self.index)
+        names = self._expressions.shown(self._table, self.index)
         return with_values(names, [row[ordinal] for ordinal in self._columns])
 
 
@@ -342,7 +353,7 @@ class _InvertedEntries(IndexEntries):
     def terms(self) -> RowTerms:
         """Finds the terms of a row. It is compiled late, because most statements only read."""
         if self._terms is None:
-            self._terms = index_expressions().terms(self._table, self.index)
+            self._terms = self._expressions.terms(self._table, self.index)
         return self._terms
 
     def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:

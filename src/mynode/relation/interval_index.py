@@ -34,7 +34,7 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ExclusionViolationError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_SHARE, Modes, Predicate
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.computed import Compute, index_expressions
+from mynode.relation.computed import Compute
 from mynode.relation.indexes import IndexEntries, with_values
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, row_prefix
 from mynode.relation.postings import Search
@@ -161,7 +161,7 @@ class IntervalEntries(IndexEntries):
     def _values(self, row: Row) -> Row | None:
         if self.index.expressions:
             if self._compute is None:
-                self._compute = index_expressions().compiled(self._table, self.index)
+                self._compute = self._expressions.compiled(self._table, self.index)
             if (computed := self._compute(row)) is None:
                 return None
             row = (*row, *computed)
@@ -184,7 +184,7 @@ class IntervalEntries(IndexEntries):
             if key == row_key:
                 continue
             _relied_on(transaction, key)
-            names, name = index_expressions().shown(self._table, self.index), self.index.name
+            names, name = self._expressions.shown(self._table, self.index), self.index.name
             message = "conflicting key value violates" if is_new else "could not create"
             raise ExclusionViolationError(
                 f'{message} exclusion constraint "{name}"',

@@ -256,5 +256,8 @@ def rows_in(catalog: Catalog, table: Table) -> TableRows:
     """The rows of a table, through an object that is made only once for this catalog."""
     found: TableRows | None = catalog.derived.get((TableRows, table.id))
     if found is None or found.table is not table:
-        found = catalog.derived[TableRows, table.id] = TableRows(table)
+        found = TableRows(table)
+        for entries in found.indexes:
+            entries.use_catalog(catalog)
+        catalog.derived[TableRows, table.id] = found
     return found

@@ -9,10 +9,12 @@ from functools import partial
 from random import Random
 from typing import Any, Final, TypeVar
 
+from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, RowTerms, use_expressions
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_keys
 from mynode.sql.binding.late import inverted, routines
+from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.plan.expressions import ColumnValue, IsNull, Not, PlanColumn, columns_in
@@ -38,40 +40,55 @@ NO_CONTEXT: Final = _NoContext()
 
 
 class _Expressions:
-    """Implements `relation.computed.IndexExpressions`."""
+    """Implements `relation.computed.IndexExpressions`. Without a catalog, it uses that of the running task."""
+
+    def __init__(self, catalog: Catalog | None = None) -> None:
+        self._catalog = catalog
+
+    def kept_for(self, index: Index, catalog: Catalog) -> _Expressions:
+        text = " ".join(index.expressions).lower()
+        names = (type_.name.lower() for schema in catalog.schemas.values() for type_ in schema.types)
+        return _Expressions(catalog) if any(name in text for name in names) else self
 
     def compiled(self, table: Table, index: Index) -> Compute:
-        columns, bound = _bound(table, index)
+        columns, bound = self._bound(table, index)
         values = [key for key, column in zip(bound.keys, index.columns, strict=True) if column.expression is not None]
         return _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, values))
 
     def terms(self, table: Table, index: Index) -> RowTerms:
-        columns, bound = _bound(table, index)
+        columns, bound = self._bound(table, index)
         compute = _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, bound.keys))
         find = inverted.term_finder(table, index)
         return lambda row: () if (values := compute(row)) is None else find(values)
 
     def inputs(self, table: Table, index: Index) -> Collection[int]:
-        columns, bound = _bound(table, index)
+        columns, bound = self._bound(table, index)
         used = {column for part in (*bound.keys, bound.condition) if part is not None for column in columns_in(part)}
         return [ordinal for ordinal, column in enumerate(columns) if column in used]
 
     def has_all_rows(self, table: Table, index: Index, not_null: Collection[int]) -> bool:
-        columns, bound = _bound(table, index)
+        columns, bound = self._bound(table, index)
         known = [Not(IsNull(ColumnValue(columns[ordinal]))) for ordinal in not_null]
         return bound.condition is None or all_imply(known, bound.condition)
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
-        return _in_its_catalog(table, index, lambda: shown_keys(table, index.columns, pretty=True))
+        return self._in_its_catalog(table, index, lambda: shown_keys(table, index.columns, pretty=True))
 
+    def _bound(self, table: Table, index: Index) -> tuple[Sequence[PlanColumn], BoundIndex]:
+        columns = ColumnIds().of_new_row(table)
+        return columns, self._in_its_catalog(table, index, lambda: bound_index(table, index, columns))
 
-def _bound(table: Table, index: Index) -> tuple[Sequence[PlanColumn], BoundIndex]:
-    columns = ColumnIds().of_new_row(table)
-    return columns, _in_its_catalog(table, index, lambda: bound_index(table, index, columns))
-
-
-def _in_its_catalog(table: Table, index: Index, bind: Callable[[], T]) -> T:
-    return routines.sandbox_of(table, index).run(lambda _: bind()) if index.routine_copies else bind()
+    def _in_its_catalog(self, table: Table, index: Index, bind: Callable[[], T]) -> T:
+        if index.routine_copies:
+            return routines.sandbox_of(table, index).run(lambda _: bind())
+        if self._catalog is None:
+            return bind()
+        before = current_catalog()
+        use_types(self._catalog)
+        try:
+            return bind()
+        finally:
+            use_types(before)
 
 
 def _computing(table: Table, index: Index, compute: RowsFunction) -> Compute:
