@@ -38,4 +38,7 @@ async def test_changed_tables_are_analyzed_in_the_background(autojump_clock):
         assert await runs_after("UPDATE part SET n = 2 WHERE id < 10") == [1, 2]
         assert await runs_after("UPDATE part SET n = 3") == [1, 2]
         assert await runs_after("SELECT 1", 12 * INTERVAL_S) == [2, 3]
+
+        assert await runs_after("CREATE INDEX ON part ((n + 1)) WHERE n < 0") == [2, 4]
+        assert await runs_after("UPDATE part SET n = 4 WHERE id = 1", 13 * INTERVAL_S) == [3, 4]
         nursery.cancel_scope.cancel()

@@ -141,3 +141,23 @@ def test_analyze_conflicts_with_nobody_and_shows_values_only_to_readers():
         owner.execute("ANALYZE t")
         owner.execute("COMMIT")
     assert owner.execute("SELECT analyze_count FROM pg_stat_user_tables") == [(1,)]
+
+
+@pytest.mark.parametrize(
+    ("index", "value"),
+    [
+        ("(upper(state))", "upper(state)"),
+        ("(upper(state), (id + 1)) WHERE tenant >= 0", "upper(state)"),
+        ("(loud(state))", "loud(state)"),
+        ("((upper(state)::VARCHAR))", "upper(state)::VARCHAR"),
+    ],
+)
+def test_an_index_on_an_expression_serves_its_rare_values(index, value):
+    database = jobs()
+    database.execute("CREATE FUNCTION loud(TEXT) RETURNS TEXT LANGUAGE sql IMMUTABLE AS 'SELECT upper($1)'")
+    database.execute(f"CREATE INDEX ON job {index}")
+    database.execute("CREATE INDEX ON job ((1 / (id - 7))) WHERE id < 0")
+    database.execute("ANALYZE job")
+    query = f"SELECT * FROM job WHERE {value} = $1 AND tenant >= 0"
+    assert fetched(database, query, "READY") == (3, 3)
+    assert fetched(database, query, "DONE") == (1497, None)

@@ -22,7 +22,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, databases
 from mynode.relation.keys import ABOVE, CATALOG_END, row_prefix
 from mynode.relation.names import is_temporary
-from mynode.relation.statistics.records import statistics_of
+from mynode.relation.statistics.records import expression_slots, statistics_of
 from mynode.sql.syntax.keywords import always_quoted
 
 log = structlog.get_logger(__name__)
@@ -38,12 +38,18 @@ _REST: Final = 10
 
 
 class _Watched(Frozen):
-    """A table, with its name in SQL. `parent` is the id of the table whose partition it is."""
+    """A table, with its name in SQL.
+
+    Attributes:
+        parent: the id of the table whose partition it is.
+        slots: those of its indexes' expressions. A new one makes the table due.
+    """
 
     database: str
     name: str
     parent: int | None
     is_partitioned: bool
+    slots: frozenset[int]
 
 
 class AnalyzerActor:
@@ -98,7 +104,9 @@ class AnalyzerActor:
         if view.newest_exceeds(CATALOG, CATALOG_END, seen):
             before, self._tables = self._tables, self._tables_in(view)
             self._waiting = (self._waiting & self._tables.keys()) | {
-                each for each, table in self._tables.items() if each not in before and not table.is_partitioned
+                each
+                for each, table in self._tables.items()
+                if (table.slots - before[each].slots if each in before else not table.is_partitioned)
             }
             self._analyzed_at = {each: at for each, at in self._analyzed_at.items() if each in self._tables}
         for number, table_id in enumerate(self._tables):
@@ -118,7 +126,8 @@ class AnalyzerActor:
                 if not is_temporary(table.schema):
                     name = f"{always_quoted(table.schema)}.{always_quoted(table.name)}"
                     parent = None if table.partition is None else tables[table.partition.parent].id
-                    found[table.id] = _Watched(database, name, parent, table.partitioning is not None)
+                    slots = frozenset(slot for index in table.indexes for slot in expression_slots(index).values())
+                    found[table.id] = _Watched(database, name, parent, table.partitioning is not None, slots)
         return found
 
     async def _analyze_if_due(self, table_id: int) -> None:
@@ -151,6 +160,8 @@ class AnalyzerActor:
         if not now.is_settled:
             return inf
         rows = 0 if statistics is None else statistics.summary.rows
+        if statistics and rows >= _CHANGED_ROWS and not self._tables[table_id].slots <= statistics.records.keys():
+            return 0.0
         if now.changed < _CHANGED_ROWS + rows * _CHANGED_SHARE and not _is_resized(rows, now.rows, by=8):
             return None
         return 0.0 if _is_resized(rows, now.rows, by=2) else _AGAIN_AFTER_S

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
@@ -45,9 +45,10 @@ def analyze(
     ordinals: Collection[int],
     now: datetime,
     *,
+    expressions: Mapping[int, Distribution],
     is_automatic: bool,
 ) -> None:
-    """Write new statistics for these columns. The table's other columns keep theirs."""
+    """Write new statistics for these columns, and those of `expressions` by slot. The other columns keep theirs."""
     blocks = sample.blocks
     before = statistics_of(transaction, table.id)
     old = {} if before is None else before.records
@@ -56,6 +57,7 @@ def analyze(
         column = table.columns[ordinal]
         values = (list(map(itemgetter(ordinal), block)) for block in blocks)
         new[column.slot] = encode(distribution(column.type, values, sample.table_rows))
+    new.update((slot, encode(values)) for slot, values in expressions.items())
     for slot in old.keys() - new.keys():
         transaction.delete(column_key(table.id, slot))
     checksum = blake2b(digest_size=16)

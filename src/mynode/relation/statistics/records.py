@@ -8,6 +8,8 @@
 They take the place of an index with the id 0, which no index has. So they become garbage with the table's indexes when
 it is dropped, truncated or rewritten. They are not in the catalog, because new statistics must not conflict with the
 transactions that use the table. For the same reason, no read of them enters a read set.
+
+Slots from 2**31 on stand for the expressions of indexes (`expression_slot`).
 """
 
 from __future__ import annotations
@@ -20,16 +22,16 @@ from typing import Any, Final, TypeAlias
 from msgspec.structs import astuple
 
 from mynode.base.frozen import Frozen
-from mynode.base.limits import KEPT_STATISTICS
+from mynode.base.limits import KEPT_STATISTICS, MAX_INDEX_COLUMNS
 from mynode.base.recently_used import RecentlyUsed
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ABOVE, index_prefix
 from mynode.relation.records import decode_record
-from mynode.relation.schema import Column, Table
+from mynode.relation.schema import Column, Index, Table
 from mynode.values.key_codec import encode_value
 from mynode.values.packing import pack
-from mynode.values.types import Value
+from mynode.values.types import SqlType, Value
 
 Source: TypeAlias = ReadView | Transaction
 
@@ -157,11 +159,25 @@ class TableStatistics:
 
     def column(self, column: Column) -> ColumnStatistics | None:
         """The statistics of a column; None if it was added, or has changed its type, since they were gathered."""
-        found = self._columns.get(column.slot)
-        if found is None and column.slot in self.records:
-            values = Distribution(*_fields(self.records[column.slot]))
-            found = self._columns[column.slot] = ColumnStatistics(values)
-        return found if found is not None and found.values.type_name == column.type.base.name else None
+        return self.in_slot(column.slot, column.type)
+
+    def in_slot(self, slot: int, type_: SqlType) -> ColumnStatistics | None:
+        """Likewise for a column or an expression of this type."""
+        found = self._columns.get(slot)
+        if found is None and slot in self.records:
+            found = self._columns[slot] = ColumnStatistics(Distribution(*_fields(self.records[slot])))
+        return found if found is not None and found.values.type_name == type_.base.name else None
+
+
+def expression_slot(index_id: int, position: int) -> int:
+    """The slot for the expression at this position of an index. No column has it."""
+    return 2**31 | (index_id * MAX_INDEX_COLUMNS + position) % 2**31
+
+
+def expression_slots(index: Index) -> dict[int, int]:
+    """By position, the slots of the expressions that ANALYZE describes."""
+    columns = index.columns if index.is_ready and not index.is_inverted else ()
+    return {at: expression_slot(index.id, at) for at, column in enumerate(columns) if column.expression is not None}
 
 
 def is_about(records: float, other: float) -> bool:

@@ -6,13 +6,16 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from mynode.base.pausing import with_pauses
+from mynode.relation.computed import index_expressions
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Column, Table
-from mynode.relation.statistics.gathering import analyze
-from mynode.relation.statistics.records import Distribution, Summary, statistics_of
-from mynode.relation.statistics.sampling import changes_of, sample_of
+from mynode.relation.statistics.gathering import analyze, distribution
+from mynode.relation.statistics.records import Distribution, Summary, expression_slots, statistics_of
+from mynode.relation.statistics.sampling import Sample, changes_of, sample_of
 from mynode.sql import plan
+from mynode.sql.binding.index_expressions import column_types
 from mynode.sql.binding.late import partitions
+from mynode.sql.binding.names import use_types
 from mynode.sql.binding.privileges import current_role, has_privilege, reads_all
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.result import Completion, Notice
@@ -21,6 +24,10 @@ from mynode.values.text import formatter
 from mynode.values.types import Row, Value
 
 _WARNING: Final = "01000"
+_MOST_COMPUTED: Final = 5_000
+"""Expressions are computed for at most about this many rows of a sample."""
+_NO_VALUES: Final = Distribution("", 0, 0, 0, (), (), ())
+"""For a partial index without a row in the sample. It shows that the index has been analyzed."""
 _GROWING: Final = 0.1
 """With more distinct values than this share of the rows, pg_stats shows the negated share instead of their number."""
 
@@ -36,6 +43,7 @@ def analyze_tables(node: plan.Analyze, context: ExecutionContext) -> Completion:
         return Completion(node.tag, -1, notices=(_warning("statistics are not stored in a read-only transaction"),))
     catalog = context.unrecorded_catalog()
     role, notices = current_role(catalog), []
+    use_types(catalog)  # for the expressions of indexes
     for table, ordinals in node.tables:
         if any(has_privilege(catalog, role, owned, OWNERSHIP) for owned in (table, catalog.here)):
             _analyze_tree(table, ordinals, context, is_automatic=node.is_automatic)
@@ -55,7 +63,23 @@ def _analyze_tree(table: Table, ordinals: Sequence[int], context: ExecutionConte
     for each, parts in work:
         chosen = [ordinal for ordinal, column in enumerate(each.columns) if column.name in names]
         sample = sample_of(context.transaction, each, parts)
-        analyze(context.transaction, each, sample, chosen, context.present(), is_automatic=is_automatic)
+        found = dict(_of_expressions(each, sample))
+        analyze(
+            context.transaction, each, sample, chosen, context.present(), expressions=found, is_automatic=is_automatic
+        )
+
+
+def _of_expressions(table: Table, sample: Sample) -> Iterator[tuple[int, Distribution]]:
+    """The values of each expression in an ordinary index, by slot. A partial index describes only its own rows."""
+    blocks = sample.blocks[:: 1 + sum(map(len, sample.blocks)) // _MOST_COMPUTED]
+    for index in table.indexes if blocks else ():
+        if slots := expression_slots(index):
+            compute, types = index_expressions().compiled(table, index), column_types(table, index)
+            computed = [list(filter(None, map(compute, with_pauses(block)))) for block in blocks]
+            rows = sample.table_rows * sum(map(len, computed)) // sum(map(len, blocks))
+            for number, (position, slot) in enumerate(slots.items()):
+                values = ([row[number] for row in block] for block in computed)
+                yield slot, distribution(types[position], values, rows) if any(computed) else _NO_VALUES
 
 
 def _warning(message: str) -> Notice:

@@ -23,7 +23,16 @@ from mynode.relation.paths import access_paths
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import equated
 from mynode.sql.optimizer.implied_conditions import implied
-from mynode.sql.optimizer.selectivity import FILTERED, RANGE, KnownColumn, known, known_column, origin, passing_share
+from mynode.sql.optimizer.selectivity import (
+    FILTERED,
+    RANGE,
+    KnownColumn,
+    known,
+    known_column,
+    known_key,
+    origin,
+    passing_share,
+)
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn, columns_in, conjuncts
 from mynode.sql.plan.parts import address_of
 
@@ -165,9 +174,11 @@ def _scanned(scan: plan.Scan) -> float:
 
 
 def _key_column(scan: plan.Scan, number: int) -> KnownColumn | None:
-    """A column of the scan's path, unless it is an expression or has no statistics."""
+    """A column of the scan's path, if it has statistics."""
     columns = () if scan.path is None else scan.path.columns[number : number + 1]
-    return known_column(scan, columns[0].ordinal) if columns and columns[0].expression is None else None
+    if columns and columns[0].expression is not None:
+        return next((known_key(scan, each, number) for each in scan.computed if each.path == scan.path), None)
+    return known_column(scan, columns[0].ordinal) if columns else None
 
 
 def _share_of_values(scan: plan.Scan, number: int, values: Sequence[Expression]) -> float:
@@ -331,6 +342,8 @@ def different_values(expression: Expression, *nodes: plan.QueryNode) -> float:
     match expression:
         case Call() if scan := _with_unique(expression, nodes):
             return max(1, table_rows(scan))
+        case Call() if found := known(expression, nodes):
+            return max(1, found.statistics.values.distinct)
         case Call(arguments=(operand,)) if known(operand, nodes):  # usually a cast
             return different_values(operand, *nodes)
         case ColumnValue(column):

@@ -20,7 +20,7 @@ from math import prod
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.relation.statistics.records import ColumnStatistics
+from mynode.relation.statistics.records import ColumnStatistics, expression_slot
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NULL, comparison, equated
 from mynode.sql.optimizer.fold_constants import folded
@@ -43,7 +43,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.knowledge import Knowledge, ValueTest
 from mynode.sql.plan.parts import calls_query
-from mynode.values.types import BOOLEAN, Value
+from mynode.values.types import BOOLEAN, SqlType, Value
 
 FILTERED: Final = 0.25
 """The share of rows that pass a condition of unknown form."""
@@ -56,7 +56,7 @@ _MOST_TRIED: Final = 24
 
 
 class KnownColumn(Frozen):
-    """A column with statistics."""
+    """A column or an expression with statistics."""
 
     statistics: ColumnStatistics
     knowledge: Knowledge
@@ -104,17 +104,34 @@ def origin(value: Expression, nodes: Iterable[plan.QueryNode]) -> tuple[plan.Sca
 
 def known_column(scan: plan.Scan, ordinal: int) -> KnownColumn | None:
     """A column of the scan's table, if it has statistics of its values."""
+    column = scan.table.columns[ordinal]
+    return _in_slot(scan, column.slot, column.type)
+
+
+def known_key(scan: plan.Scan, computed: plan.ComputedPath, position: int) -> KnownColumn | None:
+    """Likewise for an expression of an index."""
+    return _in_slot(scan, expression_slot(computed.path.index_id or 0, position), computed.keys[position].type)
+
+
+def _in_slot(scan: plan.Scan, slot: int, type_: SqlType) -> KnownColumn | None:
     table = scan.knowledge and scan.knowledge.statistics.get(scan.table.id)
-    found = table.column(scan.table.columns[ordinal]) if table else None
+    found = table.in_slot(slot, type_) if table else None
     if found is None or scan.knowledge is None or not (found.values.distinct or found.values.null_share == 1):
         return None
     return KnownColumn(found, scan.knowledge)
 
 
 def known(value: Expression, nodes: Iterable[plan.QueryNode]) -> KnownColumn | None:
-    """The column of a table that the value is, if it has statistics."""
-    found = origin(value, nodes)
-    return found and known_column(*found)
+    """The column of a table, or the expression of an index, that the value is, if it has statistics."""
+    if isinstance(value, ColumnValue):
+        found = origin(value, nodes)
+        return found and known_column(*found)
+    used = next((part for part in walk(value) if isinstance(part, ColumnValue)), None)
+    if used is None or (found := origin(used, nodes)) is None:
+        return None
+    scan = found[0]
+    paths = sorted((each for each in scan.computed if value in each.keys), key=lambda each: len(each.conditions))
+    return next(filter(None, (known_key(scan, each, each.keys.index(value)) for each in paths)), None)
 
 
 def passing_share(conditions: Iterable[Expression], *nodes: plan.QueryNode) -> float:

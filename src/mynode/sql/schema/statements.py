@@ -24,9 +24,8 @@ from mynode.sql.planning import with_changes
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
 from mynode.sql.planning.queries import QueryPlanner
-from mynode.sql.schema import alter_relation, alter_table, comments, like, schemas, types
+from mynode.sql.schema import alter_relation, alter_table, comments, foreign_keys, like, schemas, types
 from mynode.sql.schema.analyze import plan_analyze
-from mynode.sql.schema.foreign_keys import foreign_keys
 from mynode.sql.schema.indexes import plan_create_index, plan_drop_index, unique_indexes
 from mynode.sql.schema.sequences import (
     alter_sequence,
@@ -211,7 +210,7 @@ class Planner:
             table = partitions.with_key(table, statement.partition_by)
         table = replace(table, indexes=unique_indexes(statement, table, self._tables))
         named = {constraint.name for constraint in statement.constraints if constraint.name is not None}
-        keys = foreign_keys(statement, table, self._tables, named | set(table.constraint_names()))
+        keys = foreign_keys.foreign_keys(statement, table, self._tables, named | set(table.constraint_names()))
         table = replace(table, foreign_keys=keys, on_commit=statement.on_commit)
         return plan.CreateTable(like.completed(table, statement, self._tables), statement.if_not_exists)
 
