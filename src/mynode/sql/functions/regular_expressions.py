@@ -137,9 +137,9 @@ class _Expression:
         if start > len(text):
             return
         fitting = self._fitting(text)
-        found = fitting.finditer(text, start)
+        found = search = fitting.finditer(text, start)
         if len(text) * fitting.programsize > _FEW_STEPS:
-            batches = iter(lambda: _aside(lambda: list(islice(found, _MATCHES_AT_ONCE))), [])
+            batches = iter(lambda: _aside(lambda: list(islice(search, _MATCHES_AT_ONCE))), [])
             found = chain.from_iterable(batches)
         last = None
         for match in found:
