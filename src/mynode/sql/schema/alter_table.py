@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Final, assert_never
 
@@ -312,6 +312,17 @@ class _Alteration:
         def moved(ordinal: int) -> int:
             return ordinal - (ordinal > dropped)
 
+        def remaining(indexes: Iterable[Index]) -> list[Index]:
+            return [
+                replace(
+                    index,
+                    columns=tuple(replace(column, ordinal=moved(column.ordinal)) for column in index.columns),
+                    included=tuple(map(moved, index.included)),
+                )
+                for index in indexes
+                if dropped not in columns_of(table, index)
+            ]
+
         kept_checks = [check for check in table.checks if dropped not in columns_in(check.condition, table)]
         key = table.primary_key
         if key is not None and dropped in key.columns:
@@ -327,16 +338,9 @@ class _Alteration:
                 for key in table.foreign_keys
                 if dropped not in key.columns
             ),
-            indexes=tuple(
-                replace(
-                    index,
-                    columns=tuple(replace(column, ordinal=moved(column.ordinal)) for column in index.columns),
-                    included=tuple(map(moved, index.included)),
-                )
-                for index in table.indexes
-                if dropped not in columns_of(table, index)
-            ),
+            indexes=tuple(remaining(table.indexes)),
         )
+        self._indexes = remaining(self._indexes)
 
     def _drop_generated(self, ordinal: int, action: ast.DropColumn) -> None:
         """Drop the generated columns that use a dropped one. Raises `DependentObjectsError` without CASCADE."""
