@@ -8,8 +8,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.indexes import IndexEntries
 from mynode.relation.keys import ABOVE
-from mynode.relation.rows import TableRows
-from mynode.relation.schema import Table
+from mynode.relation.rows import TableRows, rows_in
 
 MOST_PROBLEMS = 10
 """The maximum number of problems listed for one index."""
@@ -17,13 +16,13 @@ MOST_PROBLEMS = 10
 
 def check_indexes(view: ReadView) -> list[str]:
     """A description of each problem in the indexes of all tables; empty if there are none."""
-    return [problem for table in Catalog.load(view).tables.values() for problem in _check_table(view, table)]
+    catalog = Catalog.load(view)
+    return [problem for table in catalog.tables.values() for problem in _check_table(view, rows_in(catalog, table))]
 
 
-def _check_table(view: ReadView, table: Table) -> Iterator[str]:
-    rows = TableRows(table)
+def _check_table(view: ReadView, rows: TableRows) -> Iterator[str]:
     for entries in rows.indexes:
-        name = f'index "{entries.index.name}" of table "{table.name}"'
+        name = f'index "{entries.index.name}" of table "{rows.table.name}"'
         count = 0
         for problem in (*_missing(view, rows, entries), *_superfluous(view, rows, entries)):
             if count < MOST_PROBLEMS:

@@ -5,6 +5,7 @@ from contextvars import Context
 import pytest
 
 from mynode.base.sql_errors import UniqueViolationError
+from mynode.relation.index_check import check_indexes
 from tests.support.sql_database import SqlDatabase
 
 
@@ -21,4 +22,5 @@ def test_a_session_that_has_planned_nothing_maintains_the_index():
     Context().run(database.execute, update, (1, 3))
     for _ in range(2):
         Context().run(database.execute, "ANALYZE t")
+    assert Context().run(check_indexes, database.view) == []
     assert database.rows("SELECT id FROM t WHERE n::positive = 3") == [(1,)]
