@@ -161,3 +161,19 @@ def test_an_index_on_an_expression_serves_its_rare_values(index, value):
     query = f"SELECT * FROM job WHERE {value} = $1 AND tenant >= 0"
     assert fetched(database, query, "READY") == (3, 3)
     assert fetched(database, query, "DONE") == (1497, None)
+
+
+def test_a_partial_index_does_not_describe_the_other_rows():
+    database = jobs()
+    database.execute("CREATE INDEX ON job (nullif(state, 'ready')) WHERE id % 500 = 0")
+    database.execute("ANALYZE job")
+    assert "rows=1 " not in str(database.rows("EXPLAIN SELECT id FROM job WHERE nullif(state, 'ready') = 'done'"))
+
+
+def test_an_expression_that_fails_leaves_the_columns_their_statistics():
+    database = jobs()
+    database.execute("CREATE DOMAIN small AS INTEGER")
+    database.execute("CREATE INDEX ON job ((id::small))")
+    database.execute("ALTER DOMAIN small ADD CHECK (VALUE < 5) NOT VALID")
+    assert "fails with 23514" in str(database.execute("ANALYZE job"))
+    assert fetched(database, "SELECT * FROM job WHERE tenant = 0 AND state = 'ready'") == (3, 3)

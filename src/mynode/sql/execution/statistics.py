@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import SqlError
 from mynode.relation.computed import index_expressions
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Column, Table
@@ -27,7 +28,7 @@ _WARNING: Final = "01000"
 _MOST_COMPUTED: Final = 5_000
 """Expressions are computed for at most about this many rows of a sample."""
 _NO_VALUES: Final = Distribution("", 0, 0, 0, (), (), ())
-"""For a partial index without a row in the sample. It shows that the index has been analyzed."""
+"""For an index without values in the sample. It shows that the index has been analyzed."""
 _GROWING: Final = 0.1
 """With more distinct values than this share of the rows, pg_stats shows the negated share instead of their number."""
 
@@ -42,17 +43,19 @@ def analyze_tables(node: plan.Analyze, context: ExecutionContext) -> Completion:
     if context.settings is not None and context.settings.get("transaction_read_only") == "on":
         return Completion(node.tag, -1, notices=(_warning("statistics are not stored in a read-only transaction"),))
     catalog = context.unrecorded_catalog()
-    role, notices = current_role(catalog), []
+    role, notices = current_role(catalog), list[Notice]()
     use_types(catalog)  # for the expressions of indexes
     for table, ordinals in node.tables:
         if any(has_privilege(catalog, role, owned, OWNERSHIP) for owned in (table, catalog.here)):
-            _analyze_tree(table, ordinals, context, is_automatic=node.is_automatic)
+            notices += _analyze_tree(table, ordinals, context, is_automatic=node.is_automatic)
         else:
             notices.append(_warning(f'skipping "{table.name}" --- only table or database owner can analyze it'))
     return Completion(node.tag, -1, notices=tuple(notices))
 
 
-def _analyze_tree(table: Table, ordinals: Sequence[int], context: ExecutionContext, *, is_automatic: bool) -> None:
+def _analyze_tree(
+    table: Table, ordinals: Sequence[int], context: ExecutionContext, *, is_automatic: bool
+) -> list[Notice]:
     """A partitioned table gets statistics of all its rows. If a user asks for them, so does each table below it."""
     work = [(table, [table])]
     if table.partitioning is not None:
@@ -60,22 +63,29 @@ def _analyze_tree(table: Table, ordinals: Sequence[int], context: ExecutionConte
         nodes = [root] if is_automatic else root.descendants()
         work = [(node.table, [leaf.table for leaf in node.leaves()]) for node in nodes]
     names = {table.columns[ordinal].name for ordinal in ordinals}
+    notices: list[Notice] = []
     for each, parts in work:
         chosen = [ordinal for ordinal, column in enumerate(each.columns) if column.name in names]
         sample = sample_of(context.transaction, each, parts)
-        found = dict(_of_expressions(each, sample))
+        found = dict(_of_expressions(each, sample, notices))
         analyze(
             context.transaction, each, sample, chosen, context.present(), expressions=found, is_automatic=is_automatic
         )
+    return notices
 
 
-def _of_expressions(table: Table, sample: Sample) -> Iterator[tuple[int, Distribution]]:
+def _of_expressions(table: Table, sample: Sample, notices: list[Notice]) -> Iterator[tuple[int, Distribution]]:
     """The values of each expression in an ordinary index, by slot. A partial index describes only its own rows."""
-    blocks = sample.blocks[:: 1 + sum(map(len, sample.blocks)) // _MOST_COMPUTED]
+    step = 1 + sum(map(len, sample.blocks)) // _MOST_COMPUTED
+    blocks = [block[::step] for block in sample.blocks]
     for index in table.indexes if blocks else ():
         if slots := expression_slots(index):
             compute, types = index_expressions().compiled(table, index), column_types(table, index)
-            computed = [list(filter(None, map(compute, with_pauses(block)))) for block in blocks]
+            try:
+                computed = [list(filter(None, map(compute, with_pauses(block)))) for block in blocks]
+            except SqlError as error:  # as after a new check of a domain; the columns still get their statistics
+                notices.append(_warning(f'skipping index "{index.name}" --- it fails with {error.sqlstate}'))
+                computed = []
             rows = sample.table_rows * sum(map(len, computed)) // sum(map(len, blocks))
             for number, (position, slot) in enumerate(slots.items()):
                 values = ([row[number] for row in block] for block in computed)
