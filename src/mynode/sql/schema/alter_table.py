@@ -703,7 +703,7 @@ class _Alteration:
 
     def _change_references(self, change: Callable[[ForeignKey, Table], ForeignKey | None]) -> None:
         """Change all foreign keys that refer to the table. `change` returns None to drop a foreign key."""
-        for referring in self._before.referenced_by:
+        for referring in dict.fromkeys((*self._before.referenced_by, self._before.key)):  # An own key may be new.
             is_own = referring == self._before.key
             child = self._table if is_own else self._others.get(referring) or self._tables.known(referring)
             changed = tuple(new for key in child.foreign_keys if (new := change(key, child)) is not None)
