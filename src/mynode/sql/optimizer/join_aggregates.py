@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence, Set
 from dataclasses import replace
+from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
@@ -46,6 +47,9 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
 from mynode.values.types import NUMERIC
+
+_CHEAPER: Final = 0.9
+"""A join that looks up each group costs nearly the same as the sub-query, but later rules can do less with it."""
 
 
 def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
@@ -77,7 +81,8 @@ def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregat
         return None
     groups = rewrite_query(joined.input.right, use_index)
     joined = replace(joined, input=replace(joined.input, right=groups))
-    return joined if final_cost(replace(joined, input=reduce_groups(joined.input))) < final_cost(node) else None
+    cost = final_cost(replace(joined, input=reduce_groups(joined.input)))
+    return joined if cost < _CHEAPER * final_cost(node) else None
 
 
 def _without_lookups(node: plan.QueryNode) -> plan.QueryNode:
