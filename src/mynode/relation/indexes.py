@@ -83,6 +83,10 @@ class IndexEntries:
             self._inputs = self._expressions.inputs(self._table, self.index)
         return self._inputs
 
+    def has_all_rows(self, not_null: Collection[int]) -> bool:
+        """Whether the index has every row whose columns with these ordinals are not NULL."""
+        return self._expressions.has_all_rows(self._table, self.index, not_null)
+
     def check(self, transaction: Transaction, values: Row) -> None:
         """For a deferrable constraint: do the check that `add` has put into `Transaction.postponed`."""
 

@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from functools import partial
 from itertools import compress
-from math import isnan, nan
 from typing import Final
 
 from mynode.base.errors import ErrorSubject
@@ -23,13 +22,13 @@ from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
 from mynode.mvcc.transaction import Item, Transaction
-from mynode.relation.computed import index_expressions
 from mynode.relation.indexes import IndexEntries, shown_columns
 from mynode.relation.paths import AccessPath, access_paths, path_of
 from mynode.relation.records import scan_decoder
 from mynode.relation.rows import TableRows, values_at
 from mynode.relation.schema import ForeignKey, Table
-from mynode.values.types import FLOAT, REAL, Row, Value
+from mynode.values.nans import canonical
+from mynode.values.types import Row, Value, holds_nan
 
 _AHEAD: Final = 16
 IS_REPLICA: Final = ContextVar("whether the session acts as a replica", default=False)
@@ -48,9 +47,9 @@ def unique_ordinals(table: Table) -> Iterator[tuple[int, ...]]:
 def _picker(table: Table, ordinals: Sequence[int]) -> Callable[[Row], Row]:
     """Like `values_at`, but every NaN becomes the same object, so that dicts find it."""
     pick = values_at(ordinals)
-    if not any(table.columns[ordinal].type.base in (REAL, FLOAT) for ordinal in ordinals):
+    if not any(holds_nan(table.columns[ordinal].type.base) for ordinal in ordinals):
         return pick
-    return lambda row: tuple([nan if type(value) is float and isnan(value) else value for value in pick(row)])
+    return lambda row: tuple(map(canonical, pick(row)))
 
 
 class Reference:
@@ -127,9 +126,10 @@ class Reference:
     def _partial_paths(self) -> Iterator[AccessPath]:
         """Those that have all children, as an index `WHERE parent_id IS NOT NULL` does."""
         table, columns = self.child.table, self.child_columns
-        for index in table.indexes:
+        for entries in self.child.indexes:
+            index = entries.index
             is_usable = index.is_ready and not index.is_inverted and index.columns[0].ordinal in columns
-            if is_usable and index.expressions and index_expressions().has_all_rows(table, index, columns):
+            if is_usable and index.expressions and entries.has_all_rows(columns):
                 yield path_of(table, index)
 
     # --- values -------------------------------------------------------------------------------------------------------

@@ -23,10 +23,10 @@ from mynode.base.pausing import empty, pause_if_due, pause_to_clean_up, with_pau
 from mynode.sql.execution.compiler import Accumulate, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
 from mynode.sql.execution.partitions import Answering, Entry, Partitions, SpilledTable
-from mynode.sql.execution.runtime import canonical
 from mynode.sql.execution.sort import SortPass, in_order
 from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.function import Aggregate
+from mynode.values.nans import canonical
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
 

@@ -32,9 +32,7 @@ from mynode.sql.execution.runtime import (
     NO_BRANCH,
     ContextFunction,
     Members,
-    canonical,
     first_branch,
-    has_nan,
     in_list,
     is_distinct,
     large,
@@ -72,6 +70,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.values.arrays import elements
 from mynode.values.compare import LongKey
+from mynode.values.nans import canonical, has_nan
 from mynode.values.types import BOOLEAN, BYTEA, TEXTS, Value, holds_nan
 
 _LONGEST_LITERAL: Final = 100

@@ -23,7 +23,7 @@ from msgspec import Struct
 from mynode.base.disk.temporary import Block
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
-from mynode.sql.execution.runtime import canonical
+from mynode.values.nans import canonical
 from mynode.values.records import Record
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row

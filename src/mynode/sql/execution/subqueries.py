@@ -25,11 +25,12 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, Memory, PerRow, in_batches
 from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, entered
-from mynode.sql.execution.runtime import Deferred, canonical
+from mynode.sql.execution.runtime import Deferred
 from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.function import Implementation
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.values.compare import exact
+from mynode.values.nans import canonical
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
 

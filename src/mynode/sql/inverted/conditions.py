@@ -63,7 +63,7 @@ def _search(condition: Expression, keys: Sequence[_Key]) -> plan.IndexSearch | N
 
 
 def _by_key(call: Call, key: _Key) -> plan.IndexSearch | None:
-    if call.function.name.endswith(" ANY") and not call.function.takes_context:
+    if call.function.name.endswith(" ANY"):
         return _by_any(call, key)
     for ordinal, argument in enumerate(call.arguments):
         find = key.terms.finders.get((call.function.name, ordinal))

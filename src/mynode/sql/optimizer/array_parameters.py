@@ -34,7 +34,7 @@ def arrays_in(node: plan.Plan) -> tuple[Expression, ...]:
 
 def _array_of(part: Expression) -> Expression | None:
     match part:
-        case Call(function, (value, array)) if function.name == "= ANY" and not function.takes_context:
+        case Call(function, (value, array)) if function.name == "= ANY":
             return array if tests_rows(value, array) else None
     return None
 

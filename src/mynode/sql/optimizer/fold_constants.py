@@ -42,7 +42,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.values.types import BOOLEAN, TEXT, VARCHAR
 
-TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
+_TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
 _LONGEST: Final = 100
 """The longest computed value that a plan may hold, in characters or bytes."""
 
@@ -67,9 +67,8 @@ def folded(expression: Expression) -> Expression:
 
 def _fold(expression: Expression) -> Expression | None:
     match expression:
-        case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and function.name == TO_TEXT:
-            is_plain = function.routine is None and function.result is TEXT  # COLLATE is such a cast, too.
-            return ColumnValue(replace(column, type=TEXT)) if is_plain else None
+        case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and is_cast_to_text(function):
+            return ColumnValue(replace(column, type=TEXT))
         case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if _is_equality(function):
             return test
         case Coalesce((Constant(value) as first, second), type_) if first.type is second.type is type_:
@@ -85,6 +84,11 @@ def _fold(expression: Expression) -> Expression | None:
         case And(operands) | Or(operands):
             return _folded_logical(expression, operands)
     return None
+
+
+def is_cast_to_text(function: Function) -> bool:
+    """Whether it is the built-in cast to a plain TEXT. COLLATE has the same name."""
+    return function.name == _TO_TEXT and function.routine is None and function.result is TEXT
 
 
 def _is_equality(function: Function) -> bool:

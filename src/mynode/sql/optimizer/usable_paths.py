@@ -17,7 +17,7 @@ from mynode.base.frozen import Frozen
 from mynode.relation.paths import ADDRESS, AccessPath, access_paths, path_of, primary_path
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index
-from mynode.sql.optimizer.fold_constants import TO_TEXT, folded
+from mynode.sql.optimizer.fold_constants import folded, is_cast_to_text
 from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.optimizer.prefix_ranges import as_like
 from mynode.sql.optimizer.rewriting import rewrite_plan
@@ -34,7 +34,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.implication import all_imply, implies
 from mynode.sql.plan.parts import address_of, expressions
-from mynode.values.types import BOOLEAN, TEXT, VARCHAR
+from mynode.values.types import BOOLEAN, VARCHAR
 
 
 class UsablePath(Frozen):
@@ -65,8 +65,8 @@ def usable_paths(scan: plan.Scan, conditions: Sequence[Expression] = ()) -> Iter
 def _as_compared(key: Expression, conditions: Sequence[Expression]) -> Expression:
     """A VARCHAR is compared as TEXT. `fold_constants` removes this cast only from columns."""
     for part in chain.from_iterable(map(walk, conditions if key.type is VARCHAR else ())):
-        if isinstance(part, Call) and part.function.name == TO_TEXT and part.arguments == (key,):
-            return part if part.function.routine is None and part.type is TEXT else key
+        if isinstance(part, Call) and is_cast_to_text(part.function) and part.arguments == (key,):
+            return part
     return key
 
 

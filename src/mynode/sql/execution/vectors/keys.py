@@ -14,9 +14,9 @@ from uuid import UUID
 import numpy as np
 
 from mynode.base.pausing import pause_if_due
-from mynode.sql.execution.runtime import NESTED, canonical
 from mynode.sql.execution.vectors.columns import Array, Numbers, Objects, Ordinals, Vector, as_numbers, as_objects
 from mynode.sql.execution.vectors.kinds import Kind, kind_of
+from mynode.values.nans import NESTED, canonical
 from mynode.values.types import SqlType
 
 _LONGEST_TABLE: Final = 2**21
