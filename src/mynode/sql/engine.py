@@ -48,7 +48,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
 from mynode.relation.counters import NumberPool, Numbers
-from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, table_record_key
+from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, routine_record_key, table_record_key
 from mynode.relation.known_catalog import KnownCatalogs
 from mynode.relation.names import RelationKey
 from mynode.relation.roles import FIRST_IDENTITY, identity, viewer
@@ -472,7 +472,7 @@ class _Planned(Frozen):
         columns: the result columns.
         parameter_types: the types of the parameters in this plan.
         tables: the tables that it uses.
-        views: the keys and the catalog records of the views that it uses.
+        expanded: the keys of the views and routines whose definitions it contains, and the records of the views.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
@@ -486,7 +486,7 @@ class _Planned(Frozen):
     columns: tuple[ColumnInfo, ...]
     parameter_types: tuple[SqlType, ...]
     tables: tuple[TableRows, ...]
-    views: tuple[tuple[bytes, bytes], ...]
+    expanded: tuple[tuple[bytes, bytes | None], ...]
     assumptions: Assumptions
     needs_literals: bool
     needs: Needs
@@ -537,23 +537,28 @@ def _plan(
     searched: set[RelationKey] = set()
     token, searching = CALLED.set(calls), SEARCHED.set(searched)
     try:
-        bound = with_computed_paths(Planner(tables, parameters).statement(parsed.ast))
+        planner = Planner(tables, parameters)
+        bound, inlined, gone = planner.statement(parsed.ast), tuple[Routine, ...](), frozenset[int]()
+        if any(routine.language == "sql" for routine, _ in calls):
+            bound, inlined, gone = routines.inline(bound, tables, planner.ids)
+        text = " ".join((parsed.text, *(routine.body for routine in inlined)))
+        bound = with_computed_paths(bound)
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
         knowledge.can_restart = bool(knowledge.statistics) and _can_restart(bound, tables)
         node = _optimized(bound, tables, knowledge, without_rule)
         new_builder = partial(
             Builder,
             [rows_in(catalog, table) for table in tables.used.values()],
-            [routine for routine, _ in calls],
+            [routine for routine, _ in calls if routine.id not in gone],
             catalog if catalog.has_partitions else None,
         )
         builder = new_builder()
         variant = partial(_variant, without_rule, new_builder, tables)
         execute = _with_fallback(builder.statement(node), node, knowledge, partial(variant, bound))
-        has_arrays = bool(parameters.count) and "any" in parsed.text.lower()
+        has_arrays = bool(parameters.count) and "any" in text.lower()
         execute = _by_parameters(execute, bound, knowledge, variant, has_arrays=has_arrays)
         has_expressions = any(index.expressions for table in tables.used.values() for index in table.indexes)
-        tests = tests_of_parameters(bound, parsed.text) if parameters.count else ()
+        tests = tests_of_parameters(bound, text) if parameters.count else ()
         if parameters.count and has_expressions:
             tests += index_constants.tests_for_indexes(bound)
         if tests:
@@ -578,7 +583,7 @@ def _plan(
             execute = refusing_new_forms(execute)
         if catalog.routines and isinstance(node, plan.SchemaPlan | plan.Compiled):
             execute = routines.with_rebuilt_indexes(execute, catalog)
-        if builder.uses_routines:
+        if uses_routines := builder.uses_routines or bool(calls):
             execute = routines.with_routines(execute, node, parsed.ast, tables, calls)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
@@ -602,17 +607,17 @@ def _plan(
         _result_columns(node),
         parameters.types(),
         used,
-        views,
+        (*views, *((routine_record_key(routine.id, database), None) for routine in inlined)),
         assumptions,
         needs_literals,
         needs,
         execute,
         export=cache(partial(builder.export, node)),
-        insert_all=cache(partial(builder.insert_all, node)),
-        uses_routines=builder.uses_routines,
+        insert_all=cache(lambda: None if calls else builder.insert_all(node)),
+        uses_routines=uses_routines,
         writes=writes and not only_explains,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
-        reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=builder.uses_routines),
+        reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)) if parameters.variables else (),
     )
 
@@ -772,13 +777,13 @@ class PreparedStatement:
     __slots__ = (
         "_convert",
         "_execute",
+        "_expanded",
         "_export",
         "_insert_all",
         "_intents",
         "_load_catalog",
         "_tables",
         "_text_types",
-        "_views",
         "assumptions",
         "columns",
         "is_read_only",
@@ -807,7 +812,7 @@ class PreparedStatement:
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
         self._tables = planned.tables
         self._intents = planned.intents
-        self._views = planned.views
+        self._expanded = planned.expanded
         self._convert = convert
         self._execute = planned.execute
         self._export = planned.export
@@ -838,15 +843,17 @@ class PreparedStatement:
                 invariant(
                     rows.is_current(transaction), f'"{rows.table.name}" has changed since the statement was planned'
                 )
-            for key, record in self._views:
-                invariant(transaction.get(key) == record, "a view has changed since the statement was planned")
+            for key, record in self._expanded:
+                invariant(record in (transaction.get(key), None), "a view has changed since the statement was planned")
             if identity() is not FIRST_IDENTITY:
                 transaction.get(ACCESS_CHANGED)  # so that it conflicts if the role loses a privilege meanwhile
         return self.run_again(context)
 
     def records(self, database: DatabaseId) -> tuple[bytes, ...]:
         """The keys that `run` adds to the read set of a transaction in this database, for the current user."""
-        keys = [table_record_key(rows.table.key, database) for rows in self._tables] + [key for key, _ in self._views]
+        keys = [table_record_key(rows.table.key, database) for rows in self._tables] + [
+            key for key, _ in self._expanded
+        ]
         return tuple(keys) if identity() is FIRST_IDENTITY else (*keys, ACCESS_CHANGED)
 
     def run_again(self, context: ExecutionContext) -> Execution:

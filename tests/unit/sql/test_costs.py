@@ -142,10 +142,12 @@ def test_values_cannot_grow_by_sharing_their_parts(database: SqlDatabase) -> Non
 @pytest.mark.parametrize(
     ("body", "query", "calls"),
     [
-        ("STABLE AS 'SELECT $1'", "count(*) FROM t WHERE v < f(5) OR v = f(v % 3)", 4),
-        ("AS 'SELECT $1 + 1'", "count(*) FROM t WHERE id = f(5)", 1),
-        ("STABLE AS 'SELECT $1'", "f(5) FROM t", ROWS),
-        ("STABLE AS 'SELECT noisy($1)'", "count(*) FROM t WHERE v = f(5)", 2 * ROWS),
+        ("STABLE AS 'SELECT (SELECT $1)'", "count(*) FROM t WHERE v < f(5) OR v = f(v % 3)", 4),
+        ("AS 'SELECT $1 + 1'", "count(*) FROM t WHERE id = f(v)", 0),
+        ("AS 'SELECT $1 + 1'", "count(*) FROM t WHERE id = f(v + (0 * random())::int)", ROWS),
+        ("STABLE AS 'SELECT (SELECT $1)'", "f(5) FROM t", ROWS),
+        ("STABLE AS 'SELECT $1 * $1'", "f(noisy(v)) FROM t", 2 * ROWS),
+        ("STABLE AS 'SELECT (SELECT noisy($1))'", "count(*) FROM t WHERE v = f(5)", 2 * ROWS),
         ("AS 'SELECT $1 + (0 * random())::int'", "count(*) FROM t WHERE id = f(5)", ROWS),
         ("AS 'SELECT (SELECT $1)'", "count(*) FROM t WHERE id = f(5)", ROWS),
         ("AS 'SELECT CASE WHEN $1 > 0 THEN f($1 - 1) END'", "count(*) FROM t WHERE id = f(1)", 2 * ROWS),

@@ -84,7 +84,6 @@ from mynode.sql.plan.expressions import (
     Not,
     Or,
     OuterValue,
-    ParameterValue,
     PlanColumn,
     PreviousValue,
     as_outer,
@@ -193,7 +192,7 @@ class Binder:
             case ast.ColumnReference():
                 return self._column(node)
             case ast.Parameter():
-                return ParameterValue(node.number, self._parameters.use(node.number))
+                return self._parameters.value(node.number)
             case ast.Unary():
                 return self._unary(node)
             case ast.Binary():

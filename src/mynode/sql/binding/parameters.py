@@ -11,7 +11,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, ParameterCountError
 from mynode.relation.catalog import Catalog
-from mynode.sql.plan.expressions import Expression
+from mynode.sql.plan.expressions import Expression, ParameterValue
 from mynode.sql.syntax import ast
 from mynode.values.arrays import change_elements, even
 from mynode.values.casts import CastLevel, check_bigint, find_cast
@@ -46,12 +46,18 @@ class ParameterTypes:
     """The types of a statement's parameters, while it is being bound.
 
     A parameter without a declared type is UNKNOWN until the first use that requires a type.
+
+    Args:
+        values: in the body of an inlined function, its arguments.
     """
 
-    __slots__ = ("_types", "count", "needs_literals", "variables")
+    __slots__ = ("_types", "_values", "count", "needs_literals", "variables")
 
-    def __init__(self, declared: Mapping[int, SqlType], variables: Variables | None = None) -> None:
+    def __init__(
+        self, declared: Mapping[int, SqlType], variables: Variables | None = None, values: Sequence[Expression] = ()
+    ) -> None:
         self.variables = variables
+        self._values = values
         self._types = dict(declared)
         self.count = 0
         """The highest parameter number used so far."""
@@ -62,6 +68,10 @@ class ParameterTypes:
         """Note that the parameter is used. Returns its type so far."""
         self.count = max(self.count, number)
         return self._types.get(number, UNKNOWN)
+
+    def value(self, number: int) -> Expression:
+        """What a use of the parameter means."""
+        return self._values[number - 1] if self._values else ParameterValue(number, self.use(number))
 
     def infer(self, number: int, wanted: SqlType) -> SqlType:
         """Give the parameter a type if it has none. Returns its type."""

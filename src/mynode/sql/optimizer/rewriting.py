@@ -5,17 +5,26 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from itertools import count
-from typing import TypeAlias, assert_never
+from typing import TypeAlias, TypeVar, assert_never
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, is_nullable
+from mynode.sql.plan.expressions import (
+    AggregateCall,
+    ColumnValue,
+    Expression,
+    PlanColumn,
+    WindowCall,
+    children,
+    is_nullable,
+    with_children,
+)
 from mynode.sql.plan.parts import nodes
 from mynode.values.types import SqlType
 
 Rule: TypeAlias = Callable[[plan.QueryNode], plan.QueryNode]
 """Returns a better node for a node whose inputs are already rewritten, or the same node."""
-
+_Call = TypeVar("_Call", AggregateCall, WindowCall)
 
 _new_ids = count(-10_000_000, -1)
 """The operators on vectors use the negative ids above these for their own columns."""
@@ -156,7 +165,10 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
             return replace(node, limit=limit, offset=offset, keys=tuple(map(change, node.keys)))
         case plan.Aggregation():
             more_keys = tuple(tuple(map(change, keys)) for keys in node.more_keys)
-            return replace(node, keys=tuple(map(change, node.keys)), more_keys=more_keys)
+            aggregates = _calls(node.aggregates, change)
+            return replace(node, keys=tuple(map(change, node.keys)), more_keys=more_keys, aggregates=aggregates)
+        case plan.Windowed():
+            return replace(node, calls=_calls(node.calls, change))
         case plan.FirstOfEach():
             return replace(node, keys=tuple(map(change, node.keys)))
         case plan.FunctionRows():
@@ -170,6 +182,11 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
             return replace(node, question=replace(question, operands=tuple(map(change, question.operands))))
         case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.Apply() | plan.InitPlan():
             return node
-        case plan.Windowed() | plan.SetOperation() | plan.Recursion() | plan.Shared() | plan.Barrier():
+        case plan.SetOperation() | plan.Recursion() | plan.Shared() | plan.Barrier():
             return node
     assert_never(node)
+
+
+def _calls(calls: tuple[_Call, ...], change: Callable[[Expression], Expression]) -> tuple[_Call, ...]:
+    changed = [with_children(call, list(map(change, children(call)))) for call in calls]
+    return tuple(new for new, old in zip(changed, calls, strict=True) if isinstance(new, type(old)))

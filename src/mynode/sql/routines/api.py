@@ -17,6 +17,7 @@ from mynode.sql.routines.indexed import binding_index as binding_index
 from mynode.sql.routines.indexed import sandbox_of as sandbox_of
 from mynode.sql.routines.indexed import with_copies as with_copies
 from mynode.sql.routines.indexed import with_rebuilt_indexes as with_rebuilt_indexes
+from mynode.sql.routines.inlining import inline as inline
 from mynode.sql.routines.operators import bind_cast as bind_cast
 from mynode.sql.routines.operators import bind_operator as bind_operator
 from mynode.sql.routines.operators import with_implicit_casts as with_implicit_casts

@@ -134,19 +134,24 @@ class DataType:
     def _converter(self, source: SqlType) -> _Convert:
         ids = ColumnIds()
         column = ids.column("value", source, nullable=True)
+        compute = Compiler((column,)).rows(None, (self.assigned(ColumnValue(column), ids),))
+        return lambda value, context: compute(((value,),), context)[0][0]
+
+    def assigned(self, value: Expression, ids: ColumnIds) -> Expression:
+        """`convert` as an expression. It does not convert the entries of a row."""
 
         def cast_to(value: Expression, target: SqlType, level: CastLevel) -> Expression | None:
             return coerce(value, target, level, ParameterTypes({}), 0)
 
-        converted = cast_to(ColumnValue(column), self.declared, CastLevel.ASSIGNMENT)
+        fits = isinstance(value, ColumnValue) and value.column.declared_type is self.declared
+        converted = value if fits else cast_to(value, self.declared, CastLevel.ASSIGNMENT)
         if converted is None:
-            text = cast_to(ColumnValue(column), TEXT, CastLevel.EXPLICIT)
+            text = cast_to(value, TEXT, CastLevel.EXPLICIT)
             read = text and cast_to(text, self.type, CastLevel.EXPLICIT)
             converted = read and cast_to(read, self.declared, CastLevel.ASSIGNMENT)
         if converted is None:
-            raise DatatypeMismatchError(f"cannot convert a value of type {source} to {self.declared}")
-        compute = Compiler((column,)).rows(None, (in_domain(converted, self.domain, ids, check_condition),))
-        return lambda value, context: compute(((value,),), context)[0][0]
+            raise DatatypeMismatchError(f"cannot convert a value of type {value.type} to {self.declared}")
+        return in_domain(converted, self.domain, ids, check_condition)
 
 
 def restricting(type_: SqlType, catalog: Catalog) -> Function | None:

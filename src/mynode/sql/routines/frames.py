@@ -45,7 +45,7 @@ from mynode.sql.engine import ParsedStatement, PreparedStatement, nested, parsed
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext, Memory
 from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.plan.expressions import Expression, ParameterValue
+from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.result import Completion
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Running, in_use, need_schemas
@@ -115,6 +115,11 @@ class Sql:
         tree = self._tree if self.is_expression else _only_expression(self.parsed.ast)
         return None if any(isinstance(node, ast.Query) for node in ast.walk(tree)) else tree
 
+    @cached_property
+    def is_plain(self) -> bool:
+        """Whether it is an `expression` that does nothing for which a statement must be prepared or followed up."""
+        return self.expression is not None and self.parsed.is_read_only and "set_config" not in self.text
+
     def check_syntax(self) -> None:
         """Raises `SqlSyntaxError`. Other errors, such as for missing features, wait until the statement is reached."""
         try:
@@ -140,7 +145,7 @@ def bound_expression(sql: Sql, types: Sequence[SqlType], catalog: Catalog) -> tu
     calls: list[tuple[Routine, ast.FunctionCall]] = []
     tables, token = TableNames(catalog), CALLED.set(calls)
     try:
-        value = folded(Binder(Scope(), _parameters(sql, types), ColumnIds(), "this place").value(sql.expression))
+        value = folded(Binder(Scope(), parameters_of(sql, types), ColumnIds(), "this place").value(sql.expression))
     except SqlError:  # As a query it has the right error, or none: it can be an aggregate, for example.
         return None
     finally:
@@ -220,14 +225,21 @@ class Frame:
 
     def evaluate(self, sql: Sql) -> tuple[Value, SqlType]:
         """The value of an expression, and its type."""
+        return self.computed(sql) or self._queried(sql)
+
+    def computed(self, sql: Sql) -> tuple[Value, SqlType] | None:
+        """Like `evaluate`, but None if that takes a query."""
         try:
             simple = self._simple[sql]
         except KeyError:
             simple = self._simple[sql] = self._compiled(sql)
-        if simple is not None:
-            context = self.context
-            context.parameters, context.kept = tuple(self.values), {}
-            return simple.compute(context)[0], simple.type
+        if simple is None:
+            return None
+        context = self.context
+        context.parameters, context.kept = tuple(self.values), {}
+        return simple.compute(context)[0], simple.type
+
+    def _queried(self, sql: Sql) -> tuple[Value, SqlType]:
         result = self.execute(sql, most=2)
         if len(result.types) != 1:
             raise SqlSyntaxError(f"query returned {len(result.types)} columns")
@@ -241,13 +253,12 @@ class Frame:
         catalog = self.context.unrecorded_catalog()
         plans, key = plans_of(catalog), (_Simple, self._key(sql, self.types))
         simple: _Simple | None = plans.get(key)
-        if simple is None:
-            if (bound := bound_expression(sql, self.types, catalog)) is None:
-                return None
-            value, needs = bound
-            simple = _Simple(Compiler().values((value,)), value.type, needs)
+        if simple is None and key not in plans:
+            bound = bound_expression(sql, self.types, catalog)
+            simple = bound and _Simple(Compiler().values(bound[:1]), bound[0].type, bound[1])
             plans.put(key, len(sql.text), simple)
-        simple.needs.check(catalog)
+        if simple is not None:
+            simple.needs.check(catalog)
         return simple
 
     # --- statements ---------------------------------------------------------------------------------------------------
@@ -350,8 +361,8 @@ class Frame:
         key = self._key(sql, types), who, *[(name, slot, types[slot]) for name, slot in tables.items()]
         planned: tuple[PreparedStatement, tuple[SqlType, ...]] | None = plans.get(key)
         if planned is None or not planned[0].assumptions.still_hold(self.context.transaction):
-            parsed = changed(sql.parsed, ast=_Expansion(sql, types, tables).of(sql.parsed.ast))
-            planned = nested(parsed, _parameters(sql, types, tuple(tables.values())), self.context)
+            parsed = changed(sql.parsed, ast=with_rows_expanded(sql, types, tables))
+            planned = nested(parsed, parameters_of(sql, types, tuple(tables.values())), self.context)
             plans.put(key, len(sql.text), planned)
         return planned
 
@@ -376,7 +387,10 @@ def _command(sql: Sql) -> str:
 # --- names of variables -----------------------------------------------------------------------------------------------
 
 
-def _parameters(sql: Sql, types: Sequence[SqlType], more: Sequence[int] = ()) -> ParameterTypes:
+def parameters_of(
+    sql: Sql, types: Sequence[SqlType], more: Sequence[int] = (), values: Sequence[Expression] = ()
+) -> ParameterTypes:
+    """The variables as parameters, with `more` slots. If `values` are given, these are bound instead."""
     declared = {slot + 1: types[slot] for slot in (*sql.slots, *more)}
 
     def variable(node: ast.ColumnReference, is_column: bool) -> Expression | None:
@@ -385,7 +399,7 @@ def _parameters(sql: Sql, types: Sequence[SqlType], more: Sequence[int] = ()) ->
         if found is None or (is_column and sql.on_conflict == "use_column"):
             return None
         slot, fields = found
-        value: Expression = ParameterValue(slot + 1, types[slot])
+        value = parameters.value(slot + 1)
         for field in fields:
             if is_column and field not in dict(value.type.fields):
                 return None
@@ -398,7 +412,8 @@ def _parameters(sql: Sql, types: Sequence[SqlType], more: Sequence[int] = ()) ->
             )
         return value
 
-    return ParameterTypes(declared, variable)
+    parameters = ParameterTypes(declared, variable, values)
+    return parameters
 
 
 def find_variable(
@@ -421,9 +436,12 @@ def check_field(variable: str, type_: SqlType, field: str) -> None:
         raise UndefinedColumnError(f'record "{variable}" has no field "{field}"')
 
 
-class _Expansion:
-    """Rewrites what the binder cannot know: `row.*` for a variable, and the names of transition tables."""
+def with_rows_expanded(sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]) -> ast.Statement:
+    """The tree without what the binder cannot know: `row.*` for a variable, and the names of transition tables."""
+    return _Expansion(sql, types, tables).of(sql.parsed.ast)
 
+
+class _Expansion:
     def __init__(self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]) -> None:
         self._sql = sql
         self._types = types

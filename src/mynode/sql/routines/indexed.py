@@ -10,7 +10,7 @@ A statement that changes an original also rebuilds the index (`with_rebuilt_inde
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import Context
 from dataclasses import replace
@@ -156,6 +156,12 @@ def _anonymous(original: Owned) -> Owned:
 @lru_cache(_KEPT_SANDBOXES)
 def _decoded(copies: bytes) -> Copies:
     return msgspec.msgpack.decode(copies, type=Copies)
+
+
+def routines_in_indexes(tables: Iterable[Table]) -> set[int]:
+    """The ids of the routines of which the indexes of these tables have copies."""
+    copies = (index.routine_copies for table in tables for index in table.indexes if index.routine_copies)
+    return {routine.id for each in copies for routine in _decoded(each).routines}
 
 
 def _renewed(index: Index, catalog: Catalog) -> bytes | None:

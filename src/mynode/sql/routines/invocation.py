@@ -45,15 +45,18 @@ class Instance:
 
     Attributes:
         parameters: the types of all parameters, also those that are only outputs.
+        inputs: the types of its arguments.
         result: the type of its value, or of each of its rows. With several outputs, it is a row of them.
     """
 
-    __slots__ = ("_body", "parameters", "result", "routine")
+    __slots__ = ("_body", "_is_single", "inputs", "parameters", "result", "routine")
 
     def __init__(self, routine: Routine, parameters: Sequence[DataType], result: DataType) -> None:
         self.routine = routine
         self.parameters = parameters
+        self.inputs = [type_ for type_, each in zip(parameters, routine.parameters, strict=False) if each.is_input]
         self.result = result
+        self._is_single = not (routine.returns_set or result.fields or result.type in (VOID, RECORD))
         self._body: Program | Sequence[Sql] | None = None
 
     def call(self, context: ExecutionContext, *arguments: Value) -> Value:
@@ -145,12 +148,17 @@ class Instance:
             interpreter = Interpreter(frame, body, self.routine, types or self.parameters, self.result)
             return interpreter.resume(arguments) if isinstance(arguments, Rest) else interpreter.run(arguments, tables)
         assert not isinstance(arguments, Rest)
-        inputs = self._inputs()
+        inputs = self.inputs
         frame.types = [each.type for each in inputs]
         frame.values = [
             each.convert(value, each.type, frame.context) for each, value in zip(inputs, arguments, strict=True)
         ]
         is_void = self.result.type is VOID
+        if len(body) == 1 and self._is_single and body[0].is_plain:
+            frame.doing = " statement 1"
+            if (found := frame.computed(body[0])) is not None:
+                self.is_whole(found[1:])
+                return [self.result.convert(*found, frame.context)]
         for number, sql in enumerate(body, 1):
             frame.doing = f" statement {number}"
             if number < len(body) or is_void:
@@ -167,9 +175,13 @@ class Instance:
 
     # --- the results of functions in SQL ------------------------------------------------------------------------------
 
-    def _inputs(self) -> list[DataType]:
-        pairs = zip(self.parameters, self.routine.parameters, strict=True)
-        return [type_ for type_, parameter in pairs if parameter.is_input]
+    @property
+    def may_be_inlined(self) -> bool:
+        """Whether its definition lets a statement use its body instead of a call; see `inlining`."""
+        routine = self.routine
+        is_plain = routine.language == "sql" and routine.volatility != "v" and not routine.is_definer
+        has_checks = self.result.type is VOID or any(each.domain for each in self.inputs)
+        return is_plain and not has_checks and settings.are_fixed_path(routine.settings)
 
     def check_body(self, context: ExecutionContext) -> None:
         """Look up the types of variables, or plan statements of SQL up to one that changes the schema."""
@@ -184,19 +196,19 @@ class Instance:
         for sql in body:
             if not isinstance(sql.parsed.ast, ast.DataStatement):
                 return
-            _, types = frame.plan(sql, [each.type for each in self._inputs()], {})
+            _, types = frame.plan(sql, [each.type for each in self.inputs], {})
         if self.result.type is not VOID:
-            self._is_whole(types)
+            self.is_whole(types)
 
     def _converter(self, result: Result, context: ExecutionContext) -> Callable[[Row], Value]:
         wanted, types = self.result, result.types
-        if self._is_whole(types):
+        if self.is_whole(types):
             return lambda row: wanted.convert(row[0], types[0], context)
         if wanted.fields:
             return lambda row: wanted.row(row, types, context)
         return lambda row: Record(tuple(result.names), row)
 
-    def _is_whole(self, types: Sequence[SqlType]) -> bool:
+    def is_whole(self, types: Sequence[SqlType]) -> bool:
         """Whether the only column is the result, rather than the columns being its entries. Raises for other types."""
         wanted = self.result
         if not types:

@@ -360,8 +360,10 @@ def call_of(
     CALLED.get([]).append((routine, node))
     key = (Instance, routine.id, routine.volatility, in_from, *[each.type for each in choice.types])
     if key not in catalog.derived:  # Equal calls must have the same function, for GROUP BY.
-        result = choice.result or unreachable("checked with the arguments")
-        catalog.derived[key] = _function(Instance(routine, choice.types, result), in_from=in_from)
+        instance = Instance(routine, choice.types, choice.result or unreachable("checked with the arguments"))
+        function = catalog.derived[key] = _function(instance, in_from=in_from)
+        if instance.may_be_inlined and in_from == routine.returns_set:
+            catalog.derived[Instance, function] = instance
     return Call(catalog.derived[key], tuple(values))
 
 
@@ -396,10 +398,9 @@ def _array_function(type_: SqlType, catalog: Catalog) -> Function:
 
 def _function(instance: Instance, *, in_from: bool) -> Function:
     routine, result = instance.routine, instance.result.type
-    pairs = zip(instance.parameters, routine.parameters, strict=True)
     function = Function(
         routine.name,
-        tuple(type_.type for type_, parameter in pairs if parameter.is_input),
+        tuple(each.type for each in instance.inputs),
         result,
         instance.call,
         strict=routine.is_strict,

@@ -8,7 +8,15 @@ from contextlib import contextmanager
 from typing import Final
 
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedSettingError
-from mynode.relation.names import for_role, is_temporary, read_path, search_path, use_search_path, with_temporary
+from mynode.relation.names import (
+    SearchPath,
+    for_role,
+    is_temporary,
+    read_path,
+    search_path,
+    use_search_path,
+    with_temporary,
+)
 from mynode.relation.roles import DEFINER, identity, use_identity
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.execution.context import ExecutionContext
@@ -66,6 +74,17 @@ def need_session(settings: Sequence[tuple[str, tuple[str, ...]]]) -> bool:
     return any(name not in WITHOUT_SESSION for name, _ in settings)
 
 
+def path_for(values: Sequence[str]) -> SearchPath:
+    """The search path that a SET clause with these values gives."""
+    own, temporary = read_path(as_text(_PATH, values), identity().role), next(filter(is_temporary, search_path()), "")
+    return with_temporary(own, temporary) if temporary else own
+
+
+def are_fixed_path(settings: Sequence[tuple[str, tuple[str, ...]]]) -> bool:
+    """Whether they change nothing but the search path, and that in the same way for all roles."""
+    return all(name == _PATH and "$user" not in as_text(name, values) for name, values in settings)
+
+
 @contextmanager
 def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionContext) -> Iterator[None]:
     """A block in which these settings hold."""
@@ -78,8 +97,7 @@ def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionC
                 session.set(name, as_text(name, values), local=True, catalog=context.unrecorded_catalog())
                 before.append((name, old))
             elif name == _PATH:
-                own, temporary = read_path(as_text(name, values), identity().role), next(filter(is_temporary, path), "")
-                use_search_path(with_temporary(own, temporary) if temporary else own)
+                use_search_path(path_for(values))
             elif name == _ZONE:
                 use_session_zone(setting_zone(as_text(name, values)).zone)
         if session is not None:

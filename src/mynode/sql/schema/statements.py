@@ -43,12 +43,12 @@ from mynode.sql.syntax import ast
 class Planner:
     """Plans one statement for one version of the catalog. This also infers the types of its parameters."""
 
-    __slots__ = ("_ids", "_parameters", "_tables")
+    __slots__ = ("_parameters", "_tables", "ids")
 
     def __init__(self, tables: TableNames, parameters: ParameterTypes) -> None:
         self._tables = tables
         self._parameters = parameters
-        self._ids = ColumnIds()
+        self.ids = ColumnIds()
 
     def statement(self, statement: ast.Statement) -> plan.Plan:
         """The plan of a statement. Raises `SqlError`."""
@@ -116,7 +116,7 @@ class Planner:
             case ast.AlterRelation():
                 return alter_relation.alter_relation(statement, self._tables)
             case ast.AlterTable():
-                return alter_table.plan_alter_table(statement, self._tables, self._ids)
+                return alter_table.plan_alter_table(statement, self._tables, self.ids)
             case ast.Truncate():
                 return plan_truncate(statement, self._tables)
             case ast.DropTable():
@@ -160,20 +160,20 @@ class Planner:
             case ast.Merge():
                 queries = self._queries().after_with(statement.common_tables)
                 merges = tuple(
-                    ChangePlanner(self._tables, self._parameters, self._ids, queries, in_merge=True).change(change)
+                    ChangePlanner(self._tables, self._parameters, self.ids, queries, in_merge=True).change(change)
                     for change in statement.changes
                 )
                 with_changes.check_repeatable(merges, statement.position)
                 return plan.Merge(self._tables.find(statement.table.table), merges)
             case ast.WithChanges():
-                return with_changes.with_changes(statement, self._queries(), self._change, self._ids)
+                return with_changes.with_changes(statement, self._queries(), self._change, self.ids)
         assert_never(statement)
 
     def _change(self, statement: ast.Change, queries: QueryPlanner) -> plan.ChangePlan:
-        return ChangePlanner(self._tables, self._parameters, self._ids, queries).change(statement)
+        return ChangePlanner(self._tables, self._parameters, self.ids, queries).change(statement)
 
     def _queries(self) -> QueryPlanner:
-        return QueryPlanner(self._tables, self._parameters, self._ids)
+        return QueryPlanner(self._tables, self._parameters, self.ids)
 
     # --- changes of the schema ----------------------------------------------------------------------------------------
 
@@ -203,7 +203,7 @@ class Planner:
         if statement.partition_of is not None:
             statement = partitions.written_out(statement, self._tables)
         statement = like.written_out(statement, self._tables)
-        table = define_table(statement, self._schema_of(statement), self._ids)
+        table = define_table(statement, self._schema_of(statement), self.ids)
         table = with_free_key_name(table, statement, self._tables)
         table = with_sequences(table, statement.columns, self._tables)
         if statement.partition_by is not None:
@@ -217,11 +217,11 @@ class Planner:
     def _show_columns(self, name: ast.TableName) -> plan.Select:
         view = self._tables.view(name)
         if view is not None:
-            return show_view_columns(self._queries().view(view, name).columns, self._ids)
-        return show_columns(self._tables.find_stored(name), self._ids)
+            return show_view_columns(self._queries().view(view, name).columns, self.ids)
+        return show_columns(self._tables.find_stored(name), self.ids)
 
     def _show_indexes(self, name: ast.TableName) -> plan.Select:
-        return show_indexes(None if self._tables.view(name) is not None else self._tables.find_stored(name), self._ids)
+        return show_indexes(None if self._tables.view(name) is not None else self._tables.find_stored(name), self.ids)
 
     def _drop_table(self, statement: ast.DropTable) -> plan.DropTable:
         dropped: dict[RelationKey, Table] = {}

@@ -1,0 +1,291 @@
+"""Replaces calls of simple functions in SQL by their bodies, before the optimizer sees the plan.
+
+    WHERE total(price, count) > 9        becomes  WHERE price * count > 9
+    FROM live_posts() WHERE id = 7       becomes  FROM (SELECT * FROM post WHERE NOT archived) WHERE id = 7
+
+A body is bound as its call would bind it: with the role and the search path of the statement, also if the call is in a
+view. It is inlined only if it has no effects. If anything is in doubt, or binding fails, the call stays, and it reports
+the error when it runs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from itertools import islice
+from typing import Final, NamedTuple, TypeAlias, TypeVar
+
+from mynode.base.sql_errors import SqlError
+from mynode.relation.names import search_path, use_search_path
+from mynode.relation.roles import EXECUTE
+from mynode.relation.routines import Routine
+from mynode.sql import plan
+from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.late import CALLED
+from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.row_values import entries_of
+from mynode.sql.binding.scope import ColumnIds, Scope
+from mynode.sql.functions.function import Function
+from mynode.sql.functions.records import ROW
+from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
+from mynode.sql.plan.expressions import (
+    Call,
+    Case,
+    CaseValue,
+    Chain,
+    ColumnValue,
+    Constant,
+    Expression,
+    InList,
+    IsNull,
+    Not,
+    Or,
+    PreviousValue,
+    is_nullable,
+    is_volatile,
+    rewrite,
+    walk,
+)
+from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes
+from mynode.sql.planning.queries import QueryPlanner
+from mynode.sql.routines import settings
+from mynode.sql.routines.activation import need_schemas
+from mynode.sql.routines.frames import Sql, parameters_of, with_rows_expanded
+from mynode.sql.routines.indexed import routines_in_indexes
+from mynode.sql.routines.invocation import Instance, body_of
+from mynode.sql.syntax import ast
+
+T = TypeVar("T")
+_Bind: TypeAlias = Callable[[Instance, Sql, Sequence[Expression]], T]
+_Calls: TypeAlias = list[tuple[Routine, ast.FunctionCall]]
+
+_MOST_BODIES: Final = 200
+"""In one statement. Functions that call each other twice would otherwise make a plan of exponential size."""
+_MOST_PARTS: Final = 400
+"""Of an inlined expression, with its arguments."""
+_CHEAP_CALLS: Final = 3
+"""An argument with more calls is not computed twice."""
+
+
+class Inlined(NamedTuple):
+    """A plan with bodies instead of calls.
+
+    Attributes:
+        routines: those that were inlined at least once.
+        gone: the ids of those of which no call is left in the plan's queries.
+    """
+
+    plan: plan.Plan
+    routines: tuple[Routine, ...]
+    gone: frozenset[int]
+
+
+def inline(node: plan.Plan, tables: TableNames, ids: ColumnIds) -> Inlined:
+    """What the bodies use is added to the statement's `tables`, and to `CALLED`."""
+    inliner = _Inliner(tables, ids)
+    node = rewrite_plan(node, inliner.in_from)  # first, because it finds more tables, and so more indexes
+    inliner.kept = routines_in_indexes(tables.used.values())
+    node = rewrite_plan(node, lambda query: change_expressions(query, inliner.in_expression))
+    return Inlined(node, tuple(inliner.inlined.values()), frozenset(inliner.inlined.keys() - inliner.left))
+
+
+class _NotInlinedError(Exception):
+    """The call stays."""
+
+
+class _Inliner:
+    """Inlines the calls of one statement.
+
+    Attributes:
+        kept: the ids of routines whose calls stay, because an index has the same calls.
+        left: the ids of routines of which a call has stayed.
+    """
+
+    __slots__ = ("_active", "_bodies", "_ids", "_staying", "_tables", "inlined", "kept", "left")
+
+    def __init__(self, tables: TableNames, ids: ColumnIds) -> None:
+        self._tables = tables
+        self._ids = ids
+        self._staying: set[Call] = set()
+        self._active: list[int] = []
+        self._bodies = 0
+        self.inlined: dict[int, Routine] = {}
+        self.kept: set[int] = set()
+        self.left: set[int] = set()
+
+    def in_expression(self, expression: Expression) -> Expression:
+        return rewrite(expression, self._call)
+
+    def _call(self, call: Expression) -> Expression | None:
+        if not isinstance(call, Call) or call.function.routine is None or call in self._staying:
+            return None
+        value = self._tried(call.function, call.arguments, self._value)
+        if value is None:  # As an argument, it is visited again with the body around it.
+            self._staying.add(call)
+        return value
+
+    def in_from(self, node: plan.QueryNode) -> plan.QueryNode:
+        """The rule for sets. A row value has a projection above it, which takes it apart."""
+        match node:
+            case plan.Project(plan.FunctionRows((function,), (arguments,), (row,)), values) if row.type.fields and list(
+                values
+            ) == entries_of(ColumnValue(row)):
+                pass
+            case plan.FunctionRows((function,), (arguments,), (column,)) if not column.type.fields:
+                pass
+            case _:
+                return node
+        found = self._tried(function, arguments, self._rows)
+        return node if found is None else plan.Project(*found, node.columns)
+
+    def _tried(self, function: Function, arguments: Sequence[Expression], bind: _Bind[T]) -> T | None:
+        """What `bind` makes of the body; None if the call stays."""
+        routine, instance = function.routine, self._tables.catalog.derived.get((Instance, function))
+        if routine is None:
+            return None
+        is_free = self._bodies < _MOST_BODIES and routine.id not in self.kept and routine.id not in self._active
+        if instance is not None and is_free and all(map(_can_move, arguments)):
+            with suppress(SqlError, _NotInlinedError), self._inside(routine) as sql:
+                return bind(instance, sql, arguments)
+        self.left.add(routine.id)
+        return None
+
+    @contextmanager
+    def _inside(self, routine: Routine) -> Iterator[Sql]:
+        """A block for binding the body. Only if it succeeds does the statement get what the body uses."""
+        body = body_of(routine)
+        if not isinstance(body, list) or len(body) != 1 or not body[0].parsed.is_read_only:
+            raise _NotInlinedError
+        outer, outer_calls, path, calls = self._tables, CALLED.get(), search_path(), _Calls()
+        token = CALLED.set(calls)
+        self._bodies += 1
+        self._active.append(routine.id)
+        try:
+            for _, values in routine.settings:
+                use_search_path(settings.path_for(values))
+            self._tables = tables = TableNames(outer.catalog)
+            yield body[0]
+        finally:
+            self._tables = outer
+            self._active.pop()
+            use_search_path(path)
+            CALLED.reset(token)
+        if tables.locked or any(called.volatility == "v" for called, _ in calls):
+            raise _NotInlinedError
+        outer.need(EXECUTE, routine)
+        need_schemas(body[0].parsed.ast, calls, tables)
+        outer.used |= tables.used
+        outer.used_views |= tables.used_views
+        outer.needs |= tables.needs
+        outer_calls += calls
+        self.inlined[routine.id] = routine
+
+    def _value(self, instance: Instance, sql: Sql, arguments: Sequence[Expression]) -> Expression:
+        if sql.expression is None:
+            raise _NotInlinedError
+        parameters = parameters_of(sql, [each.type for each in instance.inputs], values=arguments)
+        body = Binder(Scope(), parameters, self._ids, "this place").value(sql.expression)
+        if not instance.is_whole([body.type]) or body.type.fields or instance.result.fields:
+            raise _NotInlinedError
+        value = folded(self.in_expression(instance.result.assigned(body, self._ids)))
+        if instance.routine.is_strict:
+            value = _null_for_nulls(value, arguments, self._ids)
+        parts = list(islice(walk(value), _MOST_PARTS))
+        if len(parts) == _MOST_PARTS or is_volatile(value):
+            raise _NotInlinedError
+        if any(parts.count(each) > 1 for each in _entries(arguments) if _is_costly(each)):
+            raise _NotInlinedError
+        _check_path(instance.routine, [value], arguments)
+        return value
+
+    def _rows(
+        self, instance: Instance, sql: Sql, arguments: Sequence[Expression]
+    ) -> tuple[plan.QueryNode, tuple[Expression, ...]]:
+        """The query, and the values of the function's columns in its rows."""
+        types, result = [each.type for each in instance.inputs], instance.result
+        tree = with_rows_expanded(sql, types, {})
+        if not isinstance(tree, ast.Query) or tree.as_of is not None:
+            raise _NotInlinedError
+        if instance.routine.is_strict and any(map(is_nullable, arguments)):
+            raise _NotInlinedError
+        self._tables.may_name_ctid = "ctid" in sql.text.lower()
+        query = QueryPlanner(self._tables, parameters_of(sql, types, values=arguments), self._ids).query(tree)
+        query = rewrite_query(query, self.in_from)
+        values: Sequence[Expression] = [ColumnValue(column) for column in query.columns]
+        if instance.is_whole([each.type for each in values]) and result.fields:
+            values = entries_of(values[0])
+        wanted = result.fields or [result]
+        if len(values) != len(wanted) or is_volatile_plan(query) or (result.fields and result.domain):
+            raise _NotInlinedError
+        if any(type_.fields and value.type is not type_.type for type_, value in zip(wanted, values, strict=True)):
+            raise _NotInlinedError
+        converted = tuple(type_.assigned(value, self._ids) for type_, value in zip(wanted, values, strict=True))
+        if instance.routine.settings and any(isinstance(each, _WITH_FUNCTIONS) for each in nodes(query)):
+            raise _NotInlinedError
+        _check_path(instance.routine, [*converted, *(e for each in nodes(query) for e in expressions(each))], arguments)
+        return query, converted
+
+
+_WITH_FUNCTIONS: Final = (plan.CatalogRows, plan.FunctionRows)
+
+
+# --- arguments --------------------------------------------------------------------------------------------------------
+
+
+def _can_move(argument: Expression) -> bool:
+    """Whether it may be computed at another place, several times or not at all."""
+    parts = list(walk(argument))
+    whole = {part.id for part in parts if isinstance(part, Case | Chain)}
+    is_closed = all(part.id in whole for part in parts if isinstance(part, CaseValue | PreviousValue))
+    return is_closed and not is_volatile(argument)
+
+
+def _entries(arguments: Iterable[Expression]) -> Iterator[Expression]:
+    for each in arguments:
+        yield from _entries(each.arguments) if isinstance(each, Call) and each.function.name == ROW else (each,)
+
+
+def _is_costly(argument: Expression) -> bool:
+    functions = [part.function for part in walk(argument) if isinstance(part, Call)]
+    return len(functions) > _CHEAP_CALLS or any(function.routine for function in functions)
+
+
+def _null_for_nulls(value: Expression, arguments: Sequence[Expression], ids: ColumnIds) -> Expression:
+    """The value of a STRICT function."""
+    tests = tuple(IsNull(each) for each in arguments if is_nullable(each) and not _passes_null(value, each))
+    if not tests:
+        return value
+    test = tests[0] if len(tests) == 1 else Or(tests)
+    return Case(None, ids.id(), ((test, Constant(None, value.type)),), value, value.type)
+
+
+def _passes_null(value: Expression, argument: Expression) -> bool:
+    match value:
+        case _ if value == argument:
+            return True
+        case Call(function, parts):
+            return function.strict and any(_passes_null(part, argument) for part in parts)
+        case Not(operand) | InList(operand=operand):
+            return _passes_null(operand, argument)
+    return False
+
+
+# --- a search path of its own, as each body after RETURN or BEGIN ATOMIC has ------------------------------------------
+
+
+def _check_path(routine: Routine, values: Iterable[Expression], arguments: Sequence[Expression]) -> None:
+    """The body will run with the statement's path, so nothing in it may look up a name then."""
+    given = {part for argument in arguments for part in walk(argument)} if routine.settings else None
+    if given is not None and any(_may_use_path(each) for value in values for each in walk(value) if each not in given):
+        raise _NotInlinedError
+
+
+def _may_use_path(part: Expression) -> bool:
+    match part:
+        case Call(Function(name="current_setting", routine=None), (Constant(name), *_)):
+            return str(name).lower() == "search_path"
+        case Call(function, arguments):
+            has_context = function.takes_context and bool(arguments or function.routine)
+            return has_context or function.name.startswith("current_schema")
+    return False
