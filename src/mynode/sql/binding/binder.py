@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Final, TypeAlias
 
+from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     AmbiguousFunctionError,
@@ -110,6 +111,7 @@ from mynode.values.types import (
 )
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
+_WithOperator: TypeAlias = ast.Binary | ast.ArrayComparison | ast.QuantifiedComparison
 
 _CASTS: Final = (
     "bool", "bytea", "date", "float4", "float8", "int2", "int4", "int8",
@@ -237,9 +239,9 @@ class Binder:
                 return self._field(node)
             case ast.Subscript():
                 return self._subscript(node)
-            case ast.ArrayComparison():
-                return self._compared_with_array(node)
-            case ast.ScalarSubquery() | ast.Exists() | ast.InSubquery() | ast.QuantifiedComparison() | ast.ArrayQuery():
+            case ast.ArrayComparison() | ast.QuantifiedComparison():
+                return self._quantified(node)
+            case ast.ScalarSubquery() | ast.Exists() | ast.InSubquery() | ast.ArrayQuery():
                 return self._subquery_value(node)
         return literal_value(self._calls, node)
 
@@ -432,6 +434,8 @@ class Binder:
 
     def _operator(self, node: ast.Unary | ast.Binary, operands: Sequence[ast.Expression]) -> Expression:
         bound = list(map(self.bind, operands))
+        if isinstance(node, ast.Binary) and self._is_own_operator(node, bound):
+            return routines.bind_operator(node, bound, self._calls) or unreachable("it fits")
         try:
             return self._calls.operator(node.operator.value, bound, _positions(operands), node.position)
         except (UndefinedFunctionError, AmbiguousFunctionError):
@@ -439,6 +443,18 @@ class Binder:
             if not own:
                 raise
             return own
+
+    def _is_own_operator(self, node: _WithOperator, operands: Sequence[Expression]) -> bool:
+        return bool(node.schema and current_catalog().of_kind("operator")) and routines.names_operator(node, operands)
+
+    def _quantified(self, node: ast.ArrayComparison | ast.QuantifiedComparison) -> Expression:
+        if node.schema and self._is_own_operator(node, (self.bind(node.left), Constant(None, UNKNOWN))):
+            raise FeatureNotSupportedError(
+                f"a user-defined operator cannot be used with {node.quantifier.name}",
+                position=node.position,
+                hint="Use it in the WHERE clause of an EXISTS.",
+            )
+        return self._compared_with_array(node) if isinstance(node, ast.ArrayComparison) else self._subquery_value(node)
 
     def _chain(self, node: ast.Chain) -> Expression:
         chain_id, before = self._ids.id(), self._previous

@@ -200,9 +200,8 @@ class ExpressionPrinter:
             case ast.Unary(ast.UnaryOperator.NOT, operand):
                 return self._not(self.value(operand))
             case ast.Unary() | ast.Binary() if (own := self.notes.routine(node)) is not None:
-                symbol = (
-                    own.name if own.schema in search_path() else f"OPERATOR({quote_identifier(own.schema)}.{own.name})"
-                )
+                is_found = own.schema in search_path() and not (isinstance(node, ast.Binary) and node.schema)
+                symbol = own.name if is_found else f"OPERATOR({quote_identifier(own.schema)}.{own.name})"
                 *left, right = (self._inner(self.value(each)) for each in _sides(node))
                 return Piece(f"({' '.join((*left, symbol, right))})")
             case ast.Unary(operator, operand):

@@ -20,6 +20,7 @@ from mynode.sql.routines.indexed import with_rebuilt_indexes as with_rebuilt_ind
 from mynode.sql.routines.inlining import inline as inline
 from mynode.sql.routines.operators import bind_cast as bind_cast
 from mynode.sql.routines.operators import bind_operator as bind_operator
+from mynode.sql.routines.operators import names_operator as names_operator
 from mynode.sql.routines.operators import with_implicit_casts as with_implicit_casts
 from mynode.sql.routines.resolution import bind_call as bind_call
 from mynode.sql.routines.resolution import is_visible as is_visible

@@ -1,13 +1,15 @@
 """User-defined operators and casts. Each is stored as a routine that stands for a function (`Routine.function`).
 
 A cast has no name. Like the operators of extensions, these can be used even if their schema is not on the search path.
-So an operator applies only where no built-in one fits; otherwise it could take over the queries of other roles.
+So an operator applies only where no built-in one fits, or where its schema is named. Otherwise it could take over the
+queries of other roles.
 No stored text names them, so what depends on them is found by binding it (`dependents`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from itertools import product
 from typing import Final
 
@@ -22,13 +24,13 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.functions.conversions import cast_function
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.registry import choose
+from mynode.sql.functions.registry import choose, resolve_operator
 from mynode.sql.plan.expressions import Call, Expression
 from mynode.sql.routines.data_types import referenced_type
-from mynode.sql.routines.resolution import Choice, arranged, call_of
+from mynode.sql.routines.resolution import arranged, call_of
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel, find_cast
-from mynode.values.types import TEXT, UNKNOWN, SqlType
+from mynode.values.types import CITEXT, TEXT, UNKNOWN, SqlType
 
 LEVELS: Final = {"i": CastLevel.IMPLICIT, "a": CastLevel.ASSIGNMENT, "e": CastLevel.EXPLICIT}
 """The levels of casts, by their letters in `pg_cast`, from the widest use to the narrowest."""
@@ -58,24 +60,45 @@ def _called(routine: Routine, operands: Sequence[Expression], calls: TypedCalls,
 # --- operators --------------------------------------------------------------------------------------------------------
 
 
-def bind_operator(node: ast.Unary | ast.Binary, operands: Sequence[Expression], calls: TypedCalls) -> Expression | None:
-    """The call of a user-defined operator; None if none fits."""
-    catalog, symbol, types = current_catalog(), node.operator.value, [each.type for each in operands]
-    candidates: dict[Function, Choice] = {}
+def _fitting(symbol: str, schema: str | None, types: Sequence[SqlType]) -> list[tuple[Function, Routine]]:
+    """The operators in this schema, or in any, that fit best."""
+    catalog, candidates = current_catalog(), dict[Function, Routine]()
     for routine in catalog.of_kind("operator"):
-        if routine.name == symbol and (choice := arranged(routine, _node(routine, len(types), 0), types, catalog)):
-            candidates[Function(symbol, tuple(map(choice.wanted, choice.ordinals)), UNKNOWN, unreachable)] = choice
+        is_named = routine.name == symbol and schema in (None, routine.schema)
+        if is_named and (choice := arranged(routine, _node(routine, len(types), 0), types, catalog)):
+            candidates[Function(symbol, tuple(map(choice.wanted, choice.ordinals)), UNKNOWN, unreachable)] = routine
     known = next((each for each in types if each is not UNKNOWN), UNKNOWN)
     assumed = tuple(known if each is UNKNOWN else each for each in types)
     exact = [each for each in candidates if each.parameters == assumed]
-    best = exact or choose(candidates, types, untyped_parameter=False)
+    return [(each, candidates[each]) for each in exact or choose(candidates, types, untyped_parameter=False)]
+
+
+def names_operator(
+    node: ast.Binary | ast.ArrayComparison | ast.QuantifiedComparison, operands: Sequence[Expression]
+) -> bool:
+    """Whether `OPERATOR(schema.symbol)` means a user-defined operator, rather than that of an extension.
+
+    An index cannot use one, and must keep the meaning with which it was created.
+    """
+    symbol, types = node.operator.value, [each.type for each in operands]
+    with suppress(UndefinedFunctionError, AmbiguousFunctionError):
+        if CITEXT in types or resolve_operator(symbol, types, 0).extension is not None:
+            return False
+    return not is_in_index() and bool(_fitting(symbol, node.schema, types))
+
+
+def bind_operator(node: ast.Unary | ast.Binary, operands: Sequence[Expression], calls: TypedCalls) -> Expression | None:
+    """The call of a user-defined operator; None if none fits."""
+    symbol, types = node.operator.value, [each.type for each in operands]
+    best = (isinstance(node, ast.Binary) and _fitting(symbol, node.schema, types)) or _fitting(symbol, None, types)
     if not best:
         return None
     if len(best) > 1:
         raise AmbiguousFunctionError(f"operator is not unique: {symbol}", position=node.position)
-    _note(candidates[best[0]].routine, node)
-    converted = calls.call_of(best[0], operands, (node.position,) * len(operands)).arguments
-    return _called(candidates[best[0]].routine, converted, calls, catalog)
+    function, routine = best[0]
+    _note(routine, node)
+    converted = calls.call_of(function, operands, (node.position,) * len(operands)).arguments
+    return _called(routine, converted, calls, current_catalog())
 
 
 # --- casts ------------------------------------------------------------------------------------------------------------

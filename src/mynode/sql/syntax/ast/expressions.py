@@ -235,12 +235,17 @@ class Unary(Located):
 
 
 class Binary(Located):
-    """`left operator right`. `a + b + c` is `(a + b) + c`; a long chain is a `Chain`."""
+    """`left operator right`. `a + b + c` is `(a + b) + c`; a long chain is a `Chain`.
+
+    Attributes:
+        schema: that in `OPERATOR(schema.symbol)`, unless it is `pg_catalog`.
+    """
 
     operator: BinaryOperator | OtherOperator
     left: Expression
     right: Expression
     position: int
+    schema: str | None = None
 
 
 class Previous(Located):
@@ -450,6 +455,7 @@ class QuantifiedComparison(Located):
     left: Expression
     query: Query
     position: int
+    schema: str | None = None
 
 
 class ArrayComparison(Located):
@@ -460,6 +466,7 @@ class ArrayComparison(Located):
     left: Expression
     array: Expression
     position: int
+    schema: str | None = None
 
 
 class ArrayValue(Located):

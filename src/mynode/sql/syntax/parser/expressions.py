@@ -22,6 +22,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, NamedTuple, TypeAlias
 
+from msgspec.structs import replace
+
 from mynode.base.limits import MAX_NESTING
 from mynode.base.sql_errors import SqlSyntaxError, UndefinedFunctionError
 from mynode.sql.syntax import ast
@@ -355,13 +357,21 @@ def _other_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     return ast.Binary(ast.OtherOperator(token.value), left, parse_expression(cursor, precedence.OTHER), token.position)
 
 
+_Operation: TypeAlias = ast.Binary | ast.Like | ast.QuantifiedComparison | ast.ArrayComparison
+
+
 def _named_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
-    """`left OPERATOR(schema.symbol) right`, with the binding power OTHER. The schema does not matter."""
-    position = cursor.advance().position
+    """`left OPERATOR(schema.symbol) right`, with the binding power OTHER."""
+    position, schema = cursor.advance().position, None
     cursor.expect("(")
     while cursor.following.symbol == ".":
-        cursor.word("a schema")
+        schema = cursor.word("a schema").value
         cursor.advance()
+    node = _operator_in_parentheses(cursor, left, position)
+    return node if isinstance(node, ast.Like) or schema in (None, "pg_catalog") else replace(node, schema=schema)
+
+
+def _operator_in_parentheses(cursor: Cursor, left: ast.Expression, position: int) -> _Operation:
     token = cursor.advance()
     symbol = token.text if token.text == "?" else token.symbol
     if symbol == "?" and cursor.symbol in ("|", "&"):
@@ -400,7 +410,7 @@ def _like_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     return _like_by_symbol(cursor, left, token.symbol, token.position)
 
 
-def _like_by_symbol(cursor: Cursor, left: ast.Expression, symbol: str, position: int) -> ast.Expression:
+def _like_by_symbol(cursor: Cursor, left: ast.Expression, symbol: str, position: int) -> _Operation:
     if cursor.symbol in _QUANTIFIERS:
         return _quantified(cursor, ast.BinaryOperator(symbol), left, position)
     case_insensitive, negated = _LIKES[symbol]
