@@ -255,7 +255,7 @@ class SqlEngine:
             planned = _plan_for_values(value_types, plan_with)
             check_count(len(planned.parameter_types), len(value_types))
             convert = converter(planned.parameter_types, value_types)
-        prepared = PreparedStatement(planned, convert, value_types, self.catalog, is_read_only=parsed.is_read_only)
+        prepared = PreparedStatement(planned, convert, value_types, self, is_read_only=parsed.is_read_only)
         self._prepared.put(key, len(parsed.text), prepared)
         if general is not None:
             self._narrow(parsed.text)
@@ -344,13 +344,13 @@ class SqlEngine:
             error.position = None  # It is a position in the text of PREPARE, not of EXECUTE.
             raise
         unused = (declared[number] for number in range(len(used) + 1, len(declared) + 1))
-        context.load_catalog = self.catalog
+        context.engine = self
         compute = called_with(call, [*used, *unused], python_types(context.parameters))
         return compute(context)[: len(used)]
 
     def check_deferred(self, context: ExecutionContext, deferral: Deferral) -> tuple[Notice, ...]:
         """`Deferral.settle` at the end of a transaction."""
-        context.load_catalog = self.catalog
+        context.engine = self
         return deferral.settle(context, at_end=True)
 
     # --- the catalog --------------------------------------------------------------------------------------------------
@@ -480,7 +480,7 @@ class _Planned(Frozen):
         writes: whether it locks rows, or calls a function that can write, perhaps through a view.
         intents: see `LockNotes`.
         reliance: the catalogs in which it is valid.
-        column_types: for a statement inside a routine, the types of `columns`.
+        column_types: the types of `columns`, as a routine sees them.
     """
 
     columns: tuple[ColumnInfo, ...]
@@ -618,7 +618,7 @@ def _plan(
         writes=writes and not only_explains,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=uses_routines),
-        column_types=tuple(uncollated(column.type) for column in _plan_columns(node)) if parameters.variables else (),
+        column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
     )
 
 
@@ -702,16 +702,13 @@ def _calls_sequence(view: View) -> bool:
     return ("val" in lowered or "pg_notify" in lowered) and calls_sequence(view.query, parse_stored_query(view.query))
 
 
-def nested(
-    parsed: ParsedStatement, parameters: ParameterTypes, context: ExecutionContext
-) -> tuple[PreparedStatement, tuple[SqlType, ...]]:
-    """A statement inside a routine, and the types of its columns. Its parameters have their types already."""
+def nested(parsed: ParsedStatement, parameters: ParameterTypes, context: ExecutionContext) -> PreparedStatement:
+    """A statement inside a routine. Its parameters have their types already."""
     source = context.transaction
     with _errors_depend_on_catalog(source):
         planned = _plan(parsed, context.unrecorded_catalog(), parameters, source)
-    load_catalog = context.load_catalog or unreachable("a catalog was loaded")
-    types = planned.column_types or (TEXT,) * len(planned.columns)  # EXPLAIN has no plan for its column.
-    return PreparedStatement(planned, tuple, (), load_catalog, is_read_only=parsed.is_read_only), types
+    engine = context.engine or unreachable("a catalog was loaded")
+    return PreparedStatement(planned, tuple, (), engine, is_read_only=parsed.is_read_only)
 
 
 def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalog: bool) -> Execute:
@@ -776,15 +773,16 @@ class PreparedStatement:
 
     __slots__ = (
         "_convert",
+        "_engine",
         "_execute",
         "_expanded",
         "_export",
         "_insert_all",
         "_intents",
-        "_load_catalog",
         "_tables",
         "_text_types",
         "assumptions",
+        "column_types",
         "columns",
         "is_read_only",
         "needs",
@@ -799,11 +797,12 @@ class PreparedStatement:
         planned: _Planned,
         convert: Convert,
         value_types: ValueTypes,
-        load_catalog: Callable[[Transaction], Catalog],
+        engine: SqlEngine,
         *,
         is_read_only: bool,
     ) -> None:
         self.columns = planned.columns
+        self.column_types = planned.column_types or (TEXT,) * len(planned.columns)  # That of EXPLAIN is in no plan.
         self.is_read_only = is_read_only and not planned.writes
         self.uses_routines = planned.uses_routines
         self.needs = planned.needs
@@ -818,7 +817,7 @@ class PreparedStatement:
         self._export = planned.export
         self._insert_all = planned.insert_all
         self._text_types = planned.parameter_types if are_texts(value_types) else None
-        self._load_catalog = load_catalog
+        self._engine = engine
 
     def completed_by(self, values: Row, parameters: Row) -> PreparedStatement:
         """The statement with its trailing parameters fixed to `values`. The client supplies the others.
@@ -851,9 +850,8 @@ class PreparedStatement:
 
     def records(self, database: DatabaseId) -> tuple[bytes, ...]:
         """The keys that `run` adds to the read set of a transaction in this database, for the current user."""
-        keys = [table_record_key(rows.table.key, database) for rows in self._tables] + [
-            key for key, _ in self._expanded
-        ]
+        keys = [table_record_key(rows.table.key, database) for rows in self._tables]
+        keys += [key for key, _ in self._expanded]
         return tuple(keys) if identity() is FIRST_IDENTITY else (*keys, ACCESS_CHANGED)
 
     def run_again(self, context: ExecutionContext) -> Execution:
@@ -862,7 +860,7 @@ class PreparedStatement:
         notes.statements += 1
         if self._intents and notes.intents is not self._intents:
             notes.intents = {**notes.intents, **self._intents} if notes.intents else self._intents
-        context.load_catalog = self._load_catalog
+        context.engine = self._engine
         context.parameters = self._convert(context.parameters)
         return self._execute(context) if identity() is FIRST_IDENTITY else discreetly(self._execute, context)
 
@@ -891,7 +889,7 @@ class PreparedStatement:
                 if statement._execute is not self._execute:
                     return None
                 converted.append(statement._convert(row))
-        context.load_catalog = self._load_catalog
+        context.engine = self._engine
         return bulk.insert(bulk.compute(converted, context))(context)
 
     def can_run_for_sessions(self) -> bool:
@@ -901,7 +899,7 @@ class PreparedStatement:
     def run_for_sessions(self, runs: Iterable[tuple[Row, Numbers]], context: ExecutionContext) -> Execution:
         """Like `run_for_all`, for parameters of this statement's types. Each row takes its session's numbers."""
         bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
-        context.load_catalog = self._load_catalog
+        context.engine = self._engine
         rows: list[Row] = []
         for parameters, context.numbers in with_pauses(runs):
             rows += bulk.compute((self._convert(parameters),), context)

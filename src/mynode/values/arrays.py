@@ -40,6 +40,7 @@ MAX_DIMENSIONS: Final = 6
 MAX_ELEMENTS: Final = MAX_ARRAY_ELEMENTS
 _SHORT_NUMERIC_BYTES: Final = Decimal().__sizeof__()
 _FEW: Final = 1_000
+_SHORT_LENGTH: Final = 64
 _SHORT: Final = frozenset((int, float, bool, UUID, date, datetime, type(None)))
 _OF_ANY_LENGTH: Final = (str, bytes, tuple, Citext, Json, Record)
 _TOKEN: Final = re.compile(
@@ -99,6 +100,12 @@ def within_limits(array: Array) -> Array:
     if count > MAX_ELEMENTS or sum(lengths) > MAX_ROW_BYTES:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
     return array
+
+
+def grown(array: Array, new: Value) -> Array:
+    """Like `within_limits`, if only this element is new. So a loop that fills an array seldom measures all of it."""
+    is_harmless = len(array) % _FEW and len(array) <= MAX_ELEMENTS and _length(new) <= _SHORT_LENGTH
+    return array if is_harmless else within_limits(array)
 
 
 def _length(value: Value) -> int:

@@ -14,10 +14,11 @@ from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation import records
 from mynode.relation.records import ROW_CACHE
+from mynode.sql import engine
 from mynode.sql.execution import context
 from mynode.sql.functions import json_reading
 from mynode.sql.routines.invocation import Instance
-from mynode.values import json_texts
+from mynode.values import arrays, json_texts
 from mynode.values.packing import unpack_stored
 from tests.support.sql_database import SqlDatabase
 
@@ -160,6 +161,33 @@ def test_how_often_a_function_runs(database: SqlDatabase, body: str, query: str,
     with patch.object(Instance, "invoke", autospec=True, side_effect=Instance.invoke) as invoke:
         database.rows(f"SELECT {query}")
     assert invoke.call_count == calls
+
+
+def test_dynamic_statements_with_other_literals_share_a_plan(database: SqlDatabase) -> None:
+    body = """
+        DECLARE r record; total bigint = 0;
+        BEGIN
+          FOR i IN 1..n LOOP
+            EXECUTE format('SELECT v + %s AS v, %L AS t FROM t WHERE id = %L', i, 'x''' || i, i) INTO STRICT r;
+            total = total + r.v + length(r.t);
+          END LOOP;
+          RETURN total;
+        END"""
+    database.execute(f"CREATE FUNCTION f(n int) RETURNS bigint LANGUAGE plpgsql AS $${body}$$")
+    with patch.object(engine, "optimize", wraps=engine.optimize) as optimize:
+        assert database.rows("SELECT f(50)") == [(sum(2 * i + len(f"x'{i}") for i in range(1, 51)),)]
+    assert optimize.call_count <= 5
+    database.execute("ALTER TABLE t ALTER v TYPE bigint USING 0")
+    assert database.rows("SELECT f(3)") == [(6 + 9,)]
+
+
+def test_a_loop_that_fills_an_array_seldom_measures_it(database: SqlDatabase) -> None:
+    loop = "DO $$ DECLARE a text[]; BEGIN FOR i IN 1..2500 LOOP a = a || {0}; a[i] = {0}; END LOOP; END $$"
+    with patch.object(arrays, "within_limits", wraps=arrays.within_limits) as measured:
+        database.execute(loop.format("i::text"))
+    assert measured.call_count < 10
+    with pytest.raises(ProgramLimitExceededError):
+        database.execute(loop.format("repeat('x', 1000000)"))
 
 
 def test_a_function_of_parameters_runs_once_and_only_if_a_row_needs_it(database: SqlDatabase) -> None:

@@ -39,6 +39,7 @@ from mynode.values.types import Row, Value
 
 if TYPE_CHECKING:
     from mynode.sql.catalog.facts import CatalogFacts
+    from mynode.sql.engine import SqlEngine
     from mynode.sql.routines.activation import Running
 
 
@@ -161,7 +162,7 @@ class ExecutionContext(Struct):
         stopwatch: for EXPLAIN ANALYZE, returns a time in seconds.
         settings: the session's settings, for `current_setting` and `set_config`.
         deferral: the deferred constraints of a transaction that continues after the statement.
-        load_catalog: returns the catalog as a transaction sees it.
+        engine: it has planned the statement, and knows the catalogs.
         routines: the state of the functions and triggers that the statement runs, if it has any.
         attempt: given if the statement may yet start again in its session; see `must_stay_undoable`.
     """
@@ -183,7 +184,7 @@ class ExecutionContext(Struct):
     stopwatch: Callable[[], float] = perf_counter
     settings: SessionSettings | None = None
     deferral: Deferral | None = None
-    load_catalog: Callable[[Transaction], Catalog] | None = None
+    engine: SqlEngine | None = None
     routines: Running | None = None
     attempt: Literal["query", "write"] | None = None
 
@@ -234,9 +235,9 @@ class ExecutionContext(Struct):
 
     def unrecorded_catalog(self) -> Catalog:
         """Like `catalog`, but nothing enters the read set."""
-        if self.load_catalog is None:
+        if self.engine is None:
             raise InvariantViolation("this execution has no catalog")
-        return self.load_catalog(self.transaction)
+        return self.engine.catalog(self.transaction)
 
     def objects(self) -> CatalogObjects:
         """The objects in the catalog, for system tables and functions.

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache, lru_cache, partial
 from math import prod
-from operator import eq, ge, gt, le, lt, ne
+from operator import add, eq, ge, gt, le, lt, ne
 from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
@@ -29,6 +29,7 @@ from mynode.values.arrays import (
     dimensions,
     elements,
     first_number,
+    grown,
     nested,
     within_limits,
 )
@@ -64,12 +65,12 @@ def array_maker(array: SqlType, *, of_arrays: bool) -> Function:
 
 def append(array: Array | None, value: Value) -> Array:
     _check_one_dimension(array)
-    return within_limits((*(array or ()), value))
+    return grown(add(array or (), (value,)), value)
 
 
 def prepend(value: Value, array: Array | None) -> Array:
     _check_one_dimension(array)
-    return within_limits((value, *(array or ())))
+    return grown(add((value,), array or ()), value)
 
 
 def _check_one_dimension(array: Array | None) -> None:
@@ -137,7 +138,9 @@ def with_element(array: Array | None, value: Value, subscript: int | None) -> Ar
     if subscript > MAX_ELEMENTS:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
     old = array or ()
-    return within_limits((*old[: subscript - 1], *(None,) * (subscript - 1 - len(old)), value, *old[subscript:]))
+    if subscript == len(old) + 1:
+        return append(old, value)
+    return grown((*old[: subscript - 1], *(None,) * (subscript - 1 - len(old)), value, *old[subscript:]), value)
 
 
 def with_element_at(array: Array | None, value: Value, *subscripts: int | None) -> Array:

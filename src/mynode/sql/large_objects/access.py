@@ -28,7 +28,7 @@ def transaction_of(context: ExecutionContext) -> Transaction:
 def catalog_of(context: ExecutionContext) -> Catalog:
     """The catalog of `transaction_of`."""
     transaction = transaction_of(context)
-    return context.load_catalog(transaction) if context.load_catalog else context.unrecorded_catalog()
+    return context.engine.catalog(transaction) if context.engine else context.unrecorded_catalog()
 
 
 def writer_of(context: ExecutionContext, command: str) -> Transaction:

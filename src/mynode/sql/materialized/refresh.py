@@ -52,7 +52,7 @@ def rows_of(name: ast.TableName, tables: TableNames, queries: QueryPlanner) -> p
 
 def run_nested(text: str, tree: ast.Statement, context: ExecutionContext) -> Execution:
     """Run another statement as a part of this one."""
-    prepared, _ = nested(parsed_from(text, tree), ParameterTypes({}), context)
+    prepared = nested(parsed_from(text, tree), ParameterTypes({}), context)
     prepared.needs.check(context.unrecorded_catalog())
     return prepared.run(structs.replace(context, parameters=(), outer={}, kept={}, held=[], measures={}))
 

@@ -146,7 +146,7 @@ def current(table: Table, context: ExecutionContext) -> Node:
 
 def run_inherited(statement: ast.Statement, context: ExecutionContext, text: str = "") -> None:
     """Run a statement about a partition. It needs no privileges. Positions in the statement refer to `text`."""
-    prepared, _ = engine.nested(engine.parsed_from(text, statement), ParameterTypes({}), context)
+    prepared = engine.nested(engine.parsed_from(text, statement), ParameterTypes({}), context)
     next(prepared.run_again(structs.replace(context, parameters=(), kept={INHERITING: True})), None)
 
 

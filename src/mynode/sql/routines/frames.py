@@ -273,15 +273,29 @@ class Frame:
         return self._execute(sql, tuple(self.values), self.types, self.tables, most, keeps)
 
     def execute_text(self, text: str, arguments: Sequence[tuple[Value, SqlType]], *, keeps: bool = True) -> Result:
-        """Run a statement that was put together at run time. It sees the arguments, but no variables."""
+        """Run a statement that was put together at run time. It sees the arguments, but no variables.
+
+        Without arguments, texts that differ only in their literals share a plan, as those of clients do.
+        """
         plans = plans_of(self.context.unrecorded_catalog())
         sql: Sql | None = plans.get((text, len(arguments)))
         if sql is None:
             sql = Sql(text, {}, len(arguments))
-            plans.put((text, len(arguments)), len(text), sql)
+            if arguments or "$" in text or not self._has_general_form(sql):
+                plans.put((text, len(arguments)), len(text), sql)
         given = [*arguments, *((self.values[slot], self.types[slot]) for slot in self.tables.values())]
         tables = {name: slot for slot, name in enumerate(self.tables, len(arguments))}
         return self._execute(sql, tuple([each for each, _ in given]), [each for _, each in given], tables, None, keeps)
+
+    def _has_general_form(self, sql: Sql) -> bool:
+        """Lets the engine parse the statement, and tells whether it has seen similar ones."""
+        if self.tables or self.context.engine is None:
+            return False
+        try:
+            sql.parsed = self.context.engine.parse(sql.text)
+        except SqlError:  # `_execute` reports it, with its context.
+            return False
+        return sql.parsed.general is not None
 
     def _execute(
         self, sql: Sql, values: Row, types: Sequence[SqlType], tables: Mapping[str, int], most: int | None, keeps: bool
@@ -298,7 +312,7 @@ class Frame:
                 return Result(*settings.run_control(parsed.control, self.context, _command(sql)))
             if not is_data:
                 settings.prepare_for(parsed, self.context)
-            prepared, column_types = self.plan(sql, types, tables)
+            prepared = self.plan(sql, types, tables)
             prepared.needs.check(self.context.unrecorded_catalog())
             self._check_may_run(sql, prepared)
             if self.context.attempt == "query" and not prepared.is_read_only:
@@ -325,7 +339,7 @@ class Frame:
             elif "set_config" in sql.text:
                 settings.refresh(self.context)
                 self._simple.clear()
-            names = [column.name for column in prepared.columns]
+            names, column_types = [column.name for column in prepared.columns], prepared.column_types
             if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
                 shown, keys = [row[:-1] for row in with_pauses(rows)], [row[-1] for row in rows]
                 return Result(names[:-1], column_types[:-1], shown, completion, keys)
@@ -352,15 +366,15 @@ class Frame:
             if table.id in prepared.table_ids:
                 raise in_use(table)
 
-    def plan(
-        self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]
-    ) -> tuple[PreparedStatement, tuple[SqlType, ...]]:
-        """The plan of a statement for variables of these types, and the types of its columns."""
+    def plan(self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]) -> PreparedStatement:
+        """The plan of a statement for variables of these types."""
+        if sql.parsed.general is not None and self.context.engine is not None:
+            return self.context.engine.prepare(sql.parsed, self.context.transaction)
         catalog = self.context.unrecorded_catalog()
         plans, who = plans_of(catalog), catalog.has_row_security and viewer()
         key = self._key(sql, types), who, *[(name, slot, types[slot]) for name, slot in tables.items()]
-        planned: tuple[PreparedStatement, tuple[SqlType, ...]] | None = plans.get(key)
-        if planned is None or not planned[0].assumptions.still_hold(self.context.transaction):
+        planned: PreparedStatement | None = plans.get(key)
+        if planned is None or not planned.assumptions.still_hold(self.context.transaction):
             parsed = changed(sql.parsed, ast=with_rows_expanded(sql, types, tables))
             planned = nested(parsed, parameters_of(sql, types, tuple(tables.values())), self.context)
             plans.put(key, len(sql.text), planned)

@@ -39,6 +39,7 @@ from mynode.sql.binding.dependencies import Kind, functions_named, names_in
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.privileges import current_role, reads_all
+from mynode.sql.engine import SqlEngine
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.functions.late import names_of
 from mynode.sql.routines.data_types import TRIGGER
@@ -176,6 +177,15 @@ def _renewed(index: Index, catalog: Catalog) -> bytes | None:
 # --- using them -------------------------------------------------------------------------------------------------------
 
 
+class _Engine(SqlEngine):
+    def __init__(self, catalog: Catalog) -> None:
+        super().__init__()
+        self._only = catalog
+
+    def catalog(self, source: ReadView | Transaction) -> Catalog:
+        return self._only
+
+
 class Sandbox:
     """A database that has only the copies. `column_types` replace their older versions, as during ALTER TYPE."""
 
@@ -187,6 +197,7 @@ class Sandbox:
             schemas[schema.name] = replace(schema, types=types)
         routines = {each.id: each for each in copies.routines}
         self.catalog = Catalog(0, {}, schemas=schemas, routines=routines, additions=copies.additions, is_sandbox=True)
+        self._engine = _Engine(self.catalog)
         self._view = ReadView(0, Tree.empty())
         self._variables = Context()
         self._variables.run(use_types, self.catalog)
@@ -198,7 +209,7 @@ class Sandbox:
     def run(self, work: Callable[[ExecutionContext], T]) -> T:
         """Do the work where nothing of the session is visible. Raises its `SqlError`."""
         context = ExecutionContext(Transaction(self._view, record_reads=False), (), EPOCH_UTC, self._random)
-        context.load_catalog = lambda _: self.catalog
+        context.engine = self._engine
         try:
             return self._variables.copy().run(work, context)
         except UndefinedTableError as error:

@@ -196,7 +196,7 @@ class Instance:
         for sql in body:
             if not isinstance(sql.parsed.ast, ast.DataStatement):
                 return
-            _, types = frame.plan(sql, [each.type for each in self.inputs], {})
+            types = frame.plan(sql, [each.type for each in self.inputs], {}).column_types
         if self.result.type is not VOID:
             self.is_whole(types)
 

@@ -19,7 +19,7 @@ def run_nested(sql: str, context: ExecutionContext, *, only_reads: bool) -> tupl
     """The types of the statement's columns, and its execution. Raises `SqlError`."""
     try:
         parsed = parsed_from(sql, parse(sql))
-        prepared, _ = nested(parsed, ParameterTypes({}), context)
+        prepared = nested(parsed, ParameterTypes({}), context)
     except SqlError as error:
         error.position = None  # It is not a position in the client's text.
         raise
