@@ -107,6 +107,14 @@ def test_times_of_another_type_find_the_rows_of_a_scan(zone, day):
             query = f"SELECT (SELECT count(*) FROM t WHERE {{}} {operator} v) FROM ({values}) q (v)".format
             assert "Index Cond" in str(database.rows(f"EXPLAIN {query(column)}"))
             assert database.rows(query(column)) == database.rows(query(f"plain_{column}"))
+        database.execute("ALTER TABLE t ADD zoned timestamptz, ADD plain_zoned timestamptz")
+        database.execute("UPDATE t SET zoned = at AT TIME ZONE 'UTC', plain_zoned = at AT TIME ZONE 'UTC'")
+        database.execute("CREATE INDEX ON t (zoned)")
+        days = "SELECT day FROM t UNION VALUES ('0001-01-01'::date), ('9999-12-31') ORDER BY 1"
+        for column, operator in product(("at", "zoned"), ("<", "<=", "=", ">=", ">")):
+            query = f"SELECT (SELECT count(*) FROM t WHERE {{}}::date {operator} v) FROM ({days}) q (v)".format
+            assert "Index Cond" in str(database.rows(f"EXPLAIN {query(column)}"))
+            assert database.rows(query(column)) == database.rows(query(f"plain_{column}"))
 
     copy_context().run(check)
 

@@ -31,6 +31,7 @@ from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCK_ROW
 from mynode.sql.optimizer.choose_joins import equated_sides
+from mynode.sql.optimizer.rewriting import merged_projections
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated
 from mynode.sql.plan.expressions import (
     Call,
@@ -68,6 +69,8 @@ def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
 def _lateral_as_join(node: plan.LookupJoin) -> plan.QueryNode | None:
     """For a LATERAL that only compares the columns of one table. As a join, it can also start from that table."""
     right = node.right
+    while isinstance(right, plan.Project) and (picked := merged_projections(right)) is not None:
+        right = picked
     if not isinstance(right, plan.Project) or not isinstance(right.input, plan.Filter) or is_volatile_plan(right):
         return None
     outer, scan, condition = frozenset(node.left.columns), right.input.input, right.input.condition

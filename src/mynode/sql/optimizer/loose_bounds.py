@@ -4,6 +4,7 @@
 |---|---|
 | `name LIKE 'ab%'` | a range; see `prefix_ranges` |
 | `at > now()`, where `at` is a TIMESTAMP or a DATE and so is cast for each row | `at >= earliest_local(now())` |
+| `at::date = $1`, where `at` is a timestamp | `at >= earliest_time($1) AND at <= latest_time($1)` |
 | `weight > 1.5`, where `weight` is a REAL, likewise | `weight >= nearest_real(1.5)` |
 | `done`, `NOT done`, `done IS TRUE` | `done = true` or `done = false` |
 | `error IS NOT NULL`, if statistics show that it seldom holds | the range of all values |
@@ -13,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import UTC, date, datetime, timedelta
-from functools import cache
+from functools import cache, partial
 from math import copysign, inf
 from typing import Final
 
@@ -33,6 +34,7 @@ from mynode.values.time_zones import offset_at
 from mynode.values.types import BOOLEAN, DATE, FLOAT, REAL, TIMESTAMP, TIMESTAMPTZ, SqlType
 
 _WIDENED: Final = ((DATE, TIMESTAMP), (DATE, TIMESTAMPTZ), (TIMESTAMP, TIMESTAMPTZ), (REAL, FLOAT))
+_CASTS: Final = (*_WIDENED, (TIMESTAMP, DATE), (TIMESTAMPTZ, DATE))
 _NEARBY: Final = tuple(timedelta(days) for days in range(-2, 3))
 
 
@@ -55,7 +57,7 @@ def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Ex
 def _of_cast(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
     match comparison(condition):
         case Comparison(Call(cast, (key,)), operator, values) if key in keys and cast.routine is None:
-            if (key.type, cast.result) in _WIDENED and cast.name == f"{CAST_SYMBOL}{cast.result}":
+            if (key.type, cast.result) in _CASTS and cast.name == f"{CAST_SYMBOL}{cast.result}":
                 for sign, own, opposite in ((-1, ">=", "<"), (1, "<=", ">")):
                     if operator[0] != opposite:
                         bound = folded(Call(_bound(key.type, cast.result, sign), values))
@@ -63,16 +65,32 @@ def _of_cast(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison
 
 
 @cache
-def _bound(narrow: SqlType, wide: SqlType, sign: int) -> Function:
-    """No value of the narrow type beyond the result is cast to the argument, or to its other side."""
-    if narrow is REAL:
-        return Function("nearest_real", (wide,), narrow, _nearest_real)
+def _bound(stored: SqlType, cast: SqlType, sign: int) -> Function:
+    """No value of the stored type beyond the result is cast to the argument, or to its other side."""
+    end = "earliest" if sign < 0 else "latest"
+    if stored is REAL:
+        return Function("nearest_real", (cast,), stored, _nearest_real)
+    if cast is DATE:
+        return Function(f"{end}_time", (cast,), stored, partial(_end_of_day, sign, aware=stored is TIMESTAMPTZ))
 
     def bound(time: datetime) -> date:
-        local = _local(time, sign) if wide is TIMESTAMPTZ else time
-        return local.date() if narrow is DATE else local
+        local = _local(time, sign) if cast is TIMESTAMPTZ else time
+        return local.date() if stored is DATE else local
 
-    return Function("earliest_local" if sign < 0 else "latest_local", (wide,), narrow, bound)
+    return Function(f"{end}_local", (cast,), stored, bound)
+
+
+def _end_of_day(sign: int, day: date, *, aware: bool) -> datetime:
+    """Its start or its end. Where clocks change, the day can begin twice."""
+    if isinstance(day, Infinite):
+        return infinite_timestamp(day.sign, aware=aware)
+    try:
+        local = datetime(day.year, day.month, day.day, tzinfo=UTC) + timedelta(sign > 0)
+        if not aware:
+            return local.replace(tzinfo=None)
+        return local - (max if sign < 0 else min)(offset_at(local + shift) for shift in _NEARBY)
+    except (OverflowError, SqlError):  # at either end of the calendar
+        return infinite_timestamp(sign, aware=aware)
 
 
 def _nearest_real(number: float) -> float:

@@ -5,7 +5,8 @@
 
 For a row of `t` without a partner, `u.b` is NULL, and `NULL > 5` is not TRUE. In the same way, a full join becomes a
 left join. Inner joins are better because they can be reordered, and conditions can move to both of their sides.
-The condition of a later join, an IN, or a WHERE outside a view has the same effect.
+The condition of a later join, an IN, or a WHERE outside a view has the same effect. A LATERAL that has become
+inner gets another chance in `join_subqueries`.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from dataclasses import replace
 from functools import partial
 
 from mynode.sql import plan
+from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.plan.expressions import (
     And,
@@ -54,6 +56,8 @@ def _with_stricter_joins(node: plan.QueryNode, conditions: Sequence[Expression])
             return _with_stricter_joins(replace(node, left=node.right, right=node.left), conditions)
         case plan.Join(kind=plan.JoinKind.LEFT) if _reject_nulls(conditions, node.right):
             return _with_stricter_joins(outer_to_inner(replace(node, kind=plan.JoinKind.INNER)), conditions)
+        case plan.LookupJoin(kind=plan.JoinKind.LEFT) if _reject_nulls(conditions, node.right):
+            return _with_stricter_joins(join_subqueries(replace(node, kind=plan.JoinKind.INNER)), conditions)
         case plan.Join(kind=plan.JoinKind.INNER):
             return change_inputs(node, lambda side: _with_stricter_joins(side, conditions))
         case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
@@ -72,7 +76,7 @@ def _with_stricter_joins(node: plan.QueryNode, conditions: Sequence[Expression])
 
 def _has_outer_join(node: plan.QueryNode) -> bool:
     outer = (plan.JoinKind.LEFT, plan.JoinKind.FULL)
-    return any(isinstance(below, plan.Join) and below.kind in outer for below in nodes(node))
+    return any(isinstance(below, plan.Join | plan.LookupJoin) and below.kind in outer for below in nodes(node))
 
 
 def _reject_nulls(conditions: Sequence[Expression], side: plan.QueryNode) -> bool:

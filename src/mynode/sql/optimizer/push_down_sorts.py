@@ -19,6 +19,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from mynode.sql import plan
+from mynode.sql.optimizer.rewriting import merged_projections
 from mynode.sql.plan.expressions import ColumnValue, columns_of, is_volatile
 from mynode.sql.plan.parts import is_plain_left_join
 
@@ -42,13 +43,7 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
             return replace(node, input=_sorted(node.input, keys))
         case plan.Join() | plan.LookupJoin() if is_plain_left_join(node) and used <= frozenset(node.left.columns):
             return replace(node, left=_sorted(node.left, keys))
-        case plan.Distinct(input=plan.Project(input=plan.Project() as inner) as outer) if _only_picks(outer, inner):
+        case plan.Distinct(input=plan.Project() as outer) if merged := merged_projections(outer):
             # The rules for a page of distinct rows look for one projection above the joins.
-            values = dict(zip(inner.columns, inner.values, strict=True))
-            picked = tuple(values[each.column] for each in outer.values if isinstance(each, ColumnValue))
-            return _sorted(plan.Distinct(plan.Project(inner.input, picked, outer.columns)), keys)
+            return _sorted(plan.Distinct(merged), keys)
     return plan.Sort(node, tuple(keys))
-
-
-def _only_picks(outer: plan.Project, inner: plan.Project) -> bool:
-    return all(isinstance(each, ColumnValue) for each in outer.values) and not any(map(is_volatile, inner.values))

@@ -17,6 +17,7 @@ from mynode.sql.plan.expressions import (
     WindowCall,
     children,
     is_nullable,
+    is_volatile,
     with_children,
 )
 from mynode.sql.plan.parts import nodes
@@ -39,6 +40,17 @@ def column_for(value: Expression) -> PlanColumn:
     """A new column for the value. If the value is itself a column, its name is reused."""
     column = new_column("?column?", value.type, nullable=is_nullable(value))
     return replace(value.column, id=column.id) if isinstance(value, ColumnValue) else column
+
+
+def merged_projections(outer: plan.Project) -> plan.Project | None:
+    """One projection instead of two, if the outer one only picks columns."""
+    inner = outer.input
+    if not isinstance(inner, plan.Project) or any(map(is_volatile, inner.values)):
+        return None
+    values: dict[Expression, Expression] = dict(zip(map(ColumnValue, inner.columns), inner.values, strict=True))
+    if not all(each in values for each in outer.values):
+        return None
+    return plan.Project(inner.input, tuple(values[each] for each in outer.values), outer.columns)
 
 
 def rewrite_plan(node: plan.Plan, rule: Rule) -> plan.Plan:
