@@ -163,6 +163,17 @@ def test_how_often_a_function_runs(database: SqlDatabase, body: str, query: str,
     assert invoke.call_count == calls
 
 
+@pytest.mark.parametrize(("result", "body"), [("int", "SELECT {}"), ("SETOF int", "SELECT * FROM {}")])
+def test_nested_functions_do_not_blow_up_a_plan(database: SqlDatabase, result: str, body: str) -> None:
+    create = f"CREATE FUNCTION f{{}}(x int) RETURNS {result} IMMUTABLE LANGUAGE sql AS '{{}}'".format
+    database.execute(create(0, "SELECT x"))
+    expected = 3
+    for depth in range(1, 25):
+        database.execute(create(depth, body.format(f"f{depth - 1}((x * x + x) % 997)")))
+        expected = (expected * expected + expected) % 997
+    assert database.rows(f"SELECT ({body.format('f24(v)')}) FROM t WHERE id = 3") == [(expected,)]
+
+
 def test_dynamic_statements_with_other_literals_share_a_plan(database: SqlDatabase) -> None:
     body = """
         DECLARE r record; total bigint = 0;

@@ -27,8 +27,10 @@ from mynode.sql.binding.row_values import entries_of
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.records import ROW
+from mynode.sql.optimizer.comparisons import comparison
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
+from mynode.sql.optimizer.uncorrelate import uses
 from mynode.sql.plan.expressions import (
     Call,
     Case,
@@ -41,8 +43,12 @@ from mynode.sql.plan.expressions import (
     IsNull,
     Not,
     Or,
+    OuterValue,
     PreviousValue,
+    columns_in,
+    conjuncts,
     is_nullable,
+    is_steady,
     is_volatile,
     rewrite,
     walk,
@@ -55,6 +61,7 @@ from mynode.sql.routines.frames import Sql, parameters_of, with_rows_expanded
 from mynode.sql.routines.indexed import routines_in_indexes
 from mynode.sql.routines.invocation import Instance, body_of
 from mynode.sql.syntax import ast
+from mynode.values.types import INTEGERS
 
 T = TypeVar("T")
 _Bind: TypeAlias = Callable[[Instance, Sql, Sequence[Expression]], T]
@@ -64,8 +71,9 @@ _MOST_BODIES: Final = 200
 """In one statement. Functions that call each other twice would otherwise make a plan of exponential size."""
 _MOST_PARTS: Final = 400
 """Of an inlined expression, with its arguments."""
-_CHEAP_CALLS: Final = 3
-"""An argument with more calls is not computed twice."""
+_MOST_ARGUMENT_PARTS: Final = 30
+_MOST_REPEATED_CALLS: Final = 3
+"""So many more calls of built-in functions in arguments cost less than one call of a routine."""
 
 
 class Inlined(NamedTuple):
@@ -136,7 +144,9 @@ class _Inliner:
                 pass
             case _:
                 return node
-        found = self._tried(function, arguments, self._rows)
+        if function.routine is None:
+            return node
+        found = self._tried(function, [folded(self.in_expression(each)) for each in arguments], self._rows)
         return node if found is None else plan.Project(*found, node.columns)
 
     def _tried(self, function: Function, arguments: Sequence[Expression], bind: _Bind[T]) -> T | None:
@@ -145,7 +155,7 @@ class _Inliner:
         if routine is None:
             return None
         is_free = self._bodies < _MOST_BODIES and routine.id not in self.kept and routine.id not in self._active
-        if instance is not None and is_free and all(map(_can_move, arguments)):
+        if instance is not None and is_free and all(map(_can_move, _entries(arguments))):
             with suppress(SqlError, _NotInlinedError), self._inside(routine) as sql:
                 return bind(instance, sql, arguments)
         self.left.add(routine.id)
@@ -194,7 +204,8 @@ class _Inliner:
         parts = list(islice(walk(value), _MOST_PARTS))
         if len(parts) == _MOST_PARTS or is_volatile(value):
             raise _NotInlinedError
-        if any(parts.count(each) > 1 for each in _entries(arguments) if _is_costly(each)):
+        repeated = (cost * (parts.count(each) - 1) for each in _entries(arguments) if (cost := _cost(each)))
+        if sum(max(0, each) for each in repeated) > _MOST_REPEATED_CALLS:
             raise _NotInlinedError
         _check_path(instance.routine, [value], arguments)
         return value
@@ -207,11 +218,12 @@ class _Inliner:
         tree = with_rows_expanded(sql, types, {})
         if not isinstance(tree, ast.Query) or tree.as_of is not None:
             raise _NotInlinedError
-        if instance.routine.is_strict and any(map(is_nullable, arguments)):
+        if any(map(_cost, _entries(arguments))) or (instance.routine.is_strict and any(map(is_nullable, arguments))):
             raise _NotInlinedError
         self._tables.may_name_ctid = "ctid" in sql.text.lower()
         query = QueryPlanner(self._tables, parameters_of(sql, types, values=arguments), self._ids).query(tree)
         query = rewrite_query(query, self.in_from)
+        _check_outer_values(query, arguments)
         values: Sequence[Expression] = [ColumnValue(column) for column in query.columns]
         if instance.is_whole([each.type for each in values]) and result.fields:
             values = entries_of(values[0])
@@ -235,10 +247,10 @@ _WITH_FUNCTIONS: Final = (plan.CatalogRows, plan.FunctionRows)
 
 def _can_move(argument: Expression) -> bool:
     """Whether it may be computed at another place, several times or not at all."""
-    parts = list(walk(argument))
+    parts = list(islice(walk(argument), _MOST_ARGUMENT_PARTS))
     whole = {part.id for part in parts if isinstance(part, Case | Chain)}
     is_closed = all(part.id in whole for part in parts if isinstance(part, CaseValue | PreviousValue))
-    return is_closed and not is_volatile(argument)
+    return len(parts) < _MOST_ARGUMENT_PARTS and is_closed and not is_volatile(argument)
 
 
 def _entries(arguments: Iterable[Expression]) -> Iterator[Expression]:
@@ -246,9 +258,32 @@ def _entries(arguments: Iterable[Expression]) -> Iterator[Expression]:
         yield from _entries(each.arguments) if isinstance(each, Call) and each.function.name == ROW else (each,)
 
 
-def _is_costly(argument: Expression) -> bool:
+def _cost(argument: Expression) -> int:
+    """The number of calls for each row. Operators that are compiled in place do not count."""
     functions = [part.function for part in walk(argument) if isinstance(part, Call)]
-    return len(functions) > _CHEAP_CALLS or any(function.routine for function in functions)
+    if any(function.routine for function in functions):
+        return _MOST_REPEATED_CALLS + 1
+    return 0 if is_steady(argument) else sum(not _is_trivial(function) for function in functions)
+
+
+def _is_trivial(function: Function) -> bool:
+    return function.inline is not None or {function.result, *function.parameters} <= {*INTEGERS}
+
+
+def _check_outer_values(query: plan.QueryNode, arguments: Sequence[Expression]) -> None:
+    """A call is planned for the values of its arguments, but a sub-query not for those of the outer row.
+
+    So they may only be compared with columns. For example, `$1 IS NULL OR id = $1` would lose its index.
+    """
+    outer = {part.column for each in arguments for part in walk(each) if isinstance(part, OuterValue)}
+    for node in nodes(query) if outer else ():
+        for value in expressions(node) if isinstance(node, plan.Filter | plan.Join | plan.Sort) else ():
+            for part in (part for part in conjuncts(value) if uses(part, outer)):
+                test = comparison(part)
+                if test is None or not columns_in(test.operand) or uses(test.operand, outer):
+                    raise _NotInlinedError
+                if any(map(_cost, test.values)):
+                    raise _NotInlinedError
 
 
 def _null_for_nulls(value: Expression, arguments: Sequence[Expression], ids: ColumnIds) -> Expression:
@@ -276,9 +311,10 @@ def _passes_null(value: Expression, argument: Expression) -> bool:
 
 def _check_path(routine: Routine, values: Iterable[Expression], arguments: Sequence[Expression]) -> None:
     """The body will run with the statement's path, so nothing in it may look up a name then."""
-    given = {part for argument in arguments for part in walk(argument)} if routine.settings else None
-    if given is not None and any(_may_use_path(each) for value in values for each in walk(value) if each not in given):
-        raise _NotInlinedError
+    if routine.settings:
+        given = {id(part) for argument in arguments for part in walk(argument)}
+        if any(_may_use_path(each) for value in values for each in walk(value) if id(each) not in given):
+            raise _NotInlinedError
 
 
 def _may_use_path(part: Expression) -> bool:

@@ -61,8 +61,9 @@ def _called(routine: Routine, operands: Sequence[Expression], calls: TypedCalls,
 
 
 def _fitting(symbol: str, schema: str | None, types: Sequence[SqlType]) -> list[tuple[Function, Routine]]:
-    """The operators in this schema, or in any, that fit best."""
+    """The operators in this schema, or in any, that fit best. A stored text keeps the name of a renamed schema."""
     catalog, candidates = current_catalog(), dict[Function, Routine]()
+    schema = schema if schema in catalog.schemas else None
     for routine in catalog.of_kind("operator"):
         is_named = routine.name == symbol and schema in (None, routine.schema)
         if is_named and (choice := arranged(routine, _node(routine, len(types), 0), types, catalog)):
