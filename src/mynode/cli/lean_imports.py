@@ -40,7 +40,7 @@ _OWN: Final = """
     sql.syntax.parser.alter sql.syntax.parser.copying sql.syntax.parser.merge sql.syntax.parser.types
     sql.execution.insert_or sql.execution.kept_filter sql.execution.recursion sql.execution.with_changes
     sql.execution.set_operations sql.planning.with_changes sql.optimizer.copies sql.syntax.other_databases
-    sql.optimizer.array_parameters sql.optimizer.index_constants sql.planning.conflicts
+    sql.optimizer.array_parameters sql.optimizer.index_constants sql.optimizer.narrowing sql.planning.conflicts
     sql.planning.set_operations sql.schema.foreign_keys sql.schema.moving values.json_paths"""
 POSTPONED_FIRST: Final = ("msgspec.inspect", "msgspec.toml", "msgspec.yaml")
 """These come with `mynode.base.errors`, before the command line is read."""

@@ -34,14 +34,30 @@ from mynode.relation.composites import converting, packed, unpacked
 from mynode.relation.schema import Table
 from mynode.values.packing import pack, pack_long, pack_rows, unpack_stored
 from mynode.values.sizes import estimated_bytes, has_long_value
-from mynode.values.types import DATE, INTERVAL, JSON, JSONB, NUMERIC, TIME, TIMESTAMP, TIMESTAMPTZ, UUID, Row, Value
+from mynode.values.types import (
+    DATE,
+    INET,
+    INTERVAL,
+    JSON,
+    JSONB,
+    NUMERIC,
+    RANGES,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID,
+    Row,
+    Value,
+)
 
 RecordDecoder: TypeAlias = Callable[[bytes], Row]
 RecordEncoder: TypeAlias = Callable[[Row], bytes]
 
 _ARRAY_CODE: Final = 0xDD
 _ARRAY: Final = Struct(">BI")
-_SLOW_TYPES: Final = frozenset((NUMERIC, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID, JSON, JSONB))
+_SLOW_TYPES: Final = frozenset(
+    (NUMERIC, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID, JSON, JSONB, INET, *RANGES)
+)
 
 decode_record: Final[RecordDecoder] = partial(msgpack.unpackb, use_list=False, ext_hook=unpack_stored)
 """The values of a record by slot."""

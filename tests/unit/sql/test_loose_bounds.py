@@ -174,3 +174,18 @@ def test_optional_conditions(jobs, monkeypatch, variants):
     for parameters, count in (((7, None), 1), ((None, None), 50), ((7, "x"), 0), ((None, "x"), 1), ((99, None), 0)):
         assert jobs.rows(sql, parameters) == [(count,)]
     assert "job_pkey" in str(jobs.rows(f"EXPLAIN {sql}", (7, None)))
+
+
+@pytest.mark.parametrize("condition", ["{} << v", "{} <<= v", "v >> {}", "v >>= {}"])
+def test_a_network_finds_the_rows_of_a_scan(condition):
+    database = SqlDatabase()
+    hosts = ("0.0.0.0", "10.2.255.255", "10.3.0.0", "10.3.4.5", "10.3.255.255", "255.255.255.255", "::", "a03::1")
+    database.execute("CREATE TABLE t (plain inet, host inet, network cidr, plain_network cidr)")
+    for host, bits in product(hosts, (0, 8, 15, 16, 17, 32)):
+        database.execute("INSERT INTO t VALUES ($1, $1, network($1), network($1))", (f"{host}/{bits}",))
+    for sql in ("CREATE INDEX ON t (host)", "CREATE INDEX ON t (network DESC)"):
+        database.execute(sql)
+    query = f"SELECT (SELECT count(*) FROM t WHERE {condition}) FROM (SELECT plain FROM t UNION ALL SELECT NULL) q (v)"
+    for indexed, plain in (("host", "plain"), ("network", "plain_network")):
+        assert "Index Cond" in str(database.rows(f"EXPLAIN {query.format(indexed)}"))
+        assert database.rows(query.format(indexed)) == database.rows(query.format(plain))

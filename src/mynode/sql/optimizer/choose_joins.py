@@ -24,11 +24,11 @@ from functools import partial
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer import narrowing
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import RUN, cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_arrays import join_arrays
-from mynode.sql.optimizer.narrowing import Narrowing
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
@@ -127,7 +127,7 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
         # Anything but a comparison of a column could fail for a row that the plan would have rejected.
         tests = comparisons(outer[: len(conjuncts(condition))])
         hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
-        inside = Narrowing(read, _chosen).of(right, hints)
+        inside = narrowing.Narrowing(read, _chosen).of(right, hints)
         if inside is not None and cost_of(inside) < most:
             found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
     return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)

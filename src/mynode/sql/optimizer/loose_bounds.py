@@ -6,6 +6,7 @@
 | `at > now()`, where `at` is a TIMESTAMP or a DATE and so is cast for each row | `at >= earliest_local(now())` |
 | `at::date = $1`, where `at` is a timestamp | `at >= earliest_time($1) AND at <= latest_time($1)` |
 | `weight > 1.5`, where `weight` is a REAL, likewise | `weight >= nearest_real(1.5)` |
+| `host << '10.3/16'` | the range from the network's first address to its last |
 | `done`, `NOT done`, `done IS TRUE` | `done = true` or `done = false` |
 | `error IS NOT NULL`, if statistics show that it seldom holds | the range of all values |
 """
@@ -27,11 +28,12 @@ from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.prefix_ranges import NARROW, prefix_range
 from mynode.sql.optimizer.selectivity import known
-from mynode.sql.plan.expressions import Call, Constant, Expression, IsNull, IsTruth, Not
+from mynode.sql.plan.expressions import Call, Constant, Expression, IsNull, IsTruth, Not, is_fixed
+from mynode.values.inet import Inet
 from mynode.values.infinite_times import Infinite, infinite_timestamp
 from mynode.values.reals import to_real
 from mynode.values.time_zones import offset_at
-from mynode.values.types import BOOLEAN, DATE, FLOAT, REAL, TIMESTAMP, TIMESTAMPTZ, SqlType
+from mynode.values.types import BOOLEAN, CIDR, DATE, FLOAT, INET, REAL, TIMESTAMP, TIMESTAMPTZ, SqlType
 
 _WIDENED: Final = ((DATE, TIMESTAMP), (DATE, TIMESTAMPTZ), (TIMESTAMP, TIMESTAMPTZ), (REAL, FLOAT))
 _CASTS: Final = (*_WIDENED, (TIMESTAMP, DATE), (TIMESTAMPTZ, DATE))
@@ -45,6 +47,7 @@ def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Ex
             case Call():
                 yield from prefix_range(scan, keys, part)
                 yield from _of_cast(keys, part)
+                yield from _of_network(keys, part)
             case Not(IsNull(operand)) if operand in keys and has_statistics(scan):
                 if (column := known(operand, (scan,))) and 1 - column.statistics.values.null_share < NARROW:
                     yield Comparison(operand, IS_NOT_NULL, (), part)
@@ -62,6 +65,27 @@ def _of_cast(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison
                     if operator[0] != opposite:
                         bound = folded(Call(_bound(key.type, cast.result, sign), values))
                         yield Comparison(key, own, (bound,), condition)
+
+
+def _of_network(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
+    function = condition.function
+    if function.name in ("<<", "<<=", ">>", ">>=") and function.parameters == (INET, INET) and function.routine is None:
+        key, network = condition.arguments[:: 1 if function.name[0] == "<" else -1]
+        if isinstance(key, Call) and key.function.name == f"{CAST_SYMBOL}{INET}" and key.arguments[0].type is CIDR:
+            (key,) = key.arguments
+        for operator, end in _NETWORK_ENDS.items() if key in keys and is_fixed(network) else ():
+            yield Comparison(key, operator, (folded(Call(end, (network,))),), condition)
+
+
+def _last_address(network: Inet) -> Inet:
+    bits = 8 * network.size
+    return Inet.of((network.number | (1 << bits - network.bits) - 1).to_bytes(network.size), bits)
+
+
+_NETWORK_ENDS: Final = {
+    ">=": Function("first_address", (INET,), INET, Inet.as_network),
+    "<=": Function("last_address", (INET,), INET, _last_address),
+}
 
 
 @cache

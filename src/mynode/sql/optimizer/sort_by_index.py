@@ -35,7 +35,7 @@ from mynode.sql.binding.late import inverted
 from mynode.sql.optimizer.bets import bet, rows_worth
 from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, cost_of_start, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
-from mynode.sql.optimizer.late import key_grids
+from mynode.sql.optimizer.late import key_grids, label_order
 from mynode.sql.optimizer.push_down_limits import first_rows
 from mynode.sql.optimizer.selectivity import are_known_at_start, known, passing_share
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
@@ -88,7 +88,7 @@ def _by_first_key(node: plan.Sort) -> plan.Sort:
 
 def _without_sort(node: plan.Sort) -> plan.QueryNode:
     if any(has_labels(key.value.type) for key in node.keys):
-        return node
+        return label_order.by_labels(node, _without_sort) or node
     below = node.input
     scan = below.input if isinstance(below, plan.Filter) else below
     if not isinstance(scan, plan.Scan):
