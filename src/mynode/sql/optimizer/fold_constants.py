@@ -81,6 +81,8 @@ def _fold(expression: Expression) -> Expression | None:
             return Constant(value is None, BOOLEAN)
         case Not(Constant(value=value)):
             return Constant(None if value is None else not value, BOOLEAN)
+        case Not(Not(operand)):
+            return operand
         case And(operands) | Or(operands):
             return _folded_logical(expression, operands)
     return None

@@ -14,7 +14,8 @@ any table can be the first. DISTINCT keeps the order, too, also without a join. 
 ends after enough different sort keys, since each of them has at least one group. A join without an order and a grouping
 are quick anyway. So they make the bet only if the statement can give it up.
 
-LATERAL, sub-queries and filters above the joins keep the order as well.
+LATERAL, sub-queries and filters above the joins keep the order as well. If an index has only the first key, the sort
+stays, but its input ends early.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet, is_hedged, rows_worth
 from mynode.sql.optimizer.choose_joins import lookup_join
+from mynode.sql.optimizer.comparisons import equated
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.order_joins import collect_inner_joins
@@ -42,11 +44,12 @@ from mynode.sql.plan.expressions import (
     columns_in,
     columns_of,
     conjunction,
+    conjuncts,
     is_volatile,
     substitute,
 )
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
-from mynode.sql.plan.parts import inputs, is_volatile_plan
+from mynode.sql.plan.parts import expressions, inputs, is_volatile_plan, nodes
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
@@ -72,7 +75,8 @@ def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> p
         case plan.Join() if is_hedged(below):
             return _in_any_order(below, node, _wanted(counts, below))
         case plan.Sort(input=joins) if isinstance(joins, plan.Join) or _runs_for_each_row(joins):
-            return _in_order(joins, below.keys, below, _wanted(counts, joins))
+            wanted = _wanted(counts, joins)
+            return _in_order(joins, below.keys, below, wanted) or _by_first_key(below, wanted, node, limit)
         case plan.Sort(input=plan.Distinct(input=plan.Project() as chosen)):
             keys = _keys_below(below, chosen.columns, chosen.values)
             ordered = keys and _groups_in_order(chosen.input, keys, below, _wanted(counts, chosen.input))
@@ -87,6 +91,27 @@ def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> p
                 first = plan.TiedLimit(ordered, first_rows(limit, node.offset), None, ties, is_dense=True)
                 return replace(below, input=replace(groups, input=first))
     return None
+
+
+def _by_first_key(sort: plan.Sort, wanted: float, node: plan.Limit, limit: Expression) -> plan.Sort | None:
+    """Sorts only the first rows in the order of the first key, and their ties: `ORDER BY author.id, post.id`."""
+    joins, key = sort.input, sort.keys[0]
+    column = known(key.value, (joins,)) if len(sort.keys) > 1 and is_hedged(joins) else None
+    if column is None or column.statistics.is_skewed:
+        return None
+    share = max(column.statistics.average_share, column.statistics.values.null_share, _most_partners(joins, key.value))
+    if (ordered := _in_order(joins, (key,), sort, wanted + share * estimated_rows(joins))) is None:
+        return None
+    return replace(sort, input=plan.TiedLimit(ordered, first_rows(limit, node.offset), None, (key.value,)))
+
+
+def _most_partners(joins: plan.QueryNode, key: Expression) -> float:
+    """The greatest share of the joined rows that one row of the key's table can have."""
+    conditions = (part for each in nodes(joins) if isinstance(each, plan.Join) for part in expressions(each))
+    sides = (side for whole in conditions for part in conjuncts(whole) for side in equated(part) or ())
+    tables = [each for each in nodes(joins) if isinstance(each, plan.Scan) and columns_in(key).isdisjoint(each.columns)]
+    columns = filter(None, (known(side, tables) for side in sides))
+    return max((share for each in columns for share in each.statistics.values.shares), default=0)
 
 
 def _runs_for_each_row(node: plan.QueryNode) -> bool:
