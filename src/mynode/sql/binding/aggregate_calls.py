@@ -17,6 +17,7 @@ from mynode.sql.binding.arrays import boxed
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.functions import json_oids
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.records import row_function
 from mynode.sql.functions.registry import is_aggregate, resolve_aggregate, takes_pairs
@@ -24,7 +25,7 @@ from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import AggregateCall, Call, Coalesce, Constant, Expression, SortKey, is_nullable
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import ANY, BYTEA, INTEGER, TEXT, UNKNOWN, record_of
+from mynode.values.types import ANY, BYTEA, INTEGER, JSON, JSONB, TEXT, UNKNOWN, record_of
 
 if TYPE_CHECKING:
     from mynode.sql.binding.binder import Binder
@@ -81,6 +82,8 @@ def aggregate_call(
             second = boxed(second)
         elif aggregate.keeps_values and is_nullable(second):  # a NULL separator acts as an empty one
             second = Coalesce((second, Constant(b"" if wanted is BYTEA else "", wanted)), wanted)
+    if aggregate.result in (JSON, JSONB):
+        aggregate = json_oids.for_aggregate(aggregate, arguments[-1].type)
     if aggregate.takes_nulls:
         argument = boxed(argument)
     call = AggregateCall(aggregate, argument, node.distinct, filter_, second, keys)

@@ -22,6 +22,7 @@ from mynode.sql.binding.coercion import coerce, common_type
 from mynode.sql.binding.late import CALLED, collations, routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.functions import json_oids
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.large_objects import WITH_EFFECTS
 from mynode.sql.functions.registry import resolve_function, resolve_operator
@@ -34,6 +35,7 @@ from mynode.values.types import (
     BIGINT,
     HSTORE,
     INTEGER,
+    JSON,
     JSONB,
     SEARCH_NAMES,
     TEXT,
@@ -108,6 +110,8 @@ class TypedCalls:
         asks_session = function.takes_context and (not arguments or function.name == "current_setting")
         if (function.volatile or asks_session) and current_catalog().is_sandbox:
             raise FeatureNotSupportedError(f"a function in an index cannot call {name}(), whose result can change")
+        if function.result in (JSON, JSONB):
+            function = json_oids.for_function(function, tuple(each.type for each in arguments))
         call = self.call_of(function, arguments, positions)
         return text_search.with_objects(call) if arguments and function.parameters[0] in SEARCH_NAMES else call
 

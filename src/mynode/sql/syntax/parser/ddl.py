@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import types
+from mynode.sql.syntax.parser import sequences, types
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.databases import parse_create_database, parse_drop_database
 from mynode.sql.syntax.parser.indexes import parse_create_index
@@ -13,7 +13,6 @@ from mynode.sql.syntax.parser.names import parse_cascade, parse_relations, parse
 from mynode.sql.syntax.parser.refused import refuse
 from mynode.sql.syntax.parser.roles import ROLE_WORDS, parse_create_role, parse_drop_role, parse_owned
 from mynode.sql.syntax.parser.schemas import parse_create_schema, parse_drop_schema
-from mynode.sql.syntax.parser.sequences import parse_create_sequence, parse_drop_sequence
 from mynode.sql.syntax.parser.tables import in_temporary_schema, parse_create_table
 from mynode.sql.syntax.parser.views import parse_create_view
 
@@ -28,7 +27,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     if cursor.token.value == "schema":
         return parse_create_schema(cursor, position)
     if cursor.token.value == "sequence":
-        return parse_create_sequence(cursor, position)
+        return sequences.parse_create_sequence(cursor, position)
     if cursor.token.value == "type":
         return types.parse_create_type(cursor, position)
     if cursor.token.value == "domain":
@@ -40,7 +39,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     if cursor.symbol == "UNLOGGED":  # Every change goes through the log, which only makes the table safer.
         cursor.advance()
         if cursor.token.value == "sequence":
-            return parse_create_sequence(cursor, position)
+            return sequences.parse_create_sequence(cursor, position)
         if cursor.symbol != "TABLE":
             raise cursor.error("TABLE")
     refuse(cursor, "CREATE")
@@ -76,7 +75,7 @@ def _parse_create_temporary(cursor: Cursor, position: int) -> ast.SchemaChange:
         view = parse_create_view(cursor, or_replace=False, position=position)
         return replace(view, view=in_temporary_schema(view.view))
     if cursor.token.value == "sequence":
-        sequence = parse_create_sequence(cursor, position)
+        sequence = sequences.parse_create_sequence(cursor, position)
         return replace(sequence, sequence=in_temporary_schema(sequence.sequence))
     raise cursor.error("SEQUENCE")
 
@@ -92,7 +91,7 @@ def parse_drop(cursor: Cursor) -> ast.SchemaChange | ast.DropDatabase | ast.Drop
     if cursor.token.value == "schema":
         return parse_drop_schema(cursor, position)
     if cursor.token.value == "sequence":
-        return parse_drop_sequence(cursor, position)
+        return sequences.parse_drop_sequence(cursor, position)
     if cursor.token.value in ("type", "domain"):
         return types.parse_drop_type(cursor, position)
     if cursor.token.value in ROLE_WORDS:

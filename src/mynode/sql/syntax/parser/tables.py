@@ -8,6 +8,7 @@ from typing import Final
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTableDefinitionError, SqlSyntaxError
 from mynode.relation.names import TEMPORARY
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import sequences
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.indexes import parse_exclusion, parse_included, parse_nulls, parse_stored_expression
 from mynode.sql.syntax.parser.names import (
@@ -20,7 +21,6 @@ from mynode.sql.syntax.parser.names import (
 )
 from mynode.sql.syntax.parser.partitions import parse_bound, parse_partition_by
 from mynode.sql.syntax.parser.refused import refuse
-from mynode.sql.syntax.parser.sequences import parse_identity_options
 
 CONSTRAINT_STARTS: Final = frozenset({"CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN"})
 """The words that begin a constraint of a table. All are reserved, so no column can have such a name."""
@@ -436,7 +436,7 @@ def _parse_generated(cursor: Cursor, column: _Column) -> None:
         if column.identity is not None:
             raise _conflict("multiple identity specifications", column)
         column.identity = _after_as(cursor, kind)
-        column.options = parse_identity_options(cursor)
+        column.options = sequences.parse_identity_options(cursor)
         return
     if kind is not ast.Identity.ALWAYS:
         raise _conflict("GENERATED ALWAYS must be specified", column)
