@@ -541,7 +541,7 @@ def _plan(
         bound, inlined, gone = planner.statement(parsed.ast), tuple[Routine, ...](), frozenset[int]()
         if any(routine.language == "sql" for routine, _ in calls):
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
-        text = " ".join((parsed.text, *(routine.body for routine in inlined)))
+        text = " ".join((parsed.text, *(routine.body for routine in inlined)))  # for a quick look at its words
         bound = with_computed_paths(bound)
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
         knowledge.can_restart = bool(knowledge.statistics) and _can_restart(bound, tables)

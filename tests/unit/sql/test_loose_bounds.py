@@ -161,6 +161,12 @@ def test_an_optional_condition_can_have_a_cast_that_is_not_immutable(jobs):
     assert "job_pkey" in str(jobs.rows(f"EXPLAIN {sql}", ("2026-01-05",)))
 
 
+def test_a_parameter_chooses_whether_a_condition_holds(jobs):
+    sql = "SELECT count(*) FROM job WHERE (id = 7) = $1"
+    assert [jobs.rows(sql, (value,)) for value in (True, False, None)] == [[(1,)], [(49,)], [(0,)]]
+    assert "job_pkey" in str(jobs.rows(f"EXPLAIN {sql}", (True,)))
+
+
 def test_a_parameter_chooses_the_order(jobs):
     sql = "SELECT id FROM job ORDER BY CASE WHEN $1 THEN id END DESC, CASE WHEN NOT $1 THEN id END LIMIT 1"
     assert [jobs.rows(sql, (value,)) for value in (True, False)] == [[(50,)], [(1,)]]

@@ -69,7 +69,7 @@ def _fold(expression: Expression) -> Expression | None:
     match expression:
         case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and is_cast_to_text(function):
             return ColumnValue(replace(column, type=TEXT))
-        case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if _is_equality(function):
+        case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if is_truth_test(function):
             return test
         case Coalesce((Constant(value) as first, second), type_) if first.type is second.type is type_:
             return second if value is None else first
@@ -93,7 +93,8 @@ def is_cast_to_text(function: Function) -> bool:
     return function.name == _TO_TEXT and function.routine is None and function.result is TEXT
 
 
-def _is_equality(function: Function) -> bool:
+def is_truth_test(function: Function) -> bool:
+    """Whether it is the built-in `=` for Booleans."""
     return function.name == "=" and function.routine is None and function.parameters == (BOOLEAN, BOOLEAN)
 
 

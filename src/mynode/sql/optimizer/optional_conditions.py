@@ -1,6 +1,7 @@
 """Decides the tests of parameters by which one statement has optional conditions, or a choice of orders.
 
     WHERE ($1 IS NULL OR id = $1) AND CASE WHEN $2 <> '' THEN kind = $2 ELSE true END AND n = coalesce($3, n)
+      AND (author = 7) = $5
     ORDER BY CASE $4 WHEN 'name' THEN name END, id
 
 No index serves these. So the statement gets a plan for each combination of answers (`execution.variants`).
@@ -17,6 +18,7 @@ from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.volatility import is_immutable
+from mynode.sql.optimizer.fold_constants import is_truth_test
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan
 from mynode.sql.plan.expressions import (
     And,
@@ -47,7 +49,7 @@ from mynode.values.types import BOOLEAN
 
 Answers: TypeAlias = Mapping[Expression, bool | None]
 
-_WORDS: Final = re.compile(r"\b(?:or|case|coalesce)\b", re.IGNORECASE)
+_WORDS: Final = re.compile(r"\b(?:or|case|coalesce)\b|\) *= *\$", re.IGNORECASE)
 _CHOOSING: Final = (plan.Filter, plan.Join, plan.Sort)
 _SIMPLE: Final = (ParameterValue, Constant, And, Or, Not, IsNull, IsTruth, IsDistinct, InList, Coalesce)
 _MOST_TESTS: Final = 64
@@ -74,6 +76,8 @@ def _tests_in(expression: Expression) -> Iterator[Expression]:
             yield from filter(is_of_parameters, (condition for condition, _ in part.branches))
         elif isinstance(part, Or):
             yield from filter(is_of_parameters, (test for each in part.operands for test in conjuncts(each)))
+        elif isinstance(part, Call) and is_truth_test(part.function) and isinstance(part.arguments[0], Call):
+            yield from filter(is_of_parameters, part.arguments[1:])
 
 
 def is_of_parameters(expression: Expression) -> bool:

@@ -66,6 +66,8 @@ from mynode.values.types import INTEGERS
 T = TypeVar("T")
 _Bind: TypeAlias = Callable[[Instance, Sql, Sequence[Expression]], T]
 _Calls: TypeAlias = list[tuple[Routine, ast.FunctionCall]]
+_Rows: TypeAlias = tuple[plan.QueryNode, tuple[Expression, ...]]
+"""A query, and the values of the function's columns in its rows."""
 
 _MOST_BODIES: Final = 200
 """In one statement. Functions that call each other twice would otherwise make a plan of exponential size."""
@@ -134,7 +136,7 @@ class _Inliner:
         return value
 
     def in_from(self, node: plan.QueryNode) -> plan.QueryNode:
-        """The rule for sets. A row value has a projection above it, which takes it apart."""
+        """The rule for functions in FROM. A row value has a projection above it, which takes it apart."""
         match node:
             case plan.Project(plan.FunctionRows((function,), (arguments,), (row,)), values) if row.type.fields and list(
                 values
@@ -146,7 +148,8 @@ class _Inliner:
                 return node
         if function.routine is None:
             return node
-        found = self._tried(function, [folded(self.in_expression(each)) for each in arguments], self._rows)
+        bind = self._rows if function.routine.returns_set else self._one_row
+        found = self._tried(function, [folded(self.in_expression(each)) for each in arguments], bind)
         return node if found is None else plan.Project(*found, node.columns)
 
     def _tried(self, function: Function, arguments: Sequence[Expression], bind: _Bind[T]) -> T | None:
@@ -210,10 +213,10 @@ class _Inliner:
         _check_path(instance.routine, [value], arguments)
         return value
 
-    def _rows(
-        self, instance: Instance, sql: Sql, arguments: Sequence[Expression]
-    ) -> tuple[plan.QueryNode, tuple[Expression, ...]]:
-        """The query, and the values of the function's columns in its rows."""
+    def _one_row(self, instance: Instance, sql: Sql, arguments: Sequence[Expression]) -> _Rows:
+        return plan.ValueRows(((),), ()), (self._value(instance, sql, arguments),)
+
+    def _rows(self, instance: Instance, sql: Sql, arguments: Sequence[Expression]) -> _Rows:
         types, result = [each.type for each in instance.inputs], instance.result
         tree = with_rows_expanded(sql, types, {})
         if not isinstance(tree, ast.Query) or tree.as_of is not None:

@@ -362,7 +362,7 @@ def call_of(
     if key not in catalog.derived:  # Equal calls must have the same function, for GROUP BY.
         instance = Instance(routine, choice.types, choice.result or unreachable("checked with the arguments"))
         function = catalog.derived[key] = _function(instance, in_from=in_from)
-        if instance.may_be_inlined and in_from == routine.returns_set:
+        if instance.may_be_inlined and (in_from or not routine.returns_set):
             catalog.derived[Instance, function] = instance
     return Call(catalog.derived[key], tuple(values))
 
