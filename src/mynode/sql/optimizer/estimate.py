@@ -381,7 +381,7 @@ def _different_in_column(column: PlanColumn, waiting: list[plan.QueryNode]) -> f
                 return different_values(key, node.input)
             case plan.Filter() | plan.Sort() | plan.Limit() | plan.Distinct() | plan.Apply() | plan.Windowed():
                 waiting.append(node.input)
-            case plan.Shared() | plan.TiedLimit() | plan.FirstOfEach():
+            case plan.Shared() | plan.Barrier() | plan.TiedLimit() | plan.FirstOfEach():
                 waiting.append(node.input)
             case plan.Join() | plan.LookupJoin():
                 waiting += (node.left, node.right)

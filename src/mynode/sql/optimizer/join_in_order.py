@@ -203,8 +203,12 @@ def _keeps_order(node: plan.QueryNode) -> bool:
 def _tables(joins: plan.QueryNode) -> list[tuple[plan.QueryNode, plan.Scan]]:
     """The inputs with which the joins can begin, with their scans: tables with statistics, perhaps filtered."""
     parts, _ = collect_inner_joins(_split(joins)[0])
-    scans = ((each, each.input if isinstance(each, plan.Filter) else each) for each in parts)
+    scans = ((each, _unfiltered(each)) for each in parts)
     return [(each, scan) for each, scan in scans if isinstance(scan, plan.Scan) and has_statistics(scan)]
+
+
+def _unfiltered(node: plan.QueryNode) -> plan.QueryNode:
+    return _unfiltered(node.input) if isinstance(node, plan.Filter | plan.Barrier) else node
 
 
 def _kept_share(table: tuple[plan.QueryNode, plan.Scan]) -> float:

@@ -10,9 +10,10 @@
                                                                          Index Cond: (id = t.a)
 
 Two rows of `t` are enough for two rows of the left join, so they can look up their partners. With `LIMIT 2 OFFSET 1`
-the lower limit is 3. The rule applies to projections, sub-queries, the left side of a left join, both sides of a join
-without a condition, the branches of UNION ALL, and windows. For `(... UNION ALL ...) ORDER BY a LIMIT 2`, each branch
-is sorted, too. So is `t` for `t LEFT JOIN u ... GROUP BY t.id ORDER BY t.a LIMIT 2`, and for such a DISTINCT.
+the lower limit is 3. The rule applies to projections, sub-queries, barriers, the left side of a left join, both sides
+of a join without a condition, the branches of UNION ALL, and windows. For `(... UNION ALL ...) ORDER BY a LIMIT 2`,
+each branch is sorted, too.
+So is `t` for `t LEFT JOIN u ... GROUP BY t.id ORDER BY t.a LIMIT 2`, and for such a DISTINCT.
 A filter on the rank in a window without partitions is a limit, too.
 """
 
@@ -56,7 +57,7 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
         return node
     below = node.input
     match below:
-        case plan.Project() | plan.Apply():
+        case plan.Project() | plan.Apply() | plan.Barrier():
             return replace(below, input=push_down_limits(replace(node, input=below.input)))
         case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Sort() | plan.Windowed():
             return replace(node, input=_with_limits(below, first_rows(node.limit, node.offset)))
@@ -102,7 +103,7 @@ def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
 
 
 def _order_of(node: plan.QueryNode) -> tuple[plan.SortKey, ...]:
-    while isinstance(node, plan.Windowed):
+    while isinstance(node, plan.Windowed | plan.Barrier):
         node = node.input
     return node.keys if isinstance(node, plan.Sort) else ()
 

@@ -1,4 +1,4 @@
-"""Moves a sort below projections, left joins and sub-queries, where an index can replace it.
+"""Moves a sort below projections, left joins, sub-queries and barriers, where an index can replace it.
 
     SELECT * FROM t LEFT JOIN u ON u.t_id = t.id ORDER BY t.id DESC
 
@@ -39,6 +39,8 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
             below = [replace(key, value=values[key.value.column]) for key in keys if isinstance(key.value, ColumnValue)]
             if len(below) == len(keys) and all(isinstance(key.value, ColumnValue) for key in below):
                 return replace(node, input=_sorted(node.input, below))
+        case plan.Barrier() if all(isinstance(key.value, ColumnValue) for key in keys):
+            return replace(node, input=_sorted(node.input, keys))
         case plan.Apply() if node.column not in used:
             return replace(node, input=_sorted(node.input, keys))
         case plan.Join() | plan.LookupJoin() if is_plain_left_join(node) and used <= frozenset(node.left.columns):

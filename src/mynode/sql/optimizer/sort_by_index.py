@@ -53,6 +53,8 @@ def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
         return node
     if isinstance(node.input, plan.Join):
         return _below_join(node, node.input) or node
+    if isinstance(barrier := node.input.input if isinstance(node.input, plan.Filter) else node.input, plan.Barrier):
+        return _behind(node, barrier) or node
     ordered = _without_sort(node)
     return _by_first_key(node) if ordered is node else ordered
 
@@ -65,6 +67,22 @@ def _below_join(node: plan.Sort, join: plan.Join) -> plan.QueryNode | None:
     below = plan.Sort(join.left, node.keys, (Constant(round(needed), BIGINT), None))
     ordered = _below_join(below, join.left) if isinstance(join.left, plan.Join) else _without_sort(below)
     return None if ordered is None or ordered is below else replace(join, left=ordered)
+
+
+def _behind(node: plan.Sort, barrier: plan.Barrier) -> plan.QueryNode | None:
+    """An index can order the rows that a policy allows. A filter above the barrier makes that one of the `bets`."""
+    if node.first is None:
+        return None
+    share = estimated_rows(node.input) / max(1, rows := estimated_rows(barrier))
+    needed = min(rows, wanted_rows(*node.first) / share) if share else rows
+    ordered = sort_by_index(plan.Sort(barrier.input, node.keys, (Constant(round(needed), BIGINT), None)))
+    if isinstance(ordered, plan.Sort):
+        return None
+    if not isinstance(node.input, plan.Filter):
+        return replace(barrier, input=ordered)
+    filtered = replace(node.input, input=replace(barrier, input=ordered))
+    is_cheaper = cost_of(filtered) * min(1, UNEVEN * needed / max(1, rows)) <= cost_of(node)
+    return bet(filtered, rows_worth(filtered, cost_of(node))) if is_cheaper else None
 
 
 def _by_first_key(node: plan.Sort) -> plan.Sort:

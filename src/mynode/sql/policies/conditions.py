@@ -15,6 +15,7 @@ from mynode.sql.binding.privileges import current_role, denied, is_restricted
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import Pending, per_row, with_subqueries
 from mynode.sql.functions.function import Function
+from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, Or, PlanColumn, conjunction
 from mynode.sql.planning.stored_selects import binding, select_of
 from mynode.sql.syntax import ast
@@ -112,7 +113,7 @@ def _required(condition: Expression, message: str) -> Expression:
 
 def _filtered(node: plan.QueryNode, conditions: Sequence[Expression], pending: Sequence[Pending]) -> plan.QueryNode:
     condition = conjunction(tuple(conditions))
-    if condition is None:
+    if condition is None or (not pending and folded(condition) == Constant(True, BOOLEAN)):
         return node
     rows = plan.Filter(with_subqueries(node, pending), condition)
     return plan.Barrier(plan.Project(rows, tuple(map(ColumnValue, node.columns)), node.columns) if pending else rows)
