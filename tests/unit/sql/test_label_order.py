@@ -46,6 +46,11 @@ def test_the_rows_are_those_of_a_sort(database):
     assert appended > 30
 
 
+def test_a_condition_is_not_tried_on_a_label_without_rows(database):
+    database.execute("CREATE TYPE used AS ENUM ('low', 'mid', 'top')")
+    assert database.rows("SELECT id FROM t WHERE p::text::used = 'mid' ORDER BY p DESC, id LIMIT 1") == [(3,)]
+
+
 def test_a_new_label_is_found(database):
     query = "SELECT id FROM t ORDER BY p, id LIMIT 1"
     assert "Append" in str(database.rows(f"EXPLAIN {query}"))

@@ -267,3 +267,9 @@ def test_a_shape_has_the_tokens_of_its_text() -> None:
             assert tokens("".join(shape.pieces)) == expected, text
             compared += 1
     assert compared > 500
+
+
+def test_a_cast_binds_more_tightly_than_a_sign(database) -> None:
+    database.execute("CREATE DOMAIN positive AS int CHECK (VALUE > 0)")
+    numbers = (1, 2, 3, -4, -5, -6)
+    assert [database.rows(f"SELECT {n}::positive + 0") for n in numbers] == [[(n,)] for n in numbers]

@@ -10,6 +10,7 @@ other. Row counts come from `estimate`. For example, to join 10,000 rows with 10
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
@@ -17,8 +18,10 @@ from mynode.relation.paths import AccessPath
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, has_statistics, keys_in
 from mynode.sql.optimizer.rewriting import change_top
+from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import Constant, Expression
+from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
 from mynode.sql.plan.parts import inputs, nodes, outer_columns
 
 READ: Final = 0.2
@@ -130,6 +133,17 @@ def wanted_rows(*counts: Expression | None) -> float:
     """The sum of a LIMIT and its OFFSET."""
     values = (count.value if isinstance(count, Constant) else PAGE_ROWS for count in counts if count is not None)
     return sum(max(0, value) if isinstance(value, int) else PAGE_ROWS for value in values)
+
+
+def page_rows(counts: Sequence[Expression | None], scan: plan.Scan) -> float:
+    """Like `wanted_rows`. If they are parameters, the plan of this scan gets variants for their values."""
+    given = tuple(each for each in counts if each is not None)
+    are_open = not all(isinstance(each, Constant) for each in given) and are_known_at_start(given)
+    if are_open and scan.knowledge is not None:
+        scan.knowledge.asked[test := PageTest(given)] = None
+        if test in scan.knowledge.assumed:
+            return scan.knowledge.assumed[test] * MOST_PAGE_ROWS
+    return wanted_rows(*given)
 
 
 def row_cost(path: AccessPath | None) -> float:

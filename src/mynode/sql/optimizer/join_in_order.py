@@ -28,12 +28,12 @@ from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet, is_hedged, rows_worth
 from mynode.sql.optimizer.choose_joins import lookup_join
 from mynode.sql.optimizer.comparisons import equated
-from mynode.sql.optimizer.costs import UNEVEN, cost_of, wanted_rows
+from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.order_joins import collect_inner_joins
 from mynode.sql.optimizer.push_down_limits import first_rows
 from mynode.sql.optimizer.rewriting import change_inputs
-from mynode.sql.optimizer.selectivity import are_known_at_start, known
+from mynode.sql.optimizer.selectivity import known
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.plan.expressions import (
@@ -48,7 +48,6 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     substitute,
 )
-from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
 from mynode.sql.plan.parts import expressions, inputs, is_volatile_plan, nodes
 from mynode.values.types import BIGINT
 
@@ -97,12 +96,20 @@ def _by_first_key(sort: plan.Sort, wanted: float, node: plan.Limit, limit: Expre
     """Sorts only the first rows in the order of the first key, and their ties: `ORDER BY author.id, post.id`."""
     joins, key = sort.input, sort.keys[0]
     column = known(key.value, (joins,)) if len(sort.keys) > 1 and is_hedged(joins) else None
-    if column is None or column.statistics.is_skewed:
+    if column is None or column.statistics.is_skewed or _filters_partners(joins, key.value):
         return None
     share = max(column.statistics.average_share, column.statistics.values.null_share, _most_partners(joins, key.value))
     if (ordered := _in_order(joins, (key,), sort, wanted + share * estimated_rows(joins))) is None:
         return None
     return replace(sort, input=plan.TiedLimit(ordered, first_rows(limit, node.offset), None, (key.value,)))
+
+
+def _filters_partners(joins: plan.QueryNode, key: Expression) -> bool:
+    """Whether conditions on other tables reject rows of the key's table. Then all that pass may come late."""
+    inner, above = _split(joins)
+    others = (each for each in collect_inner_joins(inner)[0] if columns_in(key).isdisjoint(each.columns))
+    are_left = all(isinstance(each, plan.Join | plan.LookupJoin) and each.kind is plan.JoinKind.LEFT for each in above)
+    return not are_left or not all(isinstance(each, plan.Scan) and each.path is None for each in others)
 
 
 def _most_partners(joins: plan.QueryNode, key: Expression) -> float:
@@ -121,13 +128,7 @@ def _runs_for_each_row(node: plan.QueryNode) -> bool:
 
 
 def _wanted(counts: tuple[Expression, ...], joins: plan.QueryNode) -> float:
-    """The sum of a LIMIT and its OFFSET. If they are parameters, the plan gets variants for their values."""
-    are_open = not all(isinstance(each, Constant) for each in counts) and are_known_at_start(counts)
-    if are_open and (tables := _tables(joins)) and (knowledge := tables[0][1].knowledge) is not None:
-        knowledge.asked[test := PageTest(counts)] = None
-        if test in knowledge.assumed:
-            return knowledge.assumed[test] * MOST_PAGE_ROWS
-    return wanted_rows(*counts)
+    return page_rows(counts, tables[0][1]) if (tables := _tables(joins)) else wanted_rows(*counts)
 
 
 def _keys_below(sort: plan.Sort, columns: Sequence[PlanColumn], values: Sequence[Expression]) -> Sequence[plan.SortKey]:

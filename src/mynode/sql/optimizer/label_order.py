@@ -18,10 +18,11 @@ from functools import partial, reduce
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.barriers import guards_among
 from mynode.sql.optimizer.bets import bet, rows_worth
-from mynode.sql.optimizer.costs import UNEVEN, cost_of, wanted_rows
+from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.usable_paths import usable_paths
@@ -37,10 +38,12 @@ from mynode.sql.plan.expressions import (
     is_steady,
     is_volatile,
     substitute,
+    walk,
 )
 from mynode.sql.plan.parts import inputs
 
 _MOST_LABELS: Final = 16
+_COMPARING: Final = (*COMPARISONS, "= ANY", "<> ALL")
 
 
 def by_labels(node: plan.Sort, without_sort: Callable[[plan.Sort], plan.QueryNode]) -> plan.QueryNode | None:
@@ -59,7 +62,7 @@ def by_labels(node: plan.Sort, without_sort: Callable[[plan.Sort], plan.QueryNod
     branches: list[plan.QueryNode] = []
     guards: list[tuple[Expression, ...]] = []
     for value, test in _tests(key):
-        rest = [folded(substitute(each, {key.value: value}.get)) for each in conditions]
+        rest = [_for_value(each, key.value, value) for each in conditions]
         if any(isinstance(each, Constant) and not each.value for each in rest):
             continue
         guards.append(tuple(each for each in guards_among(rest) if not isinstance(each, Constant)))
@@ -69,7 +72,7 @@ def by_labels(node: plan.Sort, without_sort: Callable[[plan.Sort], plan.QueryNod
         if not isinstance(scan, plan.Scan) or test not in scan.settled:
             return None
         branches.append(rows)
-    if not (staked := _staked(branches, node, wanted_rows(*node.first))):
+    if not (staked := _staked(branches, node, page_rows(node.first, table))):
         return None
     guarded = (plan.Barrier(rows, guards=own) if own else rows for rows, own in zip(staked, guards, strict=True))
     return reduce(partial(plan.SetOperation, plan.SetOperator.UNION, columns=node.columns), guarded)
@@ -95,3 +98,10 @@ def _tests(key: plan.SortKey) -> Iterator[tuple[Constant, Expression]]:
     for label in labels:
         value = Constant(label, type_)
         yield value, IsNull(key.value) if label is None else Call(equal, (key.value, value))
+
+
+def _for_value(condition: Expression, key: Expression, value: Constant) -> Expression:
+    """The condition for the rows with this value. There may be none, so only comparisons get the value itself."""
+    on_key = (part for part in walk(condition) if isinstance(part, Call) and key in walk(part))
+    only_compares = all(each.function.name in _COMPARING and each.function.routine is None for each in on_key)
+    return folded(substitute(condition, {key: value}.get)) if only_compares else condition

@@ -33,7 +33,7 @@ from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
 from mynode.sql.binding.late import inverted
 from mynode.sql.optimizer.bets import bet, rows_worth
-from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, cost_of_start, wanted_rows
+from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, cost_of_start, page_rows, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
 from mynode.sql.optimizer.late import key_grids, label_order
 from mynode.sql.optimizer.push_down_limits import first_rows
@@ -158,7 +158,7 @@ def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
         return ways[0] if ways else None
     if has_statistics(scan):
         rows = estimated_rows(node.input)
-        part = 1 if node.first is None else min(1, UNEVEN * wanted_rows(*node.first) / max(rows, 1))
+        part = 1 if node.first is None else min(1, UNEVEN * page_rows(node.first, scan) / max(rows, 1))
         best = min(ways, key=partial(_cost_of_part, part))
         is_better = _cost_of_part(part, best) <= cost_of(node)
     else:

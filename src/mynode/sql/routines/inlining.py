@@ -214,7 +214,11 @@ class _Inliner:
         return value
 
     def _one_row(self, instance: Instance, sql: Sql, arguments: Sequence[Expression]) -> _Rows:
-        return plan.ValueRows(((),), ()), (self._value(instance, sql, arguments),)
+        """An unused value is not computed. So a call stays if it runs only once, or may check access by an error."""
+        value = self._value(instance, sql, arguments)
+        if is_steady(value) or any(isinstance(part, Call) and part.function.takes_context for part in walk(value)):
+            raise _NotInlinedError
+        return plan.ValueRows(((),), ()), (value,)
 
     def _rows(self, instance: Instance, sql: Sql, arguments: Sequence[Expression]) -> _Rows:
         types, result = [each.type for each in instance.inputs], instance.result

@@ -44,10 +44,11 @@ _CONTINUED: Final = re.compile(r"'[^\S\r\n]*+[\r\n]\s*+'")
 """Joins two strings, but not if a comment stands between them."""
 _PIECE: Final = re.compile(
     r"""(["'0-9-](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|"""
-    r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9])"""
+    r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9](?![0-9.e+-]{0,70}+\s*+::))"""
     r"""[0-9]{0,30}+(?:\.[0-9]{1,30}+)?(?:e[-+][0-9]{1,3}+)?(?![\w.])))"""
 )
-"""A quoted name, a string, or a number. With a set of first characters, `re` searches faster."""
+"""A quoted name, a string, or a number, with its sign unless a cast binds more tightly. With a set of first
+characters, `re` searches faster."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
 _LIST: Final = re.compile(r"[\s)\"]in ?\(\Z", re.IGNORECASE)
 _POSITION: Final = re.compile(r"\bposition\s*\(", re.IGNORECASE)
