@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from itertools import islice
+from itertools import chain, islice
 from typing import Final, NamedTuple, TypeAlias, TypeVar
 
 from mynode.base.sql_errors import SqlError
@@ -136,20 +136,12 @@ class _Inliner:
         return value
 
     def in_from(self, node: plan.QueryNode) -> plan.QueryNode:
-        """The rule for functions in FROM. A row value has a projection above it, which takes it apart."""
-        match node:
-            case plan.Project(plan.FunctionRows((function,), (arguments,), (row,)), values) if row.type.fields and list(
-                values
-            ) == entries_of(ColumnValue(row)):
-                pass
-            case plan.FunctionRows((function,), (arguments,), (column,)) if not column.type.fields:
-                pass
-            case _:
-                return node
-        if function.routine is None:
+        """The rule for functions in FROM."""
+        rows = _only_function(node)
+        if rows is None or (function := rows.functions[0]).routine is None:
             return node
         bind = self._rows if function.routine.returns_set else self._one_row
-        found = self._tried(function, [folded(self.in_expression(each)) for each in arguments], bind)
+        found = self._tried(function, [folded(self.in_expression(each)) for each in rows.arguments[0]], bind)
         return node if found is None else plan.Project(*found, node.columns)
 
     def _tried(self, function: Function, arguments: Sequence[Expression], bind: _Bind[T]) -> T | None:
@@ -240,13 +232,21 @@ class _Inliner:
         if any(type_.fields and value.type is not type_.type for type_, value in zip(wanted, values, strict=True)):
             raise _NotInlinedError
         converted = tuple(type_.assigned(value, self._ids) for type_, value in zip(wanted, values, strict=True))
-        if instance.routine.settings and any(isinstance(each, _WITH_FUNCTIONS) for each in nodes(query)):
-            raise _NotInlinedError
-        _check_path(instance.routine, [*converted, *(e for each in nodes(query) for e in expressions(each))], arguments)
+        parts = list(nodes(query))
+        if instance.routine.settings and any(isinstance(each, plan.CatalogRows | plan.FunctionRows) for each in parts):
+            raise _NotInlinedError  # They may look up names, too.
+        _check_path(instance.routine, chain(converted, *map(expressions, parts)), arguments)
         return query, converted
 
 
-_WITH_FUNCTIONS: Final = (plan.CatalogRows, plan.FunctionRows)
+def _only_function(node: plan.QueryNode) -> plan.FunctionRows | None:
+    """The single function whose columns the node has. A row value has a projection above it, which takes it apart."""
+    rows = node.input if isinstance(node, plan.Project) else node
+    if not isinstance(rows, plan.FunctionRows) or len(rows.columns) != 1:
+        return None
+    entries = entries_of(ColumnValue(rows.columns[0]))
+    is_whole = bool(entries) and list(node.values) == entries if isinstance(node, plan.Project) else not entries
+    return rows if is_whole else None
 
 
 # --- arguments --------------------------------------------------------------------------------------------------------
@@ -287,9 +287,8 @@ def _check_outer_values(query: plan.QueryNode, arguments: Sequence[Expression]) 
         for value in expressions(node) if isinstance(node, plan.Filter | plan.Join | plan.Sort) else ():
             for part in (part for part in conjuncts(value) if uses(part, outer)):
                 test = comparison(part)
-                if test is None or not columns_in(test.operand) or uses(test.operand, outer):
-                    raise _NotInlinedError
-                if any(map(_cost, test.values)):
+                is_on_column = test is not None and columns_in(test.operand) and not uses(test.operand, outer)
+                if test is None or not is_on_column or any(map(_cost, test.values)):
                     raise _NotInlinedError
 
 
