@@ -282,9 +282,8 @@ class ChangePlanner:
             return plan.OnConflict(names, None, clause)
         present, excluded = self._ids.of_table(table, name), self._ids.of_table(table, "excluded")
         (own, computed), (proposed, more) = target.source(present), target.source(excluded)
-        scope = side_by_side(
-            Scope((Source(name, own.columns),)), Scope((Source("excluded", proposed.columns),)), clause.update.position
-        )
+        old, new = Source(name, own.columns, qualified=own.qualified), Source("excluded", proposed.columns)
+        scope = side_by_side(Scope((old,)), Scope((new,)), clause.update.position)
         binder = self._queries.binder(scope, "ON CONFLICT DO UPDATE")
         new_values = self._assignments(table, clause.update.assignments, binder, list(map(ColumnValue, present)))
         values = tuple(new_values.get(ordinal, ColumnValue(column)) for ordinal, column in enumerate(present))
