@@ -174,6 +174,15 @@ def test_nested_functions_do_not_blow_up_a_plan(database: SqlDatabase, result: s
     assert database.rows(f"SELECT ({body.format('f24(v)')}) FROM t WHERE id = 3") == [(expected,)]
 
 
+def test_a_list_is_not_searched_again_for_each_row_of_a_join(database: SqlDatabase) -> None:
+    database.execute("CREATE TABLE tagged (item INTEGER, tag INTEGER, PRIMARY KEY (item, tag))")
+    database.execute("INSERT INTO tagged SELECT n / 2, n % 50 FROM generate_series(0, 3999) AS n")
+    database.execute("ANALYZE")
+    query = f"SELECT count(*) FROM tagged JOIN t ON id = tag WHERE id < 50 AND item IN {tuple(range(200))}"
+    assert database.rows(query) == [(392,)]
+    assert "(item, tag) IN" not in str(database.rows(f"EXPLAIN {query}"))
+
+
 def test_dynamic_statements_with_other_literals_share_a_plan(database: SqlDatabase) -> None:
     body = """
         DECLARE r record; total bigint = 0;

@@ -224,7 +224,7 @@ def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, on
             if table.spilled is not None:
                 for batch, partners in _spilled_partners(table.spilled, left, context):
                     yield from match(zip(batch, partners, strict=True), table, context)
-            elif table.by_key or kind is not JoinKind.INNER:
+            elif table.by_key or kind not in (JoinKind.INNER, JoinKind.SEMI):
                 for batch in left.rows(context):
                     pause_if_due()
                     found = map(table.by_key.get, left.hashed(batch, context))

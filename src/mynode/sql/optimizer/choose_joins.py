@@ -26,7 +26,7 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer import narrowing
 from mynode.sql.optimizer.comparisons import comparisons
-from mynode.sql.optimizer.costs import RUN, cost_of
+from mynode.sql.optimizer.costs import RUN, cost_of, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.unite_indexes import unite_indexes
@@ -47,6 +47,8 @@ from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
 
 FEW_LOOKUPS: Final = 200
 """If the left side has at most this many rows, look-ups are used whatever their estimated cost."""
+_FEW_SEEKS: Final = 1_000
+"""Likewise for all keys that they search for, if each has a list."""
 _FEWEST_ASSUMED: Final = 10
 """An estimate of fewer rows is too often wrong to repeat a costly plan for each."""
 _MUCH_CHEAPER: Final = 4
@@ -69,7 +71,7 @@ def _chosen(node: plan.Join, *, is_ordered: bool = False) -> plan.QueryNode:
         orders.append(replace(node, left=node.right, right=node.left))
         orders = [each for each in orders if not (is_ordered and _is_inner_join(each.right))]
     lookups = [lookup for join in orders if (lookup := lookup_join(join, node.condition)) is not None]
-    hashed = _smaller_right(_hashed(node, node.condition))
+    hashed = _smaller_right(hashed_join(node, node.condition))
     if not lookups:
         return hashed
     best = min(lookups, key=cost_of)
@@ -85,8 +87,10 @@ def _is_inner_join(node: plan.QueryNode) -> bool:
 
 def _are_few(lookups: plan.LookupJoin) -> bool:
     """Whether there are few look-ups, and they are not known to read most of their table anyway."""
-    analyzed = (each for each in nodes(lookups.right) if isinstance(each, plan.Scan) and has_statistics(each))
-    return estimated_rows(lookups.left) <= min([FEW_LOOKUPS, *(scan.table_rows / 4 for scan in analyzed)])
+    scans = [each for each in nodes(lookups.right) if isinstance(each, plan.Scan)]
+    most = min([FEW_LOOKUPS, *(scan.table_rows / 4 for scan in scans if has_statistics(scan))])
+    rows = estimated_rows(lookups.left)
+    return rows <= most and (rows - 1) * max(map(seeks, scans), default=1) <= _FEW_SEEKS
 
 
 def _smaller_right(node: plan.Join) -> plan.Join:
@@ -119,7 +123,7 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
     if isinstance(right, plan.CatalogRows):
         return _catalog_lookup(node, right, conditions)
     outer = [as_outer(part, left_columns) for part in conditions]
-    read = partial(_table_lookup, left=left_columns, has_keys=bool(_hashed(node, condition).keys))
+    read = partial(_table_lookup, left=left_columns, has_keys=bool(hashed_join(node, condition).keys))
     found = None
     if isinstance(right, plan.Scan):
         found = read(right, outer)
@@ -197,7 +201,8 @@ def _is_by_key(scan: plan.Scan, left: Set[PlanColumn]) -> bool:
     return bool(outer_columns(scan) & left)
 
 
-def _hashed(node: plan.Join, condition: Expression) -> plan.Join:
+def hashed_join(node: plan.Join, condition: Expression) -> plan.Join:
+    """The join with the equalities of the condition as its keys."""
     left, right = frozenset(node.left.columns), frozenset(node.right.columns)
     keys: list[tuple[Expression, Expression]] = []
     rest: list[Expression] = []

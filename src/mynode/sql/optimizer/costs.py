@@ -41,6 +41,8 @@ SORTED: Final = 0.5
 UNEVEN: Final = 2
 """The rows that pass a filter are seldom spread evenly, so the first ones take this much longer to find."""
 
+_SEEK: Final = 3.0
+"""Searching for each further key of a list, also if there is no such row."""
 _SIFTED: Final = 0.5
 """Testing one key of a grid."""
 _JUMP: Final = 60.0
@@ -65,9 +67,9 @@ def cost_of(node: plan.QueryNode) -> float:
         case plan.Scan(path=None) if not has_statistics(node):
             return RUN + node.table_rows * _READ_BLINDLY
         case plan.Scan(access=plan.KeyGrid() as grid):
-            return RUN + _cost_of_sifting(node, grid) + estimated_rows(node) * row_cost(node.path)
+            return _cost_of_seeks(node) + _cost_of_sifting(node, grid) + estimated_rows(node) * row_cost(node.path)
         case plan.Scan():
-            return RUN + estimated_rows(node) * row_cost(node.path)
+            return _cost_of_seeks(node) + estimated_rows(node) * row_cost(node.path)
         case plan.CatalogRows():
             return RUN + estimated_rows(node) * READ
         case plan.LookupJoin():
@@ -90,6 +92,20 @@ def cost_of(node: plan.QueryNode) -> float:
         case plan.Aggregation() | plan.Distinct():
             return cost_of(node.input) + estimated_rows(node.input) * HASHED
     return sum(map(cost_of, inputs(node))) + estimated_rows(node) * PAIRED
+
+
+def seeks(scan: plan.Scan) -> int:
+    """How many keys or ranges it searches for."""
+    match scan.access:
+        case plan.KeyPoints(parts) | plan.KeyRanges(parts):
+            return len(parts)
+        case plan.KeyGrid() as grid:
+            return grid.ranges
+    return 1
+
+
+def _cost_of_seeks(scan: plan.Scan) -> float:
+    return RUN + (seeks(scan) - 1) * _SEEK
 
 
 def _cost_of_sifting(scan: plan.Scan, grid: plan.KeyGrid) -> float:

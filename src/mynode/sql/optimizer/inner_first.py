@@ -6,7 +6,7 @@
     after:   (a JOIN c) LEFT JOIN b        can begin with the row of c, and look up the rest
 
 The rows are the same: whether a row of `a` has a partner in `c` does not depend on `b`. An outer join keeps each row of
-its left side at least once in both plans.
+its left side at least once in both plans. The same holds for the join of an IN or EXISTS.
 
 In the same way, a join comes before a function that runs for each row of a table: `FROM a, unnest(a.list) JOIN c ...`.
 Django uses this form to list the columns of a table's indexes, with the function in a sub-query.
@@ -15,18 +15,22 @@ Django uses this form to list the columns of a table's indexes, with the functio
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TypeGuard
+from typing import Final, TypeGuard
 
 from mynode.sql import plan
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_in, substitute
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_in, is_volatile, substitute
+
+_MOVING: Final = (plan.JoinKind.INNER, *plan.ONE_SIDED)
 
 
 def inner_first(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Join) or node.kind is not plan.JoinKind.INNER or node.condition is None:
+    if not isinstance(node, plan.Join) or node.kind not in _MOVING or node.condition is None:
         return node
     used = columns_in(node.condition)
-    if _is_independent(node.left, used):
+    if _is_independent(node.left, used) and (node.kind is plan.JoinKind.INNER or not is_volatile(node.condition)):
         return replace(node.left, left=inner_first(replace(node, left=node.left.left)))
+    if node.kind is not plan.JoinKind.INNER:
+        return node
     if _is_independent(node.right, used):
         return replace(node.right, left=inner_first(replace(node, right=node.right.left)))
     if isinstance(node.left, plan.Project) and _calls_for_each(node.left.input):

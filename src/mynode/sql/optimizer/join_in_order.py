@@ -26,7 +26,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet, is_hedged, rows_worth
-from mynode.sql.optimizer.choose_joins import lookup_join
+from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS, hashed_join, lookup_join
 from mynode.sql.optimizer.comparisons import equated
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
@@ -229,8 +229,16 @@ def _beginning_with(joins: plan.QueryNode, first: plan.QueryNode, start: plan.Qu
 def _above(joined: plan.QueryNode, node: plan.QueryNode) -> plan.QueryNode | None:
     """The node with another first input."""
     if isinstance(node, plan.Join):
-        return _joined(replace(node, left=joined))
+        return _joined(replace(node, left=joined)) or _by_small_set(replace(node, left=joined))
     return change_inputs(node, lambda below: joined if below is inputs(node)[0] else below)
+
+
+def _by_small_set(node: plan.Join) -> plan.Join | None:
+    """A hash table of few rows keeps the order, too. Later rules leave a join alone that has only keys."""
+    if node.kind not in plan.ONE_SIDED or node.condition is None or estimated_rows(node.right) > FEW_LOOKUPS:
+        return None
+    hashed = hashed_join(node, node.condition)
+    return hashed if hashed.condition is None else None
 
 
 def _looked_up(
