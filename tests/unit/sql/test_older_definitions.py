@@ -58,6 +58,7 @@ def test_an_older_view_that_needs_the_search_path_leaves_the_system_tables_reada
     [
         "CREATE TABLE u (a INT PRIMARY KEY DEFERRABLE)",
         "CREATE UNIQUE INDEX ON t (a) NULLS NOT DISTINCT",
+        r"CREATE INDEX ON t (b) WHERE a ~ '[a\-c]'",
         "ALTER TABLE t ADD UNIQUE NULLS NOT DISTINCT (a)",
         "ALTER TABLE t ADD CHECK (a <> '') NOT VALID",
         "CREATE VIEW w WITH (security_barrier) AS SELECT 1",
@@ -71,3 +72,25 @@ def test_what_an_older_node_cannot_read_waits_for_the_upgrade(database, statemen
         database.execute(statement)
     database.engine.numbers.source.is_available = lambda: True
     database.execute(statement)
+
+
+def test_an_older_index_keeps_its_reading_of_an_escaped_hyphen(database):
+    key = "regexp_replace(a, '[a{}c]', '', 'g')".format
+    database.execute("INSERT INTO t VALUES ('b-1'), ('b-2')")
+    database.execute(f"CREATE UNIQUE INDEX older ON t ({key('-')})")  # It has the entries that the release made.
+    table = Catalog.load(database.view).tables["t"]
+    (index,) = table.indexes
+    columns = tuple(replace(each, expression=key("\\-")) for each in index.columns)
+    store(database, replace(table, indexes=(replace(index, columns=columns),)))
+    escaped = key("\\-")
+
+    database.execute(f"INSERT INTO t VALUES ('b-1') ON CONFLICT ({escaped}) DO NOTHING")
+    database.execute("DELETE FROM t WHERE a = 'b-2'")
+    database.execute("INSERT INTO t VALUES ('c-2')")
+    assert database.rows(f"SELECT a FROM t WHERE {key('-')} = '-2'") == [("c-2",)]
+    query = f"SELECT a FROM t WHERE {escaped} = 'b1'"
+    assert database.rows(query) == [("b-1",)]
+
+    database.execute(f"CREATE INDEX newer ON t ({escaped})")
+    assert "newer" in str(database.rows(f"EXPLAIN {query}"))
+    assert database.rows(query) == [("b-1",)]

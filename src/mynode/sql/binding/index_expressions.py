@@ -8,7 +8,7 @@ from itertools import count
 
 from mynode.base.frozen import Frozen
 from mynode.relation.schema import Index, KeyColumn, Table
-from mynode.sql.binding import definition_text
+from mynode.sql.binding import definition_text, older_patterns
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.late import routines
@@ -41,9 +41,12 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
             else bind_index_expression(parse_stored_expression(column.expression), table, columns)
             for column in index.columns
         )
-        if index.condition is None:
-            return BoundIndex(keys, None)
-        return BoundIndex(keys, bind_index_condition(parse_stored_expression(index.condition), table, columns))
+        text = index.condition
+        condition = None if text is None else bind_index_condition(parse_stored_expression(text), table, columns)
+    if index.has_escaped_hyphen and not index.escapes_hyphens:
+        keys = tuple(map(older_patterns.with_ranges, keys))
+        condition = condition and older_patterns.with_ranges(condition)
+    return BoundIndex(keys, condition)
 
 
 def shown_expression(table: Table, text: str, *, pretty: bool = False) -> str:

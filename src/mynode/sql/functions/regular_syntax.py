@@ -23,11 +23,17 @@ _ASCII: Final = {
     "d": "0-9",
     "s": r"\t\n\x0B\f\r ",
     "w": "0-9A-Za-z_",
+    "D": "[:^digit:]",
+    "S": "[:^space:]",
+    "W": "[:^word:]",
 }
 _UNICODE: Final = {
     "d": r"\p{Nd}",
     "s": r"\t\n\x0B\f\r\x{85}\p{Z}",
     "w": r"\p{L}\p{M}\p{N}_",
+    "D": r"\P{Nd}",
+    "S": r"\x00-\x08\x0E-\x1F\x7F-\x84\x86-\x9F\p{L}\p{M}\p{N}\p{P}\p{S}\p{Cf}\p{Co}",
+    "W": r"\p{C}\p{S}\p{Z}\p{Pd}\p{Ps}\p{Pe}\p{Pi}\p{Pf}\p{Po}",
 }
 _NAMED: Final = {
     "alnum": r"\p{L}\p{N}",
@@ -163,8 +169,8 @@ class _Translator:
     """Translates one pattern, from its first to its last character."""
 
     __slots__ = (
-        "_backtracks", "_cursor", "_flags", "_for_re2", "_greediness",
-        "_groups", "_looks_ahead", "_open", "_output", "_pattern", "_sets",
+        "_backtracks", "_closed", "_cursor", "_flags", "_for_re2", "_greediness",
+        "_groups", "_looks_ahead", "_open", "_output", "_pattern", "_sets", "_starts",
     )  # fmt: skip
 
     def __init__(self, pattern: str, flags: Flags, *, for_ascii: bool, for_re2: bool) -> None:
@@ -175,6 +181,9 @@ class _Translator:
         self._output: list[str] = []
         self._for_re2 = for_re2
         self._greediness: list[bool] = []
+        """For each quantifier and `|`. The first decides for the whole pattern, so outer ones come first."""
+        self._starts, self._closed = [0], 0
+        """Where the entries of the open groups begin in that list, and those of the last closed one."""
         self._backtracks = self._looks_ahead = False
         self._groups = 0
         self._open: list[int | None] = []
@@ -218,7 +227,7 @@ class _Translator:
             case "[":
                 return self._brackets()
             case "(":
-                return self._parenthesis()
+                return self._group()
             case "{" if not self._pattern[self._cursor : self._cursor + 1].isdigit():
                 return r"\{"
             case "{":
@@ -230,9 +239,10 @@ class _Translator:
             case "*" | "+" | "?":
                 return self._quantified(character)
             case "|":
-                self._greediness.append(True)
-            case ")":
-                del self._open[-1:]
+                self._greediness.insert(self._starts[-1], True)
+            case ")" if self._open:
+                self._open.pop()
+                self._closed = self._starts.pop()
             case "$":
                 self._looks_ahead = True
                 return "$" if self._for_re2 or self._flags.whole_lines else r"\Z"
@@ -248,10 +258,18 @@ class _Translator:
         if self._at("?"):
             self._cursor += 1
             quantifier += "?"
-        self._greediness.append(len(quantifier) == 1 or not quantifier.endswith("?"))
+        if quantifier[0] != "{" or "," in quantifier:
+            at = self._closed if self._output[-1:] == [")"] else len(self._greediness)
+            self._greediness.insert(at, len(quantifier) == 1 or not quantifier.endswith("?"))
         if self._pattern[self._cursor : self._cursor + 1] in tuple(_QUANTIFIERS) or self._output[-1:] in _UNREPEATABLE:
             raise invalid("quantifier operand invalid")
         return quantifier
+
+    def _group(self) -> str:
+        text = self._parenthesis()
+        if text:
+            self._starts.append(len(self._greediness))
+        return text
 
     def _parenthesis(self) -> str:
         if not self._at("?"):
@@ -287,11 +305,8 @@ class _Translator:
             if int(letter) > self._groups or int(letter) in self._open or None in self._open:
                 raise invalid("invalid backreference number")
             return self._beyond_re2(f"\\g<{letter}>", ".")
-        if letter in "dsw":
-            return f"[{self._sets[letter]}]"
-        if letter in "DSW":
-            more = "\\n" if self._flags.within_line else ""
-            return f"[^{self._sets[letter.lower()]}{more}]"
+        if letter in "dswDSW":
+            return f"[{'^' * letter.isupper()}{self._sets[letter.lower()]}]"
         return self._character(letter)
 
     def _word_edge(self, letter: str) -> str:
@@ -339,6 +354,8 @@ class _Translator:
             pause_if_due()
             character = self._take()
             if character == "]" and self._cursor - 1 > first:
+                if parts[-1] == "-":
+                    parts[-1] = r"\-"
                 if is_negated and self._flags.within_line:
                     parts.append("\\n")
                 return f"[{'^' if is_negated else ''}{''.join(parts)}]"
@@ -359,8 +376,6 @@ class _Translator:
         if self._cursor == len(self._pattern):
             raise invalid("invalid escape \\ sequence")
         letter = self._take()
-        if letter in "dsw":
+        if letter in "dswDSW":
             return self._sets[letter]
-        if letter in "DSW":
-            raise invalid("invalid escape \\ sequence")
-        return self._character(letter)
+        return r"\-" if letter == "-" else self._character(letter)

@@ -24,9 +24,9 @@ from mynode.sql.binding.names import TableNames, domain_named, resolve_column_ty
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check
 from mynode.sql.plan.expressions import columns_in
+from mynode.sql.schema import generated
 from mynode.sql.schema.constraint_names import default_name, default_names
 from mynode.sql.schema.defining import for_storing, with_stored_default
-from mynode.sql.schema.generated import with_generated
 from mynode.sql.schema.renaming import without_table
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, INTEGER, INTEGERS, SMALLINT, is_stored
@@ -60,7 +60,8 @@ def define_table(statement: ast.CreateTable, schema: str, ids: ColumnIds) -> Tab
     )
     table = new_table(name, columns, primary_key, schema)
     for definition in statement.columns:
-        table = with_generated(table, definition, ids)
+        if definition.generated is not None:
+            table = generated.with_generated(table, definition, ids)
     return replace(table, checks=_checks(statement, table, ids))
 
 
