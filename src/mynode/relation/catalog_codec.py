@@ -32,7 +32,7 @@ have triggers (`routines`). Schemas and databases can have default_grants (creat
 
 Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary (default: false), and views options.
 Indexes can also have method (default: btree), inverted (default: false) and searched_with (`extensions`).
-Indexes can have operators, may_defer, routine_copies and escapes_hyphens.
+Indexes can have operators, may_defer, routine_copies and reads_escapes.
 Tables can have partitioning (strategy, keys, revision) and partition (parent, kinds, values).
 Tables can have materialized (the fields of a view), unpopulated, row_security, forces_row_security and policies (id,
 name, command, permissive, roles, the fields of two views or nil, comment). Views can have defaults (one per column).
@@ -582,7 +582,7 @@ def _encode_index(index: Index) -> _Fields:
             "operators": index.operators,
             "may_defer": index.may_defer,
             "routine_copies": index.routine_copies,
-            "escapes_hyphens": index.escapes_hyphens,
+            "reads_escapes": index.reads_escapes,
             "searched_with": encode_additions(index.searched_with),
         },
         required=("id",),
@@ -610,7 +610,7 @@ def _decode_index(fields: _Fields) -> Index:
         operators=fields.get("operators", ()),
         may_defer=fields.get("may_defer", False),
         routine_copies=fields.get("routine_copies", b""),
-        escapes_hyphens=fields.get("escapes_hyphens", False),
+        reads_escapes=fields.get("reads_escapes", False),
         searched_with=decode_additions(fields.get("searched_with")),
     )
 

@@ -184,7 +184,7 @@ class Index(Frozen):
             Such an index counts as inverted, because it can only be searched.
         may_defer: the exclusion constraint is DEFERRABLE.
         routine_copies: like `searched_with`, for user-defined functions (`mynode.sql.routines.indexed`).
-        escapes_hyphens: it `has_escaped_hyphen`, and means that as PostgreSQL does (`sql.binding.older_patterns`).
+        reads_escapes: it `may_have_escapes`, and reads them as PostgreSQL does (`sql.binding.older_patterns`).
     """
 
     id: int
@@ -207,12 +207,12 @@ class Index(Frozen):
     operators: tuple[str, ...] = ()
     may_defer: bool = False
     routine_copies: bytes = b""
-    escapes_hyphens: bool = False
+    reads_escapes: bool = False
 
     @property
-    def has_escaped_hyphen(self) -> bool:
-        """Whether its text has a backslash before a hyphen."""
-        return any("\\-" in text for text in self.expressions)
+    def may_have_escapes(self) -> bool:
+        """Whether its text may have a pattern with an escape that d7b95e6 ignored."""
+        return any(part in text.lower() for text in self.expressions for part in ("\\-", "similar", "substring"))
 
     @property
     def deferrable(self) -> bool:

@@ -94,3 +94,11 @@ def test_an_older_index_keeps_its_reading_of_an_escaped_hyphen(database):
     database.execute(f"CREATE INDEX newer ON t ({escaped})")
     assert "newer" in str(database.rows(f"EXPLAIN {query}"))
     assert database.rows(query) == [("b-1",)]
+
+
+def test_an_older_index_keeps_its_reading_of_similar_to(database):
+    database.execute(r"CREATE UNIQUE INDEX ON t (b) WHERE a SIMILAR TO '\d\%'")
+    table = Catalog.load(database.view).tables["t"]
+    store(database, replace(table, indexes=(replace(table.indexes[0], reads_escapes=False),)))
+    insert = "INSERT INTO t SELECT $1, '2020-01-01' FROM generate_series(1, 2) ON CONFLICT DO NOTHING RETURNING a"
+    assert [len(database.rows(insert, (text,))) for text in ("1%", "d%", "dx")] == [2, 1, 2]

@@ -43,9 +43,9 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
         )
         text = index.condition
         condition = None if text is None else bind_index_condition(parse_stored_expression(text), table, columns)
-    if index.has_escaped_hyphen and not index.escapes_hyphens:
-        keys = tuple(map(older_patterns.with_ranges, keys))
-        condition = condition and older_patterns.with_ranges(condition)
+    if index.may_have_escapes and not index.reads_escapes:
+        keys = tuple(map(older_patterns.as_released, keys))
+        condition = condition and older_patterns.as_released(condition)
     return BoundIndex(keys, condition)
 
 

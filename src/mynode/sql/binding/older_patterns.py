@@ -1,6 +1,6 @@
-"""Keeps the meaning of the regular expressions in an index of d7b95e6, whose entries would otherwise become wrong.
+"""Keeps the meaning of the patterns in an index of d7b95e6, whose entries would otherwise become wrong.
 
-That release read `[a\\-z]` as the range `[a-z]`. See `Index.escapes_hyphens`.
+That release read `[a\\-z]` as `[a-z]`, and `\\d` in SIMILAR TO as `d`. See `Index.reads_escapes`.
 """
 
 from __future__ import annotations
@@ -12,23 +12,36 @@ from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, Expression, rewrite
 from mynode.values.types import TEXT
 
-_ESCAPE: Final = re.compile(r"\\(?:(-)|.)", re.DOTALL)
 _OPERATORS: Final = ("~", "~*", "!~", "!~*")
-_AS_RANGES: Final = Function(
-    "hyphens_as_ranges", (TEXT,), TEXT, lambda pattern: _ESCAPE.sub(lambda found: found[1] or found[0], pattern)
+
+
+def _without_escapes(before: str, escape: str, pattern: str) -> str:
+    """The pattern without its escapes before the characters of a class."""
+    if len(escape) != 1:
+        return pattern
+    pairs = re.compile(f"{re.escape(escape)}(?:(?!{re.escape(escape)})({before})|.)", re.DOTALL)
+    return pairs.sub(lambda found: found[1] or found[0], pattern)
+
+
+_REGULAR: Final = Function("older_pattern", (TEXT,), TEXT, lambda pattern: _without_escapes("-", "\\", pattern))
+_STANDARD: Final = Function(
+    "older_pattern", (TEXT, TEXT), TEXT, lambda pattern, escape: _without_escapes("[-0-9A-Za-z]", escape, pattern)
 )
 
 
-def with_ranges(expression: Expression) -> Expression:
+def as_released(expression: Expression) -> Expression:
     """The expression as that release computed it."""
-    return rewrite(expression, _as_released)
+    return rewrite(expression, _with_older_pattern)
 
 
-def _as_released(part: Expression) -> Expression | None:
+def _with_older_pattern(part: Expression) -> Expression | None:
     if not isinstance(part, Call) or part.function.routine is not None:
         return None
-    name, types = part.function.name, part.function.parameters
-    if not (name.startswith("regexp_") or (name in (*_OPERATORS, "substring") and types == (TEXT, TEXT))):
+    name, types, arguments = part.function.name, part.function.parameters, part.arguments
+    if name in ("similar to", "substring") and types == (TEXT, TEXT, TEXT):
+        pattern = Call(_STANDARD, arguments[1:])
+    elif name.startswith("regexp_") or (name in (*_OPERATORS, "substring") and types == (TEXT, TEXT)):
+        pattern = Call(_REGULAR, arguments[1:2])
+    else:
         return None
-    text, pattern, *more = part.arguments
-    return Call(part.function, (text, Call(_AS_RANGES, (pattern,)), *more))
+    return Call(part.function, (arguments[0], pattern, *arguments[2:]))

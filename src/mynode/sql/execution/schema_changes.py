@@ -112,8 +112,8 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
         match each:
             case Index(nulls_are_equal=True):
                 yield "NULLS NOT DISTINCT"
-            case Index(escapes_hyphens=True):
-                yield "an index with a backslash before a hyphen"
+            case Index(reads_escapes=True):
+                yield "an index with SIMILAR TO, substring or an escaped hyphen"
             case Index(is_primary=True):
                 yield "a deferrable primary key"
             case Index(operators=(_, *_)):

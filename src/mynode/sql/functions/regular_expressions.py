@@ -22,7 +22,7 @@ from mynode.base.sql_errors import (
     ProgramLimitExceededError,
 )
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.regular_syntax import Flags, escaped, invalid, read_flags, translate
+from mynode.sql.functions.regular_syntax import Flags, invalid, read_flags, translate
 from mynode.sql.functions.series import returning
 from mynode.values.portions import find, too_long
 from mynode.values.types import BOOLEAN, INTEGER, TEXT, Row, array_of
@@ -201,7 +201,7 @@ def similar(text: str, pattern: str, escape: str) -> bool:
 def _of_standard(pattern: str, escape: str) -> str:
     """A pattern of SIMILAR TO as a regular expression: `a%_` becomes `^(?:a.*.)$`.
 
-    `|*+?{}()[]` mean the same in both. All other characters stand for themselves.
+    `|*+?{}()[]` mean the same in both, and so do escapes. All other characters stand for themselves.
     """
     if len(escape) > 1:
         raise InvalidEscapeSequenceError("invalid escape string", hint="Escape string must be empty or one character.")
@@ -210,7 +210,7 @@ def _of_standard(pattern: str, escape: str) -> str:
     for character in pattern:
         pause_if_due()
         if is_escaped:
-            output.append(escaped(character))
+            output.append(f"\\{character}" if character.isascii() else character)
             is_escaped = False
         elif character == escape:
             is_escaped = True

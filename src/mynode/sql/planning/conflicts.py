@@ -89,5 +89,5 @@ def _unique(table: Table, row: Sequence[PlanColumn]) -> dict[str, BoundIndex]:
     by_name = {} if key is None else {key.name: BoundIndex(tuple(ColumnValue(row[at]) for at in key.columns), None)}
     for index in table.indexes:
         if index.is_unique and index.is_ready:
-            by_name[index.name] = bound_index(table, replace(index, escapes_hyphens=True), row)  # as it is written
+            by_name[index.name] = bound_index(table, replace(index, reads_escapes=True), row)  # as it is written
     return by_name

@@ -85,7 +85,7 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
         )
     draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included, method=statement.method)
     draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
-    draft = replace(draft, escapes_hyphens=draft.has_escaped_hyphen)
+    draft = replace(draft, reads_escapes=draft.may_have_escapes)
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
     if any(uses_whole_row(text, table) for text in draft.expressions):
