@@ -5,7 +5,7 @@
 
 The rule goes from the top of the plan down and tells each node which of its columns are wanted. Joins and sorts then
 keep narrower rows. If only the number of rows matters, as in `SELECT count(*) FROM t`, rows are not decoded at all.
-An unused look-up that cannot add rows is removed.
+An unused left join that cannot add rows is removed.
 """
 
 from __future__ import annotations
@@ -15,10 +15,13 @@ from dataclasses import replace
 from typing import Final, TypeAlias, assert_never
 
 from mynode.base.pausing import with_pauses
+from mynode.relation.paths import access_paths
 from mynode.sql import plan
+from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.late import fetch_late
-from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, is_volatile
+from mynode.sql.optimizer.usable_paths import keys_of
+from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, conjuncts, is_volatile
 from mynode.sql.plan.parts import expressions, is_plain_left_join, is_volatile_plan, outer_columns
 from mynode.values.types import SHORT_TYPES
 
@@ -71,6 +74,8 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
             return replace(node, input=prune_columns(node.input))
         case plan.SetOperation() | plan.Recursion():
             return replace(node, left=prune_columns(node.left), right=prune_columns(node.right))
+        case plan.Join(kind=plan.JoinKind.LEFT) if wanted.isdisjoint(node.right.columns) and _has_one_partner(node):
+            return _pruned(node.left, wanted)
         case plan.Join():
             needed = wanted | columns_of(expressions(node))
             if node.kind is plan.JoinKind.INNER and isinstance(node.left, plan.Scan | plan.Filter):
@@ -101,6 +106,17 @@ def _adds_no_rows(node: plan.LookupJoin) -> bool:
         case plan.Scan(access=plan.KeyPoints((_,))):
             return finds_single_rows(right) and is_plain_left_join(node)
     return False
+
+
+def _has_one_partner(node: plan.Join) -> bool:
+    """Whether the join's keys and constants give a whole unique key of the table on its right side."""
+    right = node.right
+    scan, own = (right.input, conjuncts(right.condition)) if isinstance(right, plan.Filter) else (right, ())
+    if not isinstance(scan, plan.Scan) or any(map(is_volatile, (*own, *expressions(node)))):
+        return False
+    fixed = (test.operand for test in comparisons((*scan.settled, *own)) if test.operator == "=")
+    given = {*fixed, *(key for _, key in node.keys)}
+    return any(path.is_unique and given.issuperset(keys_of(scan, path)) for path in access_paths(scan.table))
 
 
 def _fetched_late(node: plan.Limit, sort: plan.Sort, wanted: Wanted) -> plan.QueryNode | None:
