@@ -43,9 +43,18 @@ class Backtracking:
     def search(self, text: str, start: int) -> Any:
         """The first match from `start` on, or None. Raises `ProgramLimitExceededError`."""
         match = self._in_time(self._pattern.search, text, start, len(text))
-        for end in range(*match.span()) if match and self._shortens else ():
-            if shorter := self._in_time(self._pattern.fullmatch, text, match.start(), end):
-                return shorter
+        return self._shortest(text, match) if match and self._shortens else match
+
+    def _shortest(self, text: str, match: Any) -> Any:
+        """The shortest match with the same start, by bisection. Usually it is this one, which one try shows."""
+        start = least = match.start()
+        end = match.end() - 1
+        while least < match.end():
+            if shorter := self._in_time(self._pattern.match, text, start, end):
+                match = shorter
+            else:
+                least = end + 1
+            end = (least + match.end() - 1) // 2
         return match
 
     def finditer(self, text: str, start: int) -> Iterator[Any]:
