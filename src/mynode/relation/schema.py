@@ -211,8 +211,9 @@ class Index(Frozen):
 
     @property
     def may_have_escapes(self) -> bool:
-        """Whether its text may have a pattern with an escape that d7b95e6 ignored."""
-        return any(part in text.lower() for text in self.expressions for part in ("\\-", "similar", "substring"))
+        """Whether it may use a pattern, and so one with an escape that d7b95e6 ignored."""
+        words = ("~", "regexp_", "similar", "substring")
+        return any(word in text.lower() for text in self.expressions for word in words)
 
     @property
     def deferrable(self) -> bool:

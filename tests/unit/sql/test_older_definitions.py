@@ -81,7 +81,7 @@ def test_an_older_index_keeps_its_reading_of_an_escaped_hyphen(database):
     table = Catalog.load(database.view).tables["t"]
     (index,) = table.indexes
     columns = tuple(replace(each, expression=key("\\-")) for each in index.columns)
-    store(database, replace(table, indexes=(replace(index, columns=columns),)))
+    store(database, replace(table, indexes=(replace(index, columns=columns, reads_escapes=False),)))
     escaped = key("\\-")
 
     database.execute(f"INSERT INTO t VALUES ('b-1') ON CONFLICT ({escaped}) DO NOTHING")
@@ -102,3 +102,13 @@ def test_an_older_index_keeps_its_reading_of_similar_to(database):
     store(database, replace(table, indexes=(replace(table.indexes[0], reads_escapes=False),)))
     insert = "INSERT INTO t SELECT $1, '2020-01-01' FROM generate_series(1, 2) ON CONFLICT DO NOTHING RETURNING a"
     assert [len(database.rows(insert, (text,))) for text in ("1%", "d%", "dx")] == [2, 1, 2]
+
+
+def test_an_older_index_keeps_its_reading_of_patterns_in_rows(database):
+    database.execute("CREATE UNIQUE INDEX ON t (b) WHERE 'b' ~ a")
+    database.execute("CREATE INDEX plain ON t (regexp_replace(a, '[a-c]', ''))")
+    table = Catalog.load(database.view).tables["t"]
+    store(database, replace(table, indexes=tuple(replace(each, reads_escapes=False) for each in table.indexes)))
+    insert = "INSERT INTO t SELECT $1, '2020-01-01' FROM generate_series(1, 2) ON CONFLICT DO NOTHING RETURNING a"
+    assert len(database.rows(insert, (r"[a\-c]",))) == 1
+    assert "plain" in str(database.rows("EXPLAIN SELECT FROM t WHERE regexp_replace(a, '[a-c]', '') = 'x'"))

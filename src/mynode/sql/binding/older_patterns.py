@@ -9,7 +9,7 @@ import re
 from typing import Final
 
 from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import Call, Expression, rewrite
+from mynode.sql.plan.expressions import Call, Constant, Expression, rewrite
 from mynode.values.types import TEXT
 
 _OPERATORS: Final = ("~", "~*", "!~", "!~*")
@@ -44,4 +44,7 @@ def _with_older_pattern(part: Expression) -> Expression | None:
         pattern = Call(_REGULAR, arguments[1:2])
     else:
         return None
+    values = [each.value for each in pattern.arguments if isinstance(each, Constant) and each.value is not None]
+    if len(values) == len(pattern.arguments) and pattern.function.implementation(*values) == values[0]:
+        return None  # Queries can still use the index.
     return Call(part.function, (arguments[0], pattern, *arguments[2:]))

@@ -113,7 +113,7 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
             case Index(nulls_are_equal=True):
                 yield "NULLS NOT DISTINCT"
             case Index(reads_escapes=True):
-                yield "an index with SIMILAR TO, substring or an escaped hyphen"
+                yield "an index with a pattern or substring"
             case Index(is_primary=True):
                 yield "a deferrable primary key"
             case Index(operators=(_, *_)):
