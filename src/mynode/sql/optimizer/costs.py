@@ -43,6 +43,8 @@ UNEVEN: Final = 2
 
 _SEEK: Final = 3.0
 """Searching for each further key of a list, also if there is no such row."""
+_FREE_SEEKS: Final = 16
+"""A few narrow ranges must not lose against one wide range with the same estimate, as for the next page."""
 _SIFTED: Final = 0.5
 """Testing one key of a grid."""
 _JUMP: Final = 60.0
@@ -105,7 +107,7 @@ def seeks(scan: plan.Scan) -> int:
 
 
 def _cost_of_seeks(scan: plan.Scan) -> float:
-    return RUN + (seeks(scan) - 1) * _SEEK
+    return RUN + max(0, seeks(scan) - _FREE_SEEKS) * _SEEK
 
 
 def _cost_of_sifting(scan: plan.Scan, grid: plan.KeyGrid) -> float:
