@@ -10,7 +10,7 @@ from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, substitute
-from mynode.sql.plan.parts import inputs, nodes
+from mynode.sql.plan.parts import below_filter, inputs, nodes
 
 Columns: TypeAlias = Mapping[PlanColumn, PlanColumn]
 """For each column, that of the copy."""
@@ -57,7 +57,7 @@ def copied(node: plan.QueryNode, columns: Columns) -> plan.QueryNode:
         return plan.Project(
             copied(node.input, columns), each(node.values), tuple(map(columns.__getitem__, node.columns))
         )
-    scan = node.input if isinstance(node, plan.Filter) else node
+    scan = below_filter(node)
     if not isinstance(scan, plan.Scan):
         assert isinstance(node, plan.Filter)
         return plan.Filter(copied(scan, columns), renamed(node.condition, columns))

@@ -22,7 +22,7 @@ from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import Constant, Expression
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
-from mynode.sql.plan.parts import inputs, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, inputs, nodes, outer_columns
 
 READ: Final = 0.2
 """Reading one row in the order of its table."""
@@ -128,7 +128,7 @@ def cost_of_start(scan: plan.Scan) -> float:
 
 def _cost_of_more_rows(node: plan.LookupJoin) -> float:
     """A join by several columns often finds more rows than the shares of these columns predict for one look-up."""
-    scan = node.right.input if isinstance(node.right, plan.Filter) else node.right
+    scan = below_filter(node.right)
     if not isinstance(scan, plan.Scan) or node.kind is not plan.JoinKind.INNER or node.rows is None:
         return 0
     return max(0, node.rows - estimated_rows(node.left) * estimated_rows(scan)) * row_cost(scan.path)

@@ -34,7 +34,7 @@ from mynode.sql.optimizer.selectivity import (
     passing_share,
 )
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn, columns_in, conjuncts
-from mynode.sql.plan.parts import address_of
+from mynode.sql.plan.parts import address_of, below_filter
 
 PAGE_ROWS: Final = 100
 """The guess for a LIMIT or OFFSET that is known only at run time."""
@@ -354,7 +354,7 @@ def different_values(expression: Expression, *nodes: plan.QueryNode) -> float:
 def _with_unique(value: Call, tops: Sequence[plan.QueryNode]) -> plan.Scan | None:
     """The scan, right below these nodes, in which the value is the `ctid` or has a unique index."""
     for top in tops:
-        if isinstance(scan := top.input if isinstance(top, plan.Filter) else top, plan.Scan):
+        if isinstance(scan := below_filter(top), plan.Scan):
             unique = (each.keys for each in scan.computed if each.path.is_unique and not each.conditions)
             if (value,) in (address_of(scan), *unique):
                 return scan

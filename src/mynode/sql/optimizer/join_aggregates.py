@@ -45,7 +45,7 @@ from mynode.sql.plan.expressions import (
     substitute,
     walk,
 )
-from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, expressions, is_volatile_plan, nodes, outer_columns
 from mynode.values.types import NUMERIC
 
 _CHEAPER: Final = 0.9
@@ -86,7 +86,7 @@ def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregat
 
 
 def _without_lookups(node: plan.QueryNode) -> plan.QueryNode:
-    scan = node.input if isinstance(node, plan.Filter) else node
+    scan = below_filter(node)
     if isinstance(scan, plan.Scan):
         return without_index(node) if outer_columns(scan) else node
     return change_inputs(node, _without_lookups)

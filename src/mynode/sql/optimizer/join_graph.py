@@ -30,7 +30,7 @@ from mynode.sql.optimizer.comparisons import comparisons, equated
 from mynode.sql.optimizer.costs import PAIRED, RUN, cost_of, matching_cost, row_cost
 from mynode.sql.optimizer.estimate import estimated_rows, least_share, matching_share, rows_with_value, values_in_table
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_in, conjuncts, is_volatile
-from mynode.sql.plan.parts import partition_columns
+from mynode.sql.plan.parts import below_filter, partition_columns
 
 _LARGEST_FAMILY: Final = 6
 """No equalities are derived among more columns than this."""
@@ -151,7 +151,7 @@ class JoinGraph:
 
 def _lookups(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[tuple[float, float]]:
     """For each access path that can use the values of these columns: the rows that it finds, and the cost of each."""
-    scan = node.input if isinstance(node, plan.Filter) else node
+    scan = below_filter(node)
     if isinstance(scan, plan.Project):
         pairs = zip(scan.columns, scan.values, strict=True)
         copied = {value.column for column, value in pairs if column in given and isinstance(value, ColumnValue)}

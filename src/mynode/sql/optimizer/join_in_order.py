@@ -48,7 +48,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     substitute,
 )
-from mynode.sql.plan.parts import expressions, inputs, is_volatile_plan, nodes
+from mynode.sql.plan.parts import below_filter, expressions, inputs, is_volatile_plan, nodes
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
@@ -123,7 +123,7 @@ def _most_partners(joins: plan.QueryNode, key: Expression) -> float:
 
 def _runs_for_each_row(node: plan.QueryNode) -> bool:
     """Whether it ends with a LATERAL or a sub-query, and the statement can give up a bet on its first rows."""
-    top = node.input if isinstance(node, plan.Filter) else node
+    top = below_filter(node)
     return isinstance(top, plan.LookupJoin | plan.Apply) and is_hedged(node)
 
 
@@ -229,7 +229,8 @@ def _beginning_with(joins: plan.QueryNode, first: plan.QueryNode, start: plan.Qu
 def _above(joined: plan.QueryNode, node: plan.QueryNode) -> plan.QueryNode | None:
     """The node with another first input."""
     if isinstance(node, plan.Join):
-        return _joined(replace(node, left=joined)) or _by_small_set(replace(node, left=joined))
+        node = replace(node, left=joined)
+        return _joined(node) or _by_small_set(node)
     return change_inputs(node, lambda below: joined if below is inputs(node)[0] else below)
 
 

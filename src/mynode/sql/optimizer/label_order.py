@@ -33,14 +33,13 @@ from mynode.sql.plan.expressions import (
     Constant,
     Expression,
     IsNull,
-    conjuncts,
     is_nullable,
     is_steady,
     is_volatile,
     substitute,
     walk,
 )
-from mynode.sql.plan.parts import inputs
+from mynode.sql.plan.parts import below_filter, filter_conditions, inputs
 
 _MOST_LABELS: Final = 16
 _COMPARING: Final = (*COMPARISONS, "= ANY", "<> ALL")
@@ -49,8 +48,8 @@ _COMPARING: Final = (*COMPARISONS, "= ANY", "<> ALL")
 def by_labels(node: plan.Sort, without_sort: Callable[[plan.Sort], plan.QueryNode]) -> plan.QueryNode | None:
     """The rows in order; None unless only the first are wanted, and a path has the order for each label."""
     (key, *others), whole = node.keys, without_index(node.input)
-    chosen = node.input.input if isinstance(node.input, plan.Filter) else node.input
-    table, conditions = (whole.input, conjuncts(whole.condition)) if isinstance(whole, plan.Filter) else (whole, ())
+    chosen = below_filter(node.input)
+    table, conditions = below_filter(whole), filter_conditions(whole)
     if node.first is None or not 0 < len(key.value.type.labels) <= _MOST_LABELS or any(map(is_volatile, conditions)):
         return None
     if not isinstance(table, plan.Scan) or not isinstance(chosen, plan.Scan) or finds_single_rows(chosen):
@@ -68,7 +67,7 @@ def by_labels(node: plan.Sort, without_sort: Callable[[plan.Sort], plan.QueryNod
         guards.append(tuple(each for each in guards_among(rest) if not isinstance(each, Constant)))
         rows = use_index(plan.Filter(table, folded(And((test, *(each for each in rest if not is_steady(each)))))))
         rows = without_sort(replace(node, input=rows, keys=tuple(others))) if others else rows
-        scan = rows.input if isinstance(rows, plan.Filter) else rows
+        scan = below_filter(rows)
         if not isinstance(scan, plan.Scan) or test not in scan.settled:
             return None
         branches.append(rows)

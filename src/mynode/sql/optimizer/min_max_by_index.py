@@ -33,7 +33,7 @@ from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import uses, without_index
 from mynode.sql.plan.expressions import AggregateCall, Constant, Expression, conjuncts, is_nullable, is_volatile
-from mynode.sql.plan.parts import looked_up
+from mynode.sql.plan.parts import below_filter, looked_up
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
@@ -67,7 +67,7 @@ def _first_row(node: plan.QueryNode, call: AggregateCall) -> plan.Limit | None:
 
 def _other_ways(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
     """The same rows by other paths that settle at least the same conditions."""
-    scan, whole = node.input if isinstance(node, plan.Filter) else node, without_index(node)
+    scan, whole = below_filter(node), without_index(node)
     if not isinstance(scan, plan.Scan) or not isinstance(scan.access, plan.KeyPoints) or finds_single_rows(scan):
         return
     if isinstance(whole, plan.Filter) and isinstance(whole.input, plan.Scan) and whole.input.path is None:

@@ -21,8 +21,15 @@ from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.late import fetch_late
 from mynode.sql.optimizer.usable_paths import keys_of
-from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, conjuncts, is_volatile
-from mynode.sql.plan.parts import expressions, is_plain_left_join, is_volatile_plan, outer_columns
+from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, is_volatile
+from mynode.sql.plan.parts import (
+    below_filter,
+    expressions,
+    filter_conditions,
+    is_plain_left_join,
+    is_volatile_plan,
+    outer_columns,
+)
 from mynode.values.types import SHORT_TYPES
 
 Wanted: TypeAlias = Set[PlanColumn]
@@ -111,7 +118,7 @@ def _adds_no_rows(node: plan.LookupJoin) -> bool:
 def _has_one_partner(node: plan.Join) -> bool:
     """Whether the join's keys and constants give a whole unique key of the table on its right side."""
     right = node.right
-    scan, own = (right.input, conjuncts(right.condition)) if isinstance(right, plan.Filter) else (right, ())
+    scan, own = below_filter(right), filter_conditions(right)
     if not isinstance(scan, plan.Scan) or any(map(is_volatile, (*own, *expressions(node)))):
         return False
     fixed = (test.operand for test in comparisons((*scan.settled, *own)) if test.operator == "=")
@@ -120,7 +127,7 @@ def _has_one_partner(node: plan.Join) -> bool:
 
 
 def _fetched_late(node: plan.Limit, sort: plan.Sort, wanted: Wanted) -> plan.QueryNode | None:
-    scan = sort.input.input if isinstance(sort.input, plan.Filter) else sort.input
+    scan = below_filter(sort.input)
     if sort.first is None or not isinstance(scan, plan.Scan) or scan.table_rows <= plan.UNKNOWN_ROWS:
         return None
     joined = fetch_late.fetch_late(node, sort, scan, wanted)

@@ -38,7 +38,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     substitute,
 )
-from mynode.sql.plan.parts import is_plain_left_join
+from mynode.sql.plan.parts import below_filter, is_plain_left_join
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS
@@ -166,7 +166,7 @@ def _of_first_groups(
     """
     if isinstance(node, plan.Join) and node.kind is plan.JoinKind.LEFT:
         return replace(node, left=_of_first_groups(node.left, values, sort, rows))
-    scan = node.input if isinstance(node, plan.Filter) else node
+    scan = below_filter(node)
     if not isinstance(scan, plan.Scan) or scan.table.primary_key is None:
         return node
     columns = list(map(ColumnValue, scan.table_columns))

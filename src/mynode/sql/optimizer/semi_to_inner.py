@@ -28,7 +28,7 @@ from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.optimizer.use_index import first_columns
 from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, substitute
-from mynode.sql.plan.parts import computed_keys, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, computed_keys, nodes, outer_columns
 
 _FEW: Final = 0.1
 """The right side counts as small if it has at most this share of the left side's rows."""
@@ -51,7 +51,7 @@ def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:
 
 def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
     """Whether the right side has few rows, and an index of a table on the left side begins with a compared value."""
-    read = node.left.input if isinstance(node.left, plan.Filter) else node.left
+    read = below_filter(node.left)
     if isinstance(read, plan.Scan) and _next_in_key(read) in keys:  # It may read far more rows than estimated.
         return estimated_rows(node.right) <= _FEW * table_rows(read)
     if estimated_rows(node.right) > _FEW * estimated_rows(node.left):

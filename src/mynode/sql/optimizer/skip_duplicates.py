@@ -21,6 +21,7 @@ from mynode.sql.optimizer.sort_by_index import is_reversed
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import without_index
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conjuncts, is_nullable
+from mynode.sql.plan.parts import below_filter, filter_conditions
 from mynode.values.compare import has_labels
 from mynode.values.types import BIGINT
 
@@ -62,7 +63,7 @@ def _firsts(
 ) -> plan.Scan | None:
     """A scan that has the first row of each group in this order, if it costs less than `most`, or little."""
     whole = without_index(rows)
-    table, conditions = (whole.input, conjuncts(whole.condition)) if isinstance(whole, plan.Filter) else (whole, ())
+    table, conditions = below_filter(whole), filter_conditions(whole)
     if not isinstance(table, plan.Scan) or table.path is not None:  # A kept filter holds on to its path.
         return None
     if table.key is not None or any(has_labels(key.value.type) for key in order):

@@ -18,7 +18,7 @@ from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.optimizer.use_index import without_index
 from mynode.sql.plan.expressions import columns_of
-from mynode.sql.plan.parts import expressions
+from mynode.sql.plan.parts import below_filter, expressions
 
 
 def skip_index(node: plan.QueryNode) -> plan.QueryNode:
@@ -30,7 +30,7 @@ def skip_index(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _whole_table(node: plan.QueryNode) -> plan.QueryNode:
-    scan = node.input if isinstance(node, plan.Filter) else node
+    scan = below_filter(node)
     if isinstance(scan, plan.Scan) and not finds_single_rows(scan) and reads_most_rows(scan):
         return without_index(node)
     return node

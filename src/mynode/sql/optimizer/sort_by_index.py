@@ -41,6 +41,7 @@ from mynode.sql.optimizer.selectivity import are_known_at_start, known, passing_
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import Use, uses, without_index
 from mynode.sql.plan.expressions import Constant, Expression, conjuncts, is_nullable
+from mynode.sql.plan.parts import below_filter, filter_conditions
 from mynode.values.compare import has_labels
 from mynode.values.types import BIGINT
 
@@ -53,7 +54,7 @@ def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
         return node
     if isinstance(node.input, plan.Join):
         return _below_join(node, node.input) or node
-    if isinstance(barrier := node.input.input if isinstance(node.input, plan.Filter) else node.input, plan.Barrier):
+    if isinstance(barrier := below_filter(node.input), plan.Barrier):
         return _behind(node, barrier) or node
     ordered = _without_sort(node)
     return _by_first_key(node) if ordered is node else ordered
@@ -89,7 +90,7 @@ def _by_first_key(node: plan.Sort) -> plan.Sort:
     """Sorts only the first rows in the order of the first key and their ties, if even its commonest value is rare."""
     if node.first is None or len(node.keys) < 2 or not isinstance(node.input, plan.Scan | plan.Filter):
         return node
-    scan = node.input.input if isinstance(node.input, plan.Filter) else node.input
+    scan = below_filter(node.input)
     if not isinstance(scan, plan.Scan) or finds_single_rows(scan) or not has_statistics(scan):
         return node
     if (column := known(node.keys[0].value, (scan,))) is None:
@@ -108,7 +109,7 @@ def _without_sort(node: plan.Sort) -> plan.QueryNode:
     if any(has_labels(key.value.type) for key in node.keys):
         return label_order.by_labels(node, _without_sort) or node
     below = node.input
-    scan = below.input if isinstance(below, plan.Filter) else below
+    scan = below_filter(below)
     if not isinstance(scan, plan.Scan):
         return node
     path = scan.path or primary_path(scan.table)
@@ -150,7 +151,7 @@ def _instead_of_search(node: plan.Sort, scan: plan.Scan, search: plan.IndexSearc
 def _by_other_path(node: plan.Sort, scan: plan.Scan) -> plan.QueryNode | None:
     """The sort's input, read by another path that has the order; None if there is none, or sorting is better."""
     whole = without_index(node.input)
-    table, conditions = (whole.input, conjuncts(whole.condition)) if isinstance(whole, plan.Filter) else (whole, ())
+    table, conditions = below_filter(whole), filter_conditions(whole)
     if not isinstance(table, plan.Scan):
         return None
     ways = _ordered_ways(table, conditions, node.keys, may_merge=node.first is not None)

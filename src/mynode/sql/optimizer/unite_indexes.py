@@ -27,6 +27,7 @@ from mynode.sql.optimizer.rewriting import new_column
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.optimizer.use_inverted_index import entries_of, use_inverted_index
 from mynode.sql.plan.expressions import ColumnValue, Expression, Or, conjunction, conjuncts, is_volatile
+from mynode.sql.plan.parts import below_filter
 from mynode.values.types import TEXT
 
 MOST_PATHS: Final = 16
@@ -69,7 +70,7 @@ def _united(scan: plan.Scan, first: Sequence[Expression], either: Or, most_rows:
     for operand in either.operands:
         filtered = plan.Filter(keyed, conjunction((*first, *conjuncts(operand))) or operand)
         branch = use_inverted_index(use_index(filtered))
-        read = branch.input if isinstance(branch, plan.Filter) else branch
+        read = below_filter(branch)
         if not isinstance(read, plan.Scan) or (read.path is None and (entries_of(read) or inf) > _FEW_ROWS):
             return None
         if (most_rows := most_rows - estimated_rows(read)) < 0:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import assert_never
 
 from mynode.sql import plan
@@ -109,6 +109,16 @@ def nodes(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
         node = waiting.pop()
         yield node
         waiting.extend(inputs(node))
+
+
+def below_filter(node: plan.QueryNode) -> plan.QueryNode:
+    """The input of a filter, or any other node itself."""
+    return node.input if isinstance(node, plan.Filter) else node
+
+
+def filter_conditions(node: plan.QueryNode) -> Sequence[Expression]:
+    """The conjuncts of a filter. Other nodes have none."""
+    return conjuncts(node.condition) if isinstance(node, plan.Filter) else ()
 
 
 def are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, bool]:
