@@ -104,7 +104,7 @@ EXTENSION_TYPES: Final = frozenset(
 )
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
 
-_extension: Final[Callable[[tuple[int, bytes]], msgpack.ExtType]] = msgpack.ExtType._make
+_extension: Final[Callable[[tuple[int, bytes]], msgpack.ExtType]] = partial(tuple.__new__, msgpack.ExtType)
 """Skips the checks of the constructor, which take longer than packing a row."""
 _NATIVE_TYPES: Final = frozenset((NoneType, bool, int, float, str, bytes, Ext))
 _FLAT_TYPES: Final = EXTENSION_TYPES | {NoneType, Json, Jsonb}
@@ -138,18 +138,20 @@ def pack_value(value: object) -> msgpack.ExtType | str:
         return _extension((NUMERIC_CODE, format_numeric(value).encode("ascii")))
     if type(value) is date:
         return _extension((DATE_CODE, _DAY.pack(value.toordinal())))
+    if isinstance(value, datetime):
+        code = TIMESTAMP_CODE if value.tzinfo is None else TIMESTAMPTZ_CODE
+        if isinstance(value, InfiniteTimestamp):
+            return _extension((code, _MICROSECONDS.pack(extreme(value, 64))))
+        return _extension((code, _MICROSECONDS.pack(microseconds_of(value if value.tzinfo is None else in_utc(value)))))
+    if isinstance(value, uuid.UUID):
+        return _extension((UUID_CODE, value.bytes))
+    if isinstance(value, Json):
+        return _extension((JSONB_CODE if isinstance(value, Jsonb) else JSON_CODE, value.text.encode()))
     match value:
         case int():
             raise OverflowError("an integer of more than 64 bits")
-        case InfiniteTimestamp():
-            code = TIMESTAMP_CODE if value.tzinfo is None else TIMESTAMPTZ_CODE
-            return msgpack.ExtType(code, _MICROSECONDS.pack(extreme(value, 64)))
         case InfiniteDate():
             return msgpack.ExtType(DATE_CODE, extreme(value, 32).to_bytes(4, signed=True))
-        case datetime():
-            if value.tzinfo is None:
-                return msgpack.ExtType(TIMESTAMP_CODE, _MICROSECONDS.pack(microseconds_of(value)))
-            return msgpack.ExtType(TIMESTAMPTZ_CODE, _MICROSECONDS.pack(microseconds_of(in_utc(value))))
         case date():
             return msgpack.ExtType(DATE_CODE, _DAY.pack(value.toordinal()))
         case ZonedTime():
@@ -159,10 +161,6 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return msgpack.ExtType(TIME_CODE, _MICROSECONDS.pack(since_midnight(value) // MICROSECOND))
         case Interval():
             return msgpack.ExtType(INTERVAL_CODE, _INTERVAL.pack(*value.parts))
-        case uuid.UUID():
-            return msgpack.ExtType(UUID_CODE, value.bytes)
-        case Json():
-            return msgpack.ExtType(JSONB_CODE if isinstance(value, Jsonb) else JSON_CODE, value.text.encode())
         case Inet():
             return msgpack.ExtType(INET_CODE, bytes((value.bits,)) + value.address)
         case Range():
