@@ -13,11 +13,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
 from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, Decimal
 from functools import partial
 from itertools import islice
 from typing import Final, TypeAlias, TypeVar
+
+from msgspec.structs import replace
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -137,8 +138,10 @@ class _Search:
 
     def items(self, node: Node, scope: _Scope) -> Iterator[_Item]:
         """What an expression yields."""
-        for item in self._values(node, scope):
-            yield from self._after(node.steps, 0, item, scope, unwraps=self._lax)
+        values = self._values(node, scope)
+        if not node.steps:
+            return values
+        return (found for item in values for found in self._after(node.steps, 0, item, scope, unwraps=self._lax))
 
     def _values(self, node: Node, scope: _Scope) -> Iterator[_Item]:
         """What an expression yields without its steps."""
@@ -204,6 +207,12 @@ class _Search:
             unwraps: whether the first of these steps goes through the elements of an array. It does so only once.
         """
         pause_if_due()
+        while ordinal < len(steps) and steps[ordinal].kind == "key" and isinstance(item, str) and item[0] == "{":
+            if (value := member(item, steps[ordinal].text or "")) is None:
+                message = f'JSON object does not contain key "{steps[ordinal].text}"'
+                self._missing(JsonMemberNotFoundError, message, scope)
+                return
+            item, ordinal, unwraps = value, ordinal + 1, self._lax
         if ordinal == len(steps):
             yield item
             return
@@ -217,16 +226,10 @@ class _Search:
             yield from self._after(steps, ordinal + 1, found, after, unwraps=self._lax)
 
     def _next(self, step: Node, item: _Item, scope: _Scope) -> Iterator[_Item]:
-        """The items that one step produces from one item."""
+        """The items that one step produces from one item. `_after` has taken the keys of objects."""
         kind = _kind(item)
         text = item if isinstance(item, str) else ""
         match step.kind:
-            case "key" if kind == "object":
-                value = member(text, step.text or "")
-                if value is not None:
-                    yield value
-                else:
-                    self._missing(JsonMemberNotFoundError, f'JSON object does not contain key "{step.text}"', scope)
             case "key":
                 message = "jsonpath member accessor can only be applied to an object"
                 self._missing(JsonMemberNotFoundError, message, scope)
