@@ -96,7 +96,8 @@ class _Writer:
         return key, row
 
     def _unchanged(self, key: bytes, record: bytes | None, new: Row | None) -> bytes:
-        if record is None or self._context.transaction.read_again(key) != record:
+        own = self._context.transaction.writes.find(key)  # The view cannot have changed.
+        if record is None or (own and own[0] != record):
             raise TriggeredDataChangeError(
                 f"tuple to be {'deleted' if new is None else 'updated'} was already modified by an operation "
                 "triggered by the current command",
