@@ -225,3 +225,55 @@ def test_a_procedure_cannot_end_the_transaction_of_its_caller(session):
     session.execute(BATCHES)
     session.execute("BEGIN")
     assert sqlstate(session, "CALL batches(0)") == "2D000"
+
+
+def test_calls_do_not_share_plans_across_a_change_of_settings(session):
+    for schema in "ab":
+        session.execute(f"CREATE SCHEMA {schema}")
+        session.execute(
+            f"CREATE FUNCTION {schema}.here() RETURNS text LANGUAGE plpgsql AS $$BEGIN RETURN '{schema}'; END$$"
+        )
+    session.execute(
+        "CREATE FUNCTION go(s text) RETURNS int LANGUAGE plpgsql AS "
+        "$$BEGIN PERFORM set_config('search_path', s || ', public', true); RETURN 1; END$$"
+    )
+    session.execute(
+        "CREATE FUNCTION visit(s text) RETURNS text LANGUAGE plpgsql AS "
+        "$$DECLARE n int; BEGIN n := go(s); RETURN here() || (SELECT here()); END$$"
+    )
+    visits = "SELECT visit(s) FROM unnest(ARRAY['a', 'b', 'b', 'a']) AS s"
+    assert session.execute(visits) == session.execute(visits) == [("aa",), ("bb",), ("bb",), ("aa",)]
+
+
+def test_calls_do_not_share_plans_across_a_change_that_is_undone(session):
+    session.execute("CREATE FUNCTION one() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'")
+    session.execute(
+        """CREATE FUNCTION twice() RETURNS text LANGUAGE plpgsql AS $$ DECLARE seen text := ''; BEGIN
+            FOR i IN 1..4 LOOP BEGIN
+                IF i = 2 THEN CREATE OR REPLACE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 2'; END IF;
+                seen := seen || one();
+                IF i = 2 THEN RAISE 'undo'; END IF;
+            EXCEPTION WHEN raise_exception THEN END; END LOOP;
+            RETURN seen;
+        END $$"""
+    )
+    assert session.execute("SELECT twice(), twice()") == [("1211", "1211")]
+
+
+def test_calls_do_not_share_plans_for_records_of_other_types(session):
+    session.execute(
+        """CREATE FUNCTION doubled(q text) RETURNS text LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN
+            EXECUTE q INTO r; RETURN (r.x + r.x) || ' ' || (SELECT r.x + r.x);
+        END $$"""
+    )
+    queries = "ARRAY['SELECT 1 AS x', 'SELECT 0 AS y, 1.5 AS x', $$SELECT interval '1 day' AS x$$, 'SELECT 2 AS x']"
+    found = session.execute(f"SELECT doubled(q) FROM unnest({queries}) AS q")
+    assert found == [("2 2",), ("3.0 3.0",), ("2 days 2 days",), ("4 4",)]
+
+
+def test_calls_do_not_share_privileges(session):
+    session.execute("CREATE ROLE guest")
+    session.execute("CREATE FUNCTION n() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN RETURN count(*) FROM t; END'")
+    assert session.execute("SELECT n()") == [(0,)]
+    session.execute("SET ROLE guest")
+    assert sqlstate(session, "SELECT n()") == "42501"

@@ -92,15 +92,17 @@ class DataType:
     Attributes:
         declared: the type with its modifiers.
         type: the type of expressions.
+        exact: values of this type are assigned as they are.
         names, fields: the names and the types of a row's entries.
     """
 
-    __slots__ = ("_converters", "declared", "domain", "fields", "names", "type")
+    __slots__ = ("_converters", "declared", "domain", "exact", "fields", "names", "type")
 
     def __init__(self, declared: SqlType, domain: UserType | None = None, fields: Sequence[DataType] = ()) -> None:
         self.declared = declared
         self.type = declared.base
         self.domain = domain
+        self.exact = declared if domain is None and declared is not RECORD else None
         self.names = tuple(name for name, _ in declared.fields)
         self.fields = fields or [DataType(field) for _, field in declared.fields]
         self._converters: dict[SqlType, _Convert] = {}

@@ -3,6 +3,9 @@
 Each variable has a slot, and is a parameter for the engine: `total + NEW.price` is bound as `$5 + entry3($2)`. So a
 statement is planned once for all values. It is planned again for another catalog, or if a `record` has another type.
 An expression without sub-queries is only compiled, which makes it several times as fast.
+
+Finding a plan takes longer than most expressions do. So the calls of a routine share what they have found (`_Known`),
+while the catalog, the role and the settings are the same. A call checks these when it begins, and after each effect.
 """
 
 from __future__ import annotations
@@ -10,7 +13,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace as changed
 from functools import cached_property
-from typing import Any, Final, TypeAlias
+from operator import itemgetter
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -49,11 +53,16 @@ from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.result import Completion
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Running, in_use, need_schemas
+from mynode.sql.routines.data_types import DataType, WrittenType, written_type
 from mynode.sql.routines.errors import RoutineError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse, parse_stored_expression
 from mynode.values.types import RECORD, Row, SqlType, Value
 
+if TYPE_CHECKING:
+    from mynode.sql.routines.invocation import Instance
+
+T = TypeVar("T")
 Names: TypeAlias = Mapping[tuple[str, ...], int]
 """The slots of variables, by their name alone, and by the label of their block and their name."""
 
@@ -101,6 +110,12 @@ class Sql:
         if numbers and max(numbers) > self._parameters:
             raise UndefinedParameterError(f"there is no parameter ${max(numbers)}")
         return tuple({*self.names.values(), *(number - 1 for number in numbers)})
+
+    @cached_property
+    def command(self) -> str:
+        """How the statement begins, for errors."""
+        words = self.text[:_LONGEST_TEXT_SHOWN].upper().split()
+        return " ".join(words[:2]) if words[0] in ("CREATE", "ALTER", "DROP") else words[0].partition("$")[0]
 
     @cached_property
     def _tree(self) -> ast.Expression | None:
@@ -174,24 +189,55 @@ class _Simple(Frozen):
     needs: Needs
 
 
+class _Found(Frozen, Generic[T]):
+    """What was made for variables of certain `types`. `pick` takes these from the types of all variables."""
+
+    made: T
+    pick: Callable[[Sequence[SqlType]], object]
+    types: object
+
+
+def _found(made: T, sql: Sql, types: Sequence[SqlType]) -> _Found[T]:
+    slots = sql.slots  # A tuple of types is compared faster than a single type.
+    pick = itemgetter(*slots, slots[0]) if slots else itemgetter(slice(0))
+    return _Found(made, pick, pick(types))
+
+
+class _Known:
+    """What the calls of one routine have looked up, with one catalog, role and set of settings.
+
+    Attributes:
+        expressions, plans: the role has their privileges.
+        types: those that declarations name, by slot.
+    """
+
+    __slots__ = ("expressions", "plans", "types")
+
+    def __init__(self) -> None:
+        self.expressions: dict[Sql, _Found[_Simple | None]] = {}
+        self.plans: dict[Sql, _Found[PreparedStatement]] = {}
+        self.types: dict[int, DataType] = {}
+
+
+_NOTHING_KNOWN: Final = _Known()
+
+
 class Frame:
     """A running routine.
 
     Attributes:
-        values, types: those of its variables, by slot. Change a type only by `set_type`.
+        values, types: those of its variables, by slot.
         tables: the slots of the transition tables, each an array of rows, by name.
         may_write: false in a routine that is not VOLATILE, and in everything that it calls.
         line, doing: the line and the kind of the statement that it is running.
     """
 
     __slots__ = (
-        "_simple", "_title", "activation", "context", "doing", "line",
+        "_effects", "_instance", "_known", "activation", "context", "doing", "line",
         "may_write", "tables", "types", "values",
     )  # fmt: skip
 
-    def __init__(
-        self, caller: ExecutionContext, running: Running, title: Callable[[], str], *, is_volatile: bool
-    ) -> None:
+    def __init__(self, caller: ExecutionContext, running: Running, instance: Instance, *, is_volatile: bool) -> None:
         activation = self.activation = running.activation
         self.may_write: bool = is_volatile and (not activation.frames or activation.frames[-1].may_write)
         transaction = activation.context.transaction if self.may_write else caller.before or caller.transaction
@@ -208,36 +254,56 @@ class Frame:
         self.tables: Mapping[str, int] = {}
         self.line = 0
         self.doing = ""
-        self._title = title
-        self._simple: dict[Sql, _Simple | None] = {}
+        self._instance = instance
+        self._known = _NOTHING_KNOWN
+        self._effects = -1
+        """`Activation.effects` when `_known` was looked up."""
 
     def place(self) -> str:
         """Where the routine is, for the context of an error."""
-        return f"{self._title()} line {self.line} at {self.doing}" if self.line else self._title() + self.doing
+        title = self._instance.title(self.context)
+        return f"{title} line {self.line} at {self.doing}" if self.line else title + self.doing
 
-    def set_type(self, slot: int, type_: SqlType) -> None:
-        """Give a variable a type."""
-        if self.types[slot] is not type_:
-            self.types[slot] = type_
-            self._simple.clear()
+    def declared_type(self, slot: int, written: WrittenType) -> DataType:
+        """The type that the declaration of this variable names."""
+        if (found := self._shared().types.get(slot)) is None:
+            found = self._shared_now().types[slot] = written_type(written, self.context.unrecorded_catalog())
+        return found
+
+    def _shared(self) -> _Known:
+        if self._effects != self.activation.effects:
+            plans, key = plans_of(self.context.unrecorded_catalog()), (self._instance, session_context(), viewer())
+            if (known := plans.get(key)) is None:
+                plans.put(key, len(self._instance.routine.body), known := _Known())
+            self._known, self._effects = known, self.activation.effects
+        return self._known
+
+    def _shared_now(self) -> _Known:
+        """Like `_shared`, for adding to it. Other statements will use that, so it does not rely on `_effects`."""
+        self._effects = -1
+        return self._shared()
 
     # --- expressions --------------------------------------------------------------------------------------------------
 
     def evaluate(self, sql: Sql) -> tuple[Value, SqlType]:
         """The value of an expression, and its type."""
-        return self.computed(sql) or self._queried(sql)
-
-    def computed(self, sql: Sql) -> tuple[Value, SqlType] | None:
-        """Like `evaluate`, but None if that takes a query."""
-        try:
-            simple = self._simple[sql]
-        except KeyError:
-            simple = self._simple[sql] = self._compiled(sql)
-        if simple is None:
-            return None
+        known = self._known if self._effects == self.activation.effects else self._shared()
+        found = known.expressions.get(sql)
+        if found is None or found.pick(self.types) != found.types:
+            found = self._expression(sql)
+        if (simple := found.made) is None:
+            return self._queried(sql)
         context = self.context
         context.parameters, context.kept = tuple(self.values), {}
         return simple.compute(context)[0], simple.type
+
+    def is_simple(self, sql: Sql) -> bool:
+        """Whether `evaluate` needs no query. The types of the variables must never change."""
+        return (self._shared().expressions.get(sql) or self._expression(sql)).made is not None
+
+    def _expression(self, sql: Sql) -> _Found[_Simple | None]:
+        found = self._shared_now().expressions[sql] = _found(self._compiled(sql), sql, self.types)
+        return found
 
     def _queried(self, sql: Sql) -> tuple[Value, SqlType]:
         result = self.execute(sql, most=2)
@@ -308,12 +374,11 @@ class Frame:
             if not is_data:
                 self.context.must_stay_undoable()
             if parsed.control is not None:
-                self._simple.clear()
-                return Result(*settings.run_control(parsed.control, self.context, _command(sql)))
+                return Result(*settings.run_control(parsed.control, self.context, sql.command))
             if not is_data:
                 settings.prepare_for(parsed, self.context)
-            prepared = self.plan(sql, types, tables)
-            prepared.needs.check(self.context.unrecorded_catalog())
+            is_lasting = is_data and types is self.types
+            prepared = self._known_plan(sql) if is_lasting else self._allowed_plan(sql, types, tables)
             self._check_may_run(sql, prepared)
             if self.context.attempt == "query" and not prepared.is_read_only:
                 self.context.must_stay_undoable()
@@ -334,11 +399,11 @@ class Frame:
             for notice in completion.notices:
                 self.activation.notify(notice)
             if not is_data:
-                self._simple.clear()
+                self.context.forget_results()
                 self.activation.check_tables_in_use(self.context.unrecorded_catalog())
             elif "set_config" in sql.text:
                 settings.refresh(self.context)
-                self._simple.clear()
+                self.context.forget_results()
             names, column_types = [column.name for column in prepared.columns], prepared.column_types
             if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
                 shown, keys = [row[:-1] for row in with_pauses(rows)], [row[-1] for row in rows]
@@ -357,14 +422,27 @@ class Frame:
     def _check_may_run(self, sql: Sql, prepared: PreparedStatement) -> None:
         if sql.parsed.is_read_only or isinstance(sql.parsed.ast, ast.Query):
             return  # A function in a query checks for itself.
-        if _command(sql) in ("CALL", "DO"):
+        if sql.command in ("CALL", "DO"):
             return
         if not self.may_write:
-            raise FeatureNotSupportedError(f"{_command(sql)} is not allowed in a non-volatile function")
-        self.context.transaction.check_writable(_command(sql))
+            raise FeatureNotSupportedError(f"{sql.command} is not allowed in a non-volatile function")
+        self.context.transaction.check_writable(sql.command)
         for table in self.activation.altering:
             if table.id in prepared.table_ids:
                 raise in_use(table)
+
+    def _known_plan(self, sql: Sql) -> PreparedStatement:
+        found = self._shared().plans.get(sql)
+        is_same = found is not None and found.pick(self.types) == found.types
+        if found is None or not (is_same and found.made.assumptions.still_hold(self.context.transaction)):
+            prepared = self._allowed_plan(sql, self.types, self.tables)
+            found = self._shared_now().plans[sql] = _found(prepared, sql, self.types)
+        return found.made
+
+    def _allowed_plan(self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]) -> PreparedStatement:
+        prepared = self.plan(sql, types, tables)
+        prepared.needs.check(self.context.unrecorded_catalog())
+        return prepared
 
     def plan(self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]) -> PreparedStatement:
         """The plan of a statement for variables of these types."""
@@ -391,11 +469,6 @@ def plans_of(catalog: Catalog) -> RecentlyUsed[object, Any]:
     if plans is None:
         plans = catalog.derived[Frame] = RecentlyUsed(PLAN_CACHE_ENTRIES)
     return plans
-
-
-def _command(sql: Sql) -> str:
-    words = sql.text[:_LONGEST_TEXT_SHOWN].upper().split()
-    return " ".join(words[:2]) if words[0] in ("CREATE", "ALTER", "DROP") else words[0].partition("$")[0]
 
 
 # --- names of variables -----------------------------------------------------------------------------------------------

@@ -25,6 +25,7 @@ from mynode.sql.routines.frames import Frame, Result, Sql
 from mynode.sql.routines.plpgsql.interpreter import Interpreter
 from mynode.sql.routines.plpgsql.nodes import Program
 from mynode.sql.routines.plpgsql.parser import parse_body
+from mynode.sql.routines.plpgsql.variables import Layout
 from mynode.sql.routines.segments import Rest, Suspension, cannot_end
 from mynode.sql.routines.texts import signature_text
 from mynode.sql.syntax import ast
@@ -44,7 +45,7 @@ class Instance:
     """A routine for arguments of known types.
 
     Attributes:
-        parameters: the types of all parameters, also those that are only outputs.
+        parameters: the types of all parameters, also those that are only outputs; or of a trigger's variables.
         inputs: the types of its arguments.
         result: the type of its value, or of each of its rows. With several outputs, it is a row of them.
     """
@@ -57,7 +58,7 @@ class Instance:
         self.inputs = [type_ for type_, each in zip(parameters, routine.parameters, strict=False) if each.is_input]
         self.result = result
         self._is_single = not (routine.returns_set or result.fields or result.type in (VOID, RECORD))
-        self._body: Program | Sequence[Sql] | None = None
+        self._body: Layout | Sequence[Sql] | None = None
 
     def call(self, context: ExecutionContext, *arguments: Value) -> Value:
         """The routine's value for the values of its inputs."""
@@ -75,16 +76,15 @@ class Instance:
         self,
         context: ExecutionContext,
         arguments: Row | Rest,
-        types: Sequence[DataType] = (),
         tables: Mapping[str, tuple[Value, SqlType]] | None = None,
     ) -> list[Value]:
-        """Run the routine. A trigger passes its variables as `arguments` with their `types`, and transition tables."""
+        """Run the routine. A trigger passes its variables as `arguments`, and its transition tables."""
         pause_if_due()
         routine, running = self.routine, running_in(context)
         activation = running.activation
         if (routine.id, identity().role) not in activation.allowed:
             self._check_allowed(context, activation)
-        frame = Frame(context, running, lambda: self._title(context), is_volatile=routine.volatility == "v")
+        frame = Frame(context, running, self, is_volatile=routine.volatility == "v")
         depth, held_bytes = len(activation.frames), activation.memory.held_bytes
         if depth >= MAX_CALL_DEPTH:
             raise too_deep()
@@ -92,7 +92,7 @@ class Instance:
         activation.effects += frame.may_write
         try:
             if not (routine.is_definer or routine.settings or depth == _SHALLOW):
-                return self._run(frame, arguments, types, tables)
+                return self._run(frame, arguments, tables)
             if depth == _SHALLOW or settings.need_session(routine.settings):
                 context.must_stay_undoable()
             with ExitStack() as stack:
@@ -102,7 +102,7 @@ class Instance:
                     stack.enter_context(settings.as_owner(_owner_of(routine, context)))
                 if routine.settings:
                     stack.enter_context(settings.applied(routine.settings, context))
-                return self._run(frame, arguments, types, tables)
+                return self._run(frame, arguments, tables)
         except Suspension as suspension:
             if routine.is_definer or routine.settings or routine.language == "sql":
                 raise cannot_end("a routine in SQL, or with SECURITY DEFINER or SET") from None
@@ -128,7 +128,8 @@ class Instance:
                 raise denied(routine, EXECUTE)
         activation.allowed.add((routine.id, identity().role))
 
-    def _title(self, context: ExecutionContext) -> str:
+    def title(self, context: ExecutionContext) -> str:
+        """Its name in the context of an error."""
         routine = self.routine
         if routine.language == "sql":
             return f'SQL function "{routine.name}"'
@@ -137,15 +138,13 @@ class Instance:
         )
 
     def _run(
-        self,
-        frame: Frame,
-        arguments: Row | Rest,
-        types: Sequence[DataType],
-        tables: Mapping[str, tuple[Value, SqlType]] | None,
+        self, frame: Frame, arguments: Row | Rest, tables: Mapping[str, tuple[Value, SqlType]] | None
     ) -> list[Value]:
-        body = self._body = self._body or body_of(self.routine)
-        if isinstance(body, Program):
-            interpreter = Interpreter(frame, body, self.routine, types or self.parameters, self.result)
+        if (body := self._body) is None:
+            parsed = body_of(self.routine)
+            body = self._body = Layout(parsed, self.routine, self.parameters) if isinstance(parsed, Program) else parsed
+        if isinstance(body, Layout):
+            interpreter = Interpreter(frame, body, self.routine, self.result)
             return interpreter.resume(arguments) if isinstance(arguments, Rest) else interpreter.run(arguments, tables)
         assert not isinstance(arguments, Rest)
         inputs = self.inputs
@@ -156,7 +155,8 @@ class Instance:
         is_void = self.result.type is VOID
         if len(body) == 1 and self._is_single and body[0].is_plain:
             frame.doing = " statement 1"
-            if (found := frame.computed(body[0])) is not None:
+            if frame.is_simple(body[0]):
+                found = frame.evaluate(body[0])
                 self.is_whole(found[1:])
                 return [self.result.convert(*found, frame.context)]
         for number, sql in enumerate(body, 1):
@@ -191,7 +191,7 @@ class Instance:
                 if isinstance(variable.type, WrittenType):
                     written_type(variable.type, context.unrecorded_catalog())
             return
-        frame = Frame(context, running_in(context), lambda: self._title(context), is_volatile=True)
+        frame = Frame(context, running_in(context), self, is_volatile=True)
         types: Sequence[SqlType] = ()
         for sql in body:
             if not isinstance(sql.parsed.ast, ast.DataStatement):

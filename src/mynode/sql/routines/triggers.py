@@ -41,7 +41,7 @@ _OTHER_VARIABLES: Final = [
 class _Ready:
     """A trigger with its compiled condition and its function, for one version of the catalog."""
 
-    __slots__ = ("_facts", "_function", "_row", "_types", "condition", "trigger")
+    __slots__ = ("_facts", "_function", "_row", "condition", "trigger")
 
     def __init__(self, trigger: Trigger, table: Table, catalog: Catalog) -> None:
         routine = catalog.routines.get(trigger.function)
@@ -54,10 +54,9 @@ class _Ready:
             condition, old, new = bind_condition(trigger, table)
             self.condition = Compiler((*old, *new)).rows(condition, ())
         self._row = rows_of(table)
-        self._types = [self._row, self._row, *_OTHER_VARIABLES]
         self._function: Instance | Callable[[Row], Row] | None = None
         if routine is not None:
-            self._function = Instance(routine, (), self._row)
+            self._function = Instance(routine, [self._row, self._row, *_OTHER_VARIABLES], self._row)
         elif trigger.function != SUPPRESS_REDUNDANT:
             self._function = text_search.vector_updater(trigger, table, catalog.additions)
         elif (trigger.timing, trigger.events, trigger.for_each_row) != ("BEFORE", ("UPDATE",), True):
@@ -81,7 +80,7 @@ class _Ready:
         if not isinstance(self._function, Instance):
             return new and self._function(new)
         trigger, names = self.trigger, self._row.names
-        rows = [None if row is None else Record(names, row) for row in (new, old)]
+        rows = None if new is None else Record(names, new), None if old is None else Record(names, old)
         about = trigger.name, trigger.timing, "ROW" if trigger.for_each_row else "STATEMENT", event
         tables: dict[str, tuple[Value, SqlType]] = {}
         if changed is not None and (trigger.old_table or trigger.new_table):
@@ -91,7 +90,7 @@ class _Ready:
         activation = running_in(context).activation
         activation.trigger_depth += 1
         try:
-            (result,) = self._function.invoke(context, (*rows, *about, *self._facts), self._types, tables)
+            (result,) = self._function.invoke(context, rows + about + self._facts, tables)
         finally:
             activation.trigger_depth -= 1
         if result is not None and not isinstance(result, Record):

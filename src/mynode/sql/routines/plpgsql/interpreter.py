@@ -37,7 +37,7 @@ from mynode.sql.routines.frames import Frame, Result, Sql
 from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.plpgsql.conditions import codes_of, is_sqlstate, matches
 from mynode.sql.routines.plpgsql.cursors import Cursor
-from mynode.sql.routines.plpgsql.variables import AS_INTEGER, AS_TEXT, Variables
+from mynode.sql.routines.plpgsql.variables import AS_BOOLEAN, AS_INTEGER, AS_TEXT, Layout, Variables
 from mynode.sql.routines.segments import Rest, Suspension, cannot_end
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
@@ -48,7 +48,6 @@ from mynode.values.records import Record
 from mynode.values.types import BIGINT, BOOLEAN, RECORD, TEXT, VOID, Row, SqlType, Value
 
 _Jump: TypeAlias = nodes.Exit | nodes.Return | None
-_AS_BOOLEAN: Final = DataType(BOOLEAN)
 _SETS_FOUND: Final = ("SELECT", "INSERT", "UPDATE", "DELETE", "MERGE")
 
 
@@ -57,31 +56,23 @@ class Interpreter:
 
     __slots__ = (
         "_frame", "_handled", "_program", "_result", "_results",
-        "_routine", "_row_count", "_types", "_variables",
+        "_routine", "_row_count", "_variables",
     )  # fmt: skip
 
-    def __init__(
-        self, frame: Frame, program: nodes.Program, routine: Routine, types: Sequence[DataType], result: DataType
-    ) -> None:
+    def __init__(self, frame: Frame, layout: Layout, routine: Routine, result: DataType) -> None:
         self._frame = frame
-        self._program = program
+        self._program = layout.program
         self._routine = routine
-        self._types = types
         self._result = result
-        self._variables = Variables(frame, program)
+        self._variables = Variables(frame, layout)
         self._results: list[Value] = []
         self._row_count = 0
         self._handled: MyNodeError | None = None
 
     def run(self, arguments: Row, tables: Mapping[str, tuple[Value, SqlType]] | None) -> list[Value]:
         """The routine's value as the only item, or all values if it returns a set."""
-        frame, routine, given = self._frame, self._routine, iter(arguments)
-        for slot, type_ in enumerate(self._types):
-            value = next(given) if routine.result == TRIGGER or routine.parameters[slot].is_input else None
-            if type_.domain is not None and routine.parameters[slot].is_input:
-                value = type_.convert(value, type_.type, frame.context)
-            self._variables.define(slot, type_, value)
-        self._variables.define(self._program.found, _AS_BOOLEAN, False)
+        frame = self._frame
+        self._variables.begin(arguments)
         if tables:
             frame.tables = {name: slot for slot, name in enumerate(tables, len(frame.values))}
             frame.values += [rows for rows, _ in tables.values()]
@@ -133,7 +124,7 @@ class Interpreter:
 
     def _is_true(self, condition: Sql) -> bool:
         value, type_ = self._frame.evaluate(condition)
-        return (value if type_ is BOOLEAN else _AS_BOOLEAN.convert(value, type_, self._frame.context)) is True
+        return (value if type_ is BOOLEAN else AS_BOOLEAN.convert(value, type_, self._frame.context)) is True
 
     def _integer(self, expression: Sql, what: str) -> int:
         value = AS_INTEGER.convert(*self._frame.evaluate(expression), self._frame.context)
@@ -152,7 +143,8 @@ class Interpreter:
         self._frame.values[self._program.found] = found
 
     def _assign(self, node: nodes.Assign) -> None:
-        self._variables.assign(node.target, *self._frame.evaluate(node.value))
+        value, type_ = self._frame.evaluate(node.value)
+        self._variables.assign(node.target, value, type_)
 
     # --- blocks and errors --------------------------------------------------------------------------------------------
 
@@ -183,6 +175,7 @@ class Interpreter:
             error.context, error.position = error.context or self._frame.activation.stack(), None
             caught = error.with_traceback(None)
             writes.rollback_to(savepoint)
+            context.forget_results()
             if deferral is not None and deferred is not None:
                 deferral.restore(deferred)
         finally:
@@ -268,8 +261,7 @@ class Interpreter:
     def _if(self, node: nodes.If) -> _Jump:
         if node.operand is not None:
             slot, operand = node.operand
-            self._frame.values[slot], type_ = self._frame.evaluate(operand)
-            self._frame.set_type(slot, type_)
+            self._frame.values[slot], self._frame.types[slot] = self._frame.evaluate(operand)
         for condition, body in node.branches:
             if self._is_true(condition):
                 return self._statements(body)

@@ -6,38 +6,71 @@ from collections.abc import Sequence
 
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import DatatypeMismatchError, NullValueNotAllowedError
+from mynode.relation.routines import Routine
 from mynode.sql.functions.arrays import with_element
 from mynode.sql.functions.json_changes import assigning
-from mynode.sql.routines.data_types import DataType, field_types, record_type, written_type
+from mynode.sql.routines.data_types import TRIGGER, DataType, field_types, record_type
 from mynode.sql.routines.frames import Frame, Sql, check_field
 from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.segments import Rest
 from mynode.values.arrays import even, first_number
 from mynode.values.records import Record
-from mynode.values.types import INTEGER, INTEGERS, JSONB, RECORD, TEXT, Row, SqlType, Value
+from mynode.values.types import BOOLEAN, INTEGER, INTEGERS, JSONB, RECORD, TEXT, Row, SqlType, Value
 
+AS_BOOLEAN = DataType(BOOLEAN)
 AS_INTEGER = DataType(INTEGER)
 AS_TEXT = DataType(TEXT)
 _AS_RECORD = DataType(RECORD)
 _AS_JSONB = DataType(JSONB)
 
 
+class Layout:
+    """The variables with which each call of a routine begins, for these types of its parameters.
+
+    Attributes:
+        inputs: the slots of the arguments.
+        in_domains: those of them whose constraints must be checked.
+    """
+
+    __slots__ = ("declared", "in_domains", "inputs", "program", "types", "values")
+
+    def __init__(self, program: nodes.Program, routine: Routine, parameters: Sequence[DataType]) -> None:
+        self.program = program
+        self.declared = [*parameters, *[_AS_RECORD] * (len(program.variables) - len(parameters))]
+        self.values: list[Value] = [None] * len(program.variables)
+        self.declared[program.found], self.values[program.found] = AS_BOOLEAN, False
+        self.types = [each.type for each in self.declared]
+        is_trigger = routine.result == TRIGGER
+        self.inputs = [slot for slot in range(len(parameters)) if is_trigger or routine.parameters[slot].is_input]
+        self.in_domains = [slot for slot in self.inputs if parameters[slot].domain is not None]
+
+
 class Variables:
     """Keeps the values in a frame true to the declared types of their variables."""
 
-    __slots__ = ("_declared", "_frame", "_variables")
+    __slots__ = ("_declared", "_frame", "_layout", "_variables")
 
-    def __init__(self, frame: Frame, program: nodes.Program) -> None:
+    def __init__(self, frame: Frame, layout: Layout) -> None:
         self._frame = frame
-        self._variables = program.variables
-        self._declared = [_AS_RECORD] * len(program.variables)
-        frame.values = [None] * len(program.variables)
-        frame.types = [RECORD] * len(program.variables)
+        self._layout = layout
+        self._variables = layout.program.variables
+        self._declared = layout.declared.copy()
+        frame.values, frame.types = layout.values.copy(), layout.types.copy()
+
+    def begin(self, arguments: Row) -> None:
+        """Give the parameters their values."""
+        frame, inputs = self._frame, self._layout.inputs
+        if not inputs or inputs[-1] == len(inputs) - 1:
+            frame.values[: len(inputs)] = arguments
+        else:
+            for slot, value in zip(inputs, arguments, strict=True):
+                frame.values[slot] = value
+        for slot in self._layout.in_domains:
+            frame.values[slot] = self._declared[slot].convert(frame.values[slot], frame.types[slot], frame.context)
 
     def define(self, slot: int, type_: DataType, value: Value = None) -> None:
         """Give a variable its type, and a value that has this type."""
-        self._declared[slot], self._frame.values[slot] = type_, value
-        self._frame.set_type(slot, type_.type)
+        self._declared[slot], self._frame.values[slot], self._frame.types[slot] = type_, value, type_.type
 
     def saved(self, statements: nodes.Statements) -> Rest:
         """The variables for these statements, which are the rest of a suspended routine."""
@@ -61,7 +94,7 @@ class Variables:
                 check_field(self._variables[other].name, type_.type, field)
                 type_ = type_.fields[type_.names.index(field)]
         else:
-            type_ = written_type(variable.type or unreachable("it is declared"), frame.context.unrecorded_catalog())
+            type_ = frame.declared_type(slot, variable.type or unreachable("it is declared"))
         self.define(slot, type_)
         if variable.default is not None or type_.domain is not None:
             value = (None, type_.type) if variable.default is None else frame.evaluate(variable.default)
@@ -71,15 +104,18 @@ class Variables:
         """Assign a value of this type."""
         frame, slot = self._frame, target.slot
         declared = self._declared[slot]
+        if type_ is declared.exact and value is not None and not target.steps:
+            frame.values[slot] = value
+            return
         if target.steps:
             whole = DataType(frame.types[slot]) if declared.type is RECORD else declared
             name = self._variables[slot].name
             frame.values[slot] = self._with_part(frame.values[slot], whole, name, target.steps, value, type_)
             return
         if declared.type is RECORD and isinstance(value, Record):
-            frame.set_type(slot, type_ if type_.fields else record_type(value.names, field_types(value, type_)))
+            frame.types[slot] = type_ if type_.fields else record_type(value.names, field_types(value, type_))
         elif declared.type is RECORD and type_.fields:
-            frame.set_type(slot, type_)
+            frame.types[slot] = type_
         value = declared.convert(value, type_, frame.context)
         if value is None and self._variables[slot].not_null:
             name = self._variables[slot].name
@@ -95,7 +131,8 @@ class Variables:
             return whole.convert(value, type_, frame.context)
         step, rest = steps[0], steps[1:]
         if isinstance(step, str):
-            check_field(name, whole.type, step)
+            if step not in whole.names:
+                check_field(name, whole.type, step)
             entries = list(old.values if isinstance(old, Record) else [None] * len(whole.fields))
             ordinal = whole.names.index(step)
             entries[ordinal] = self._with_part(entries[ordinal], whole.fields[ordinal], step, rest, value, type_)
