@@ -171,13 +171,18 @@ class Consequences:
         """Note a new reference. It can be checked early: if its parent goes afterwards, that is noted too."""
         self._unchecked.append((reference, key, values))
         if len(self._unchecked) > _PORTION // 16:
-            unchecked, self._unchecked = self._unchecked, []
-            found: dict[tuple[Reference, Row], bool] = {}
-            for each, key_of_row, of_row in with_pauses(unchecked):
-                if (each, of_row) not in found:
-                    found[each, of_row] = each.has_parent(self._transaction, of_row)
-                if not found[each, of_row]:
-                    self._backlog(self._doubtful, each).append((key_of_row,))
+            for each, key_of_row in self._without_parents():
+                self._backlog(self._doubtful, each).append((key_of_row,))
+
+    def _without_parents(self) -> Iterator[tuple[Reference, bytes]]:
+        """Take the `_unchecked` references, and yield those that have no parent now."""
+        unchecked, self._unchecked = self._unchecked, []
+        found: dict[tuple[Reference, Row], bool] = {}
+        for reference, key, values in with_pauses(unchecked):
+            if (reference, values) not in found:
+                found[reference, values] = reference.has_parent(self._transaction, values)
+            if not found[reference, values]:
+                yield reference, key
 
     def _backlog(self, backlogs: dict[Reference, Backlog], reference: Reference) -> Backlog:
         if reference not in backlogs:
@@ -250,9 +255,11 @@ class Consequences:
         children = Backlog(self._context.memory)
         for key, row in reference.children(self._transaction, moves):
             children.append((*row, key))
-        for child in children.drain():
-            rows.remove(self._transaction, _key(child))
-            self.deleted(rows.table.id, child[:-1])
+        for batch in children.drain_batches():
+            removed = [child[:-1] for child in batch]
+            rows.remove_all(self._transaction, removed, list(map(_key, batch)))
+            for child in with_pauses(removed):
+                self.deleted(rows.table.id, child)
 
     def _change_children(
         self, reference: Reference, action: ReferentialAction, moves: _Moves, table: CascadedTable
@@ -341,7 +348,7 @@ class Consequences:
         """Check that the new rows which still exist refer to existing rows."""
         known: set[tuple[Reference, Row]] = set()
         doubtful = ((each, _key(noted)) for each, backlog in self._doubtful.items() for noted in backlog.drain())
-        for reference, key in chain(doubtful, ((each, key) for each, key, _ in self._unchecked)):
+        for reference, key in chain(doubtful, self._without_parents()):
             pause_if_due()
             record = self._transaction.read_again(key)
             values = None if record is None else reference.of_child(reference.child.decode(record))

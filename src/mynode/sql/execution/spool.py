@@ -211,11 +211,15 @@ class Backlog(Struct, eq=False):
 
     def drain(self) -> Iterator[Row]:
         """The rows so far, in their order and with pauses. It is then empty."""
-        rows, spool, self._rows, self._spool = self._rows, self._spool, [], None
-        for batch in chain(() if spool is None else spool.drain(), (rows,)):
+        for batch in self.drain_batches():
             for row in batch:
                 pause_if_due()
                 yield row
+
+    def drain_batches(self) -> Iterator[list[Row]]:
+        """Like `drain`, in lists that were in memory together. The last can be empty."""
+        rows, spool, self._rows, self._spool = self._rows, self._spool, [], None
+        return chain(() if spool is None else spool.drain(), (rows,))
 
 
 def _unpickled(data: bytes) -> list[Any]:
