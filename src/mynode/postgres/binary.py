@@ -32,7 +32,7 @@ from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from itertools import islice
 from math import prod
-from struct import Struct, error
+from struct import Struct, error, unpack_from
 from typing import Any, Final
 
 from mynode.base.limits import MAX_RANGES
@@ -146,19 +146,17 @@ def decode_numeric(data: bytes) -> Decimal:
     if len(data) < _NUMERIC_HEAD.size:
         raise InvalidBinaryRepresentationError("insufficient data left in message")
     count, weight, sign, scale = _NUMERIC_HEAD.unpack_from(data)
-    digits = [int.from_bytes(data[at : at + 2], "big") for at in range(_NUMERIC_HEAD.size, len(data), 2)]
     if len(data) != _NUMERIC_HEAD.size + 2 * count:
         raise InvalidBinaryRepresentationError("incorrect binary data format")
     if sign in _SPECIAL:
         return _SPECIAL[sign]
-    if sign not in (0, _NEGATIVE) or scale > _MAX_SCALE or any(digit > 9_999 for digit in digits):
+    text = "%04d" * count % unpack_from(f"!{count}H", data, _NUMERIC_HEAD.size)
+    if sign not in (0, _NEGATIVE) or scale > _MAX_SCALE or len(text) > _BASE_DIGITS * count:
         raise InvalidBinaryRepresentationError('invalid sign, scale or digit in external "numeric" value')
-    before_point = max(weight + 1, 0)
-    whole = digits[:before_point] + [0] * (before_point - count)
-    fraction = [0] * (-weight - 1) + digits[before_point:]
-    whole_text = "".join(f"{digit:04d}" for digit in whole) or "0"
-    fraction_text = "".join(f"{digit:04d}" for digit in fraction)[:scale].ljust(scale, "0")
-    return Decimal(f"{'-' if sign else ''}{whole_text}{'.' if scale else ''}{fraction_text}")
+    point = _BASE_DIGITS * (weight + 1)
+    text, point = "0" * -point + text, max(point, 0)
+    text = text[: point + scale].ljust(point + scale, "0")
+    return Decimal(f"{'-' if sign else ''}0{text[:point]}.{text[point:]}")
 
 
 # --- dates and times -------------------------------------------------------------------------------------------------

@@ -9,9 +9,9 @@ next row, whose line is known.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from itertools import chain, islice
 from typing import Final
 
@@ -35,7 +35,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
 from mynode.values.sizes import estimated_bytes, has_long_value
-from mynode.values.types import Category
+from mynode.values.types import Category, Value
 
 ROWS_AT_ONCE: Final = 4_096
 _LONGEST_SHOWN: Final = 100
@@ -257,12 +257,12 @@ class _Insert:
     def _values(self, fields: Fields) -> Row:
         if not self._is_binary:
             return fields
-        return tuple(
-            [
-                decoder(type_, 1)(field) if isinstance(field, bytes) else None
-                for field, type_ in zip(fields, self._types, strict=True)
-            ]
-        )
+        pairs = zip(self._decoders, fields, strict=True)
+        return tuple([decode(field) if isinstance(field, bytes) else None for decode, field in pairs])
+
+    @cached_property
+    def _decoders(self) -> list[Callable[[bytes], Value]]:
+        return [decoder(type_, 1) for type_ in self._types]
 
     async def _insert(self) -> None:
         """Insert the rows that wait. If the node stops before the last of them, the others keep waiting."""

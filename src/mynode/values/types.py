@@ -207,7 +207,7 @@ class SqlType:
         return hash(self.name)
 
     def __eq__(self, other: object) -> bool:
-        return type(other) is SqlType and self.name == other.name and _all_of(self) == _all_of(other)
+        return other is self or (type(other) is SqlType and self.name == other.name and _all_of(self) == _all_of(other))
 
     @property
     def base(self) -> SqlType:
