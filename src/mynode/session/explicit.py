@@ -159,13 +159,25 @@ class ExplicitTransactions:
 
     def _commit(self, request: StatementRequest, chains: bool) -> Steps[None]:
         """Commit and end the transaction. After any error except 40003 (outcome unknown), it is rolled back."""
-        holding = self._data.cursors.take_holding()
-        block, settings = self._data.block, self._data.end_block(keeps_locks=True)
+        block, holding = self._data.block, self._data.cursors.take_holding()
         try:
+            try:
+                if block is not None and block.status is not TransactionStatus.FAILED:
+                    yield from self._finish_work(block, holding)
+            finally:
+                settings = self._data.end_block(keeps_locks=True)
             reply = yield from self._end(request, block, settings, holding, chains)
         finally:
             self._data.locks.release_all()
         yield reply
+
+    def _finish_work(self, block: TransactionBlock, holding: Mapping[str, Cursor]) -> Steps[None]:
+        """Run what the transaction has put off, while its settings still hold. No entry of the COMMIT exists yet."""
+        for cursor in holding.values():
+            cursor.keep_all()
+        self._data.cursors.end_transaction()  # They would keep the checks from moving to a newer view.
+        if block.coordinator is not None and block.coordinator.transaction.writes:
+            yield from self._runner.check_deferred(block)
 
     def _end(
         self,
@@ -188,8 +200,6 @@ class ExplicitTransactions:
             block.check_not_timed_out()
             self._continue(block, chains)
             return self._runner.done(request, ROLLED_BACK, request.floor)
-        for cursor in holding.values():
-            cursor.keep_all()
         coordinator, version = block.coordinator, request.floor
         if coordinator is not None and coordinator.transaction.writes:
             submission = self.submission_of(request, coordinator)
@@ -211,7 +221,6 @@ class ExplicitTransactions:
     def _propose(
         self, request: StatementRequest, block: TransactionBlock, coordinator: Coordinator, submission: Submission
     ) -> Steps[Committed | Refused]:
-        yield from self._runner.check_deferred(block)
         if self._data.temporary is not None:
             self._runner.before_commit((yield from self._runner.opened(block)).transaction)
         try:

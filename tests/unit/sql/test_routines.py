@@ -277,3 +277,34 @@ def test_calls_do_not_share_privileges(session):
     assert session.execute("SELECT n()") == [(0,)]
     session.execute("SET ROLE guest")
     assert sqlstate(session, "SELECT n()") == "42501"
+
+
+def test_a_deferred_trigger_sees_the_settings_of_its_transaction(session):
+    session.execute("CREATE TABLE seen (who text, zone text, level text)")
+    session.execute(
+        """CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            INSERT INTO seen VALUES (
+                current_setting('app.who'), current_setting('timezone'), current_setting('transaction_isolation'));
+            PERFORM set_config('app.local', 'set', true), set_config('app.lasting', 'set', false);
+            RETURN NULL;
+        END $$"""
+    )
+    session.execute(
+        "CREATE CONSTRAINT TRIGGER c AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note()"
+    )
+    session.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+    session.execute("SELECT set_config('app.who', 'ann', true)")
+    session.execute("SET timezone = 'Asia/Tokyo'")
+    session.execute("INSERT INTO t VALUES (1)")
+    session.execute("COMMIT")
+    assert session.execute("TABLE seen") == [("ann", "Asia/Tokyo", "repeatable read")]
+    after = "SELECT current_setting('app.who'), current_setting('app.local'), current_setting('app.lasting')"
+    assert session.execute(after) == [("", "", "set")]
+
+
+def test_a_cursor_with_hold_is_read_with_the_settings_of_its_transaction(session):
+    session.execute("BEGIN")
+    session.execute("SET LOCAL app.who = 'ann'")
+    session.execute("DECLARE c CURSOR WITH HOLD FOR SELECT current_setting('app.who') FROM generate_series(1, 2000)")
+    session.execute("COMMIT")
+    assert set(session.execute("FETCH ALL FROM c")) == {("ann",)}
