@@ -146,6 +146,41 @@ async def test_a_deadlock_across_nodes_fails_the_request_that_closes_it(nursery,
         assert await a("COMMIT", "SELECT n FROM t ORDER BY id") == [11, 22, 31]
 
 
+LOCK = "PERFORM FROM t WHERE id = {} FOR UPDATE;"
+CHANGE = "UPDATE t SET n = n + 1 WHERE id = {};"
+
+
+def downwards(first, second):
+    body = f"BEGIN {first.format(2)} {second.format(1)} {CHANGE.format(3)} RETURN 1; END"
+    return f"CREATE FUNCTION downwards() RETURNS integer LANGUAGE plpgsql AS '{body}'"
+
+
+@pytest.mark.parametrize("first", [LOCK, CHANGE])
+@pytest.mark.parametrize("second", [LOCK, CHANGE])
+async def test_a_routine_locks_rows_in_the_order_of_its_statements(nursery, autojump_clock, first, second):
+    async with users(nursery, *TABLE, downwards(first, second)) as (_, (a, b, _)):
+        await a("BEGIN", "SELECT id FROM t WHERE id = 2 FOR UPDATE")
+        waiting = await b.waits("BEGIN", "SELECT downwards()")
+        assert await a("SELECT id FROM t WHERE id = 1 FOR UPDATE") == [1]
+        await a("COMMIT")
+        assert await waiting.result() == [1]
+
+
+async def test_a_routine_in_a_batch_gives_way_to_a_transaction(nursery, autojump_clock):
+    async with users(nursery, *TABLE, downwards(CHANGE, CHANGE)) as (_, (a, b, c)):
+        for _ in range(3):
+            await b("SELECT downwards()")
+        await c("BEGIN", "SELECT id FROM t WHERE id = 1 FOR UPDATE")
+        await a("BEGIN", "SELECT id FROM t WHERE id = 2 FOR UPDATE")
+        waiting = await b.waits("SELECT downwards()")
+        await c("COMMIT")
+        await trio.sleep(1)
+        assert await a("SELECT id FROM t WHERE id = 1 FOR UPDATE") == [1]
+        await a("COMMIT")
+        assert await waiting.result() == [1]
+        assert await a("SELECT n FROM t ORDER BY id") == [14, 24, 34]
+
+
 @pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
 @pytest.mark.parametrize(
     ("first", "second", "error"),

@@ -45,6 +45,7 @@ ALL_MODES: Final = (1 << 14) - 1
 NOWAIT: Final = 1 << 14
 """Not a mode: added to the modes of a request that must not wait."""
 
+_MOST_STEPS: Final = 1_000
 _NO_LOCKS: Final[Mapping[bytes, Modes]] = MappingProxyType({})
 
 ROW_MODES: Final[Mapping[str, Modes]] = {
@@ -135,6 +136,7 @@ class LockNotes(Struct):
         is_copy: whether it inserts rows of a COPY.
         loaded: the tables that earlier statements have made loaded; see `transactions.loads`.
         statements: how many statements have begun; functions and triggers run more than one.
+        steps: for the first statements of routines, how many locks were `wanted` and keys written when they began.
     """
 
     busy: Set[bytes] = frozenset()
@@ -155,7 +157,13 @@ class LockNotes(Struct):
     is_copy: bool = False
     loaded: Set[bytes] = frozenset()
     statements: int = 0
+    steps: list[tuple[int, int]] = []
     _most: int = MAX_ROW_LOCKS
+
+    def begin_step(self, written: int) -> None:
+        """A statement of a routine begins, after so many keys of `WriteSet.values`. Its locks follow the others."""
+        if len(self.steps) < _MOST_STEPS and (step := (len(self.wanted), written)) not in self.steps[-1:]:
+            self.steps.append(step)
 
     def need(self, key: bytes, modes: Modes) -> None:
         """Note a lock that goes with a read or a write."""

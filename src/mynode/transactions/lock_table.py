@@ -8,8 +8,9 @@ Each key has a queue, first come first served. There are four exceptions, all as
 - FOR SHARE on a row overtakes waiting writers. Unlike in PostgreSQL, only `_OVERTAKERS` pass one, so it cannot starve.
 - If a cycle of waits exists only because of the order of a queue, that order changes.
 
-A deadlock is found when the wait that closes its cycle begins, and that request fails. PostgreSQL looks only after
-`deadlock_timeout`, to save the cost; here the search ends at once if nobody waits for the requester.
+A deadlock is found when the wait that closes its cycle begins, and that request fails, unless the cycle has a job
+of a batch that can fail instead. PostgreSQL looks only after `deadlock_timeout`, to save the cost; here the search ends
+at once if nobody waits for the requester.
 """
 
 from __future__ import annotations
@@ -255,12 +256,15 @@ class LockTable:
     def _enqueue(self, owner: Owner, key: bytes, request: Acquire) -> None:
         self._queues.setdefault(key, []).insert(self._place(owner, key), owner)
         owner.overtaken = 0
-        cycle = self._deadlock(owner)
-        if cycle:
-            self._withdraw(owner)
-            self.answers.append((owner, Deadlocked(request.number, [each.holder.pid for each in cycle])))
-        else:
-            self.answers.append((owner, Queued(request.number)))
+        while cycle := self._deadlock(owner):
+            # A job of a batch waits in the order of the keys, not in its program's. It can start again unnoticed.
+            victim = next((each for each in cycle if each.holder.is_batched), owner)
+            number = (victim.request or request).number
+            self._withdraw(victim)
+            self.answers.append((victim, Deadlocked(number, [each.holder.pid for each in cycle])))
+            if victim is owner:
+                return
+        self.answers.append((owner, Queued(request.number)))
 
     def _withdraw(self, owner: Owner) -> None:
         if owner.request is not None:

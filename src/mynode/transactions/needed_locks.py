@@ -26,6 +26,7 @@ which it only inserts becomes *loaded* instead; see `loads`.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Set
 from dataclasses import replace
@@ -73,7 +74,8 @@ class Needs(Frozen):
     """What one run of a statement needs.
 
     Attributes:
-        locks: in the order in which they are requested: tables, the catalog, rows with NOWAIT, other rows.
+        locks: in the order in which they are requested: tables, the catalog, rows with NOWAIT, other rows. Rows are
+            in the order of their keys, but those of a routine follow the order of its statements.
         guard: what must be unchanged when they are granted, and until COMMIT.
         definitions: what must be unchanged only when they are granted.
         changes_schema: whether it changes the schema in a way that concerns others.
@@ -200,6 +202,9 @@ def needs_of(
             reads.add_range(*notes_within(index_prefix_of_table(definition.id)))
     whole = checked | {table for table, modes in tables.items() if covers(held.get(table, 0) | modes, EXCLUSIVE)}
     keys = sorted(rows)
+    if notes.steps and len(keys) > 1:
+        steps = _steps_of_keys(statement, len(written))
+        keys.sort(key=lambda key: steps.get(key, len(notes.steps)))
     if notes.is_explicit:
         keys.sort(key=lambda key: not rows[key] & NOWAIT)
     locks = tables | on_schema
@@ -209,6 +214,17 @@ def needs_of(
             locks[key] = rows[key]
     guard = Guard(statement.version, reads, predicates)
     return Needs(locks, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
+
+
+def _steps_of_keys(statement: Transaction, written: int) -> dict[bytes, int]:
+    """For each key, how many `LockNotes.steps` had begun when it was first written or wanted."""
+    notes, values = statement.notes, statement.writes.values
+    wanted_before, written_before = zip(*notes.steps, strict=True)
+    newest = zip(reversed(values), range(len(values) - 1, len(values) - 1 - written, -1), strict=False)
+    steps = {key: bisect_right(written_before, number) for key, number in with_pauses(newest)}
+    for number, key in enumerate(with_pauses(notes.wanted)):
+        steps[key] = min(bisect_right(wanted_before, number), steps.get(key, len(notes.steps)))
+    return steps
 
 
 def rows_of_locked_tables(statement: Transaction) -> ReadSet:

@@ -382,7 +382,9 @@ class Frame:
             self._check_may_run(sql, prepared)
             if self.context.attempt == "query" and not prepared.is_read_only:
                 self.context.must_stay_undoable()
-            self.activation.effects += not prepared.is_read_only
+            if not prepared.is_read_only:
+                self.activation.effects += 1
+                transaction.notes.begin_step(len(transaction.writes.values))
             memory = Memory(self.activation.memory.held_bytes)
             context = replace(self.context, parameters=values, memory=memory, outer={}, kept={}, held=[], measures={})
             execution, rows = prepared.run(context), list[Row]()
