@@ -711,6 +711,8 @@ class Builder:
                     asking = subqueries.any_other(operands_of, compare[0].implementation)
                 else:
                     asking = subqueries.any_beaten(operands_of, compare[0].implementation)
+                are_plain = all(isinstance(each, ColumnValue) and not each.column.deferred for each in operands)
+                asking = replace(asking, has_plain_operands=are_plain)
         used = outer_columns(node.subquery)
         ordinals = {column: ordinal for ordinal, column in enumerate(node.input.columns)}
         bindings = subqueries.Bindings(

@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, nullcontext
 from functools import partial, reduce
-from itertools import chain
+from itertools import chain, repeat
 from operator import is_
 from typing import Any, Final, TypeAlias
 
@@ -50,6 +50,7 @@ class Asking(Frozen):
         conclude: computes the result from the digest and the operands.
         operands: computes the operands from rows of the outer query, such as `x` in `x IN (SELECT ...)`.
         is_set: the question is IN, so the digest has all rows. Other digests have at most two.
+        has_plain_operands: they are only columns, so they neither fail nor have effects.
     """
 
     most: int | None
@@ -57,6 +58,7 @@ class Asking(Frozen):
     conclude: Conclude
     operands: RowsFunction | None = None
     is_set: bool = False
+    has_plain_operands: bool = True
 
 
 def only_value() -> Asking:
@@ -325,10 +327,20 @@ def with_subquery(source: Batches, subquery: Batches, asking: Asking, bindings: 
                 found.append((*row, Deferred(error)))
         return found
 
+    def at_once(rows: list[Row], digest: Any, context: ExecutionContext) -> list[Row] | None:
+        """The rows with their results, if the digest is in memory and no operand can fail."""
+        if digest is _MISSING or type(digest) is _SpilledSet or not asking.has_plain_operands:
+            return None
+        pairs = zip(rows, repeat(()) if asking.operands is None else asking.operands(rows, context), strict=False)
+        return [(*row, asking.conclude(digest, operands)) for row, operands in with_pauses(pairs)]
+
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         digests = context.kept.get(token) or context.kept.setdefault(token, _Digests(context.memory))
         batches = source(context)
         for batch in batches:
+            if is_constant and (answered := at_once(batch, digests.get(()), context)) is not None:
+                yield answered
+                continue
             output: list[Row] = []
             for row in batch:
                 try:

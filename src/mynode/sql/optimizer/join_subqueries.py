@@ -31,6 +31,7 @@ from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCK_ROW
 from mynode.sql.optimizer.choose_joins import equated_sides
+from mynode.sql.optimizer.late import exists_to_in
 from mynode.sql.optimizer.rewriting import merged_projections
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated
 from mynode.sql.plan.expressions import (
@@ -46,7 +47,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     walk,
 )
-from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, expressions, is_volatile_plan, nodes, outer_columns
 
 
 def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
@@ -64,6 +65,14 @@ def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
     joined = _joined(node.input, conditions, set())
     rest = conjunction(tuple(conditions))
     return joined if rest is None else plan.Filter(joined, rest)
+
+
+def exists_as_set(node: plan.QueryNode) -> plan.QueryNode:
+    """The rule of `exists_to_in`, which is imported on first use."""
+    top = below_filter(node.input) if isinstance(node, plan.Aggregation) else node
+    if isinstance(top, plan.Apply) and isinstance(top.question, plan.AnyRow) and outer_columns(top.subquery):
+        return exists_to_in.exists_to_in(node)
+    return node
 
 
 def _lateral_as_join(node: plan.LookupJoin) -> plan.QueryNode | None:
@@ -113,7 +122,7 @@ def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
             return None
         node = replace(node, subquery=plan.Shared(node.subquery, -node.column.id))  # Later rules leave it whole.
     tests: tuple[Expression, ...] = ()
-    source = _only_existence(node.subquery)
+    source = only_existence(node.subquery)
     if isinstance(node.question, plan.AnyMatch):
         values: tuple[Expression, ...] = tuple(map(ColumnValue, node.subquery.columns))
         source = node.subquery
@@ -153,18 +162,18 @@ def _equalities(question: plan.AnyMatch, values: Sequence[Expression], *, negate
 
 def _unsorted(node: plan.Apply) -> plan.Apply:
     """An EXISTS that can stop at its first row, even if it does not become a join."""
-    source = _only_existence(node.subquery)
+    source = only_existence(node.subquery)
     dropped = takewhile(lambda below: below is not source, nodes(node.subquery))
     if not any(isinstance(below, plan.Sort) for below in dropped) or is_volatile_plan(node.subquery):
         return node
     return replace(node, subquery=plan.Project(source, (), ()))
 
 
-def _only_existence(node: plan.QueryNode) -> plan.QueryNode:
+def only_existence(node: plan.QueryNode) -> plan.QueryNode:
     """The sub-query of an EXISTS without SELECT list, ORDER BY, DISTINCT and LIMIT, which cannot affect the result."""
     match node:
         case plan.Project() | plan.Sort() | plan.Distinct():
-            return _only_existence(node.input)
+            return only_existence(node.input)
         case plan.Limit(limit=Constant(value=int() as limit), offset=None) if limit > 0:
-            return _only_existence(node.input)
+            return only_existence(node.input)
     return node

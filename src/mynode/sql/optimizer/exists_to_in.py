@@ -1,0 +1,76 @@
+"""Turns an EXISTS that has not become a join into an IN, if all its values cost less than its runs.
+
+    SELECT * FROM post WHERE author = 5 OR EXISTS (SELECT FROM comment WHERE post_id = post.id AND writer = 5)
+
+    before  SubPlan 1                               after  SubPlan 1
+            ->  Index Scan on comment                      ->  Index Scan on comment
+                  Index Cond: (post_id = post.id)                Index Cond: (writer = 5)
+                  Filter: (writer = 5)                           Filter: (NOT (post_id IS NULL))
+
+The sub-query then runs once, and each row only looks for its `id` in a set. IN and EXISTS differ for NULL, so the outer
+value must not be nullable.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from math import inf
+from typing import Final
+
+from mynode.sql import plan
+from mynode.sql.optimizer.choose_joins import equated_sides
+from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.optimizer.join_subqueries import only_existence
+from mynode.sql.optimizer.push_down_filters import push_down_filters
+from mynode.sql.optimizer.rewriting import change_inputs, column_for, rewrite_query
+from mynode.sql.optimizer.trial import final_cost
+from mynode.sql.optimizer.uncorrelate import uncorrelated
+from mynode.sql.optimizer.use_index import use_index
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, IsNull, Not, is_nullable
+from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
+from mynode.values.types import BIGINT
+
+_MOST_RUNS: Final = 50
+"""Unless all rows are needed, a LIMIT may end the query early. So the set may cost only this many runs."""
+
+
+def exists_to_in(node: plan.QueryNode) -> plan.QueryNode:
+    """Takes an EXISTS, or an aggregation right above some, which needs all their rows."""
+    if isinstance(node, plan.Aggregation):
+        return change_inputs(node, _for_all_rows)
+    return _as_set(node, _MOST_RUNS) or node
+
+
+def _for_all_rows(node: plan.QueryNode) -> plan.QueryNode:
+    if not isinstance(node, plan.Filter | plan.Apply):
+        return node
+    node = replace(node, input=_for_all_rows(node.input))
+    return _as_set(node, inf) or node
+
+
+def _as_set(node: plan.QueryNode, most_runs: float) -> plan.Apply | None:
+    if not isinstance(node, plan.Apply) or not isinstance(node.question, plan.AnyRow):
+        return None
+    runs = min(estimated_rows(rewrite_query(node.input, use_index)) / 2, most_runs)
+    outer, source = frozenset(node.input.columns), only_existence(node.subquery)
+    if runs <= 1 or (found := uncorrelated(source, outer, only_existence=True)) is None:
+        return None
+    rows, conditions = found
+    if len(conditions) != 1 or not isinstance(equal := conditions[0], Call):
+        return None
+    sides = equated_sides(equal, outer, frozenset(rows.columns))
+    if sides is None or not isinstance(sides[0], ColumnValue) or is_nullable(sides[0]):
+        return None
+    scans = (each for each in nodes(rows) if isinstance(each, plan.Scan))
+    if outer_columns(rows) or is_volatile_plan(node.subquery) or not all(map(has_statistics, scans)):
+        return None
+    operand, value = sides
+    known = push_down_filters(plan.Filter(rows, Not(IsNull(value)))) if is_nullable(value) else rows
+    values = plan.Project(known, (value,), (column_for(value),))
+    if _cost(values) > runs * _cost(plan.Limit(source, Constant(1, BIGINT), None)):
+        return None
+    return replace(node, subquery=values, question=plan.AnyMatch((operand,), (equal.function,)))
+
+
+def _cost(node: plan.QueryNode) -> float:
+    return final_cost(rewrite_query(node, use_index))
