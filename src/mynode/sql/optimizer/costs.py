@@ -20,7 +20,7 @@ from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, has_statist
 from mynode.sql.optimizer.rewriting import change_top
 from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.plan import explain
-from mynode.sql.plan.expressions import Constant, Expression
+from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, walk
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
 from mynode.sql.plan.parts import below_filter, inputs, nodes, outer_columns
 
@@ -51,6 +51,8 @@ _JUMP: Final = 60.0
 """Finding the next combination of a grid's first columns, and its keys that pass the next test."""
 _ASKED: Final = 1.5
 """Giving one row the result of a sub-query, which need not run again."""
+_CALLED: Final = 10.0
+"""Calling a short routine that is not inlined."""
 _READ_BLINDLY: Final = 2.5
 """Reading one row of a whole table without statistics. It is high, because the shares that are guessed for such a table
 are often far too great, and an index is the safer choice."""
@@ -72,6 +74,8 @@ def cost_of(node: plan.QueryNode) -> float:
             return _cost_of_seeks(node) + _cost_of_sifting(node, grid) + estimated_rows(node) * row_cost(node.path)
         case plan.Scan():
             return _cost_of_seeks(node) + estimated_rows(node) * row_cost(node.path)
+        case plan.Filter(input=plan.Scan() as scan) if calls := routine_calls(node.condition):
+            return cost_of(scan) + estimated_rows(scan) * calls * _CALLED
         case plan.CatalogRows():
             return RUN + estimated_rows(node) * READ
         case plan.LookupJoin():
@@ -94,6 +98,12 @@ def cost_of(node: plan.QueryNode) -> float:
         case plan.Aggregation() | plan.Distinct():
             return cost_of(node.input) + estimated_rows(node.input) * HASHED
     return sum(map(cost_of, inputs(node))) + estimated_rows(node) * PAIRED
+
+
+def routine_calls(condition: Expression) -> int:
+    """How many calls of routines it has whose arguments differ from row to row."""
+    calls = (part for part in walk(condition) if isinstance(part, Call) and part.function.routine is not None)
+    return sum(1 for call in calls if columns_in(call))
 
 
 def seeks(scan: plan.Scan) -> int:

@@ -36,7 +36,7 @@ from mynode.base.pausing import with_pauses
 from mynode.relation.paths import AccessPath, access_paths, address_path
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
-from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.costs import cost_of, routine_calls
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.loose_bounds import loose_bounds
@@ -79,7 +79,7 @@ def use_index(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Filter(input=plan.Scan(path=None) as scan, condition=condition):
             parts = conjuncts(condition)
             found = uses(scan, parts)
-            return _best(found).filtered(parts) if found else node
+            return _best(found, parts).filtered(parts) if found else node
         case plan.Filter(input=plan.CatalogRows(key=None) as rows, condition=condition):
             equal = [
                 (test.operand.column, test)
@@ -120,15 +120,19 @@ def _is_obvious(use: Use) -> bool:
     return finds_single_rows(use.scan) and isinstance(access, plan.KeyPoints) and len(access.keys) == 1
 
 
-def _best(found: Sequence[Use]) -> Use:
+def _best(found: Sequence[Use], conditions: Sequence[Expression]) -> Use:
     """The first one wins a tie. An obvious choice needs no estimate, and so holds for all data and parameters."""
     for use in found:
         if _is_obvious(use):
             return use
     if len(found) == 1:
         return found[0]
-    measure = cost_of if has_statistics(found[0].scan) else rows_in_reach
-    return min(found, key=lambda use: (measure(use.scan), not use.is_partial, not _is_grid(use.scan)))
+    is_known, has_calls = has_statistics(found[0].scan), any(map(routine_calls, conditions))
+
+    def measure(use: Use) -> float:
+        return cost_of(use.filtered(conditions) if has_calls else use.scan) if is_known else rows_in_reach(use.scan)
+
+    return min(found, key=lambda use: (measure(use), not use.is_partial, not _is_grid(use.scan)))
 
 
 def _is_grid(scan: plan.Scan) -> bool:
