@@ -37,7 +37,7 @@ from typing import Final, TypeAlias
 from mynode.base.errors import InvariantViolation
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant, unreachable
-from mynode.base.limits import KEPT_CATALOGS, LONG_BYTES, PLAN_CACHE_ENTRIES
+from mynode.base.limits import KEPT_CATALOGS, LONG_BYTES, PLAN_CACHE_ENTRIES, SHORT_STATEMENT_CHARS
 from mynode.base.pausing import with_pauses
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError, StatementTooComplexError, UndefinedColumnError
@@ -425,6 +425,7 @@ class ParsedStatement(Frozen):
         control: the tree, if the statement is about the transaction or the session, like COMMIT or SET. It then has no
             plan.
         general: the statement with parameters instead of literals. If given, `ast` is its tree.
+        locks_rows: whether it has FOR UPDATE or the like. A long write is not searched for that.
     """
 
     text: str
@@ -432,6 +433,7 @@ class ParsedStatement(Frozen):
     is_read_only: bool
     control: TransactionControl | SessionControl | None
     general: General | None = None
+    locks_rows: bool = False
 
 
 def _parse(text: str) -> ParsedStatement:
@@ -441,8 +443,9 @@ def _parse(text: str) -> ParsedStatement:
 def parsed_from(text: str, tree: ast.Statement) -> ParsedStatement:
     """The statement with this text and syntax tree."""
     control = tree if isinstance(tree, TransactionControl | SessionControl) else None
-    is_read_only = _is_read_only(tree) and not calls_sequence(text, tree) and not _locks_rows(text, tree)
-    return ParsedStatement(text, tree, is_read_only, control)
+    only_reads = _is_read_only(tree) and not calls_sequence(text, tree)
+    locks_rows = (only_reads or len(text) <= SHORT_STATEMENT_CHARS) and _locks_rows(text, tree)
+    return ParsedStatement(text, tree, only_reads and not locks_rows, control, locks_rows=locks_rows)
 
 
 def _locks_rows(text: str, tree: ast.Statement) -> bool:

@@ -172,7 +172,8 @@ def computed(source: Batches, compute: RowsFunction) -> Batches:
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         for batch in source(context):
-            yield compute(batch, context)
+            if rows := compute(batch, context):
+                yield rows
 
     return run
 
