@@ -308,3 +308,24 @@ def test_a_cursor_with_hold_is_read_with_the_settings_of_its_transaction(session
     session.execute("DECLARE c CURSOR WITH HOLD FOR SELECT current_setting('app.who') FROM generate_series(1, 2000)")
     session.execute("COMMIT")
     assert set(session.execute("FETCH ALL FROM c")) == {("ann",)}
+
+
+@pytest.mark.parametrize(
+    ("statement", "error"),
+    [
+        ("GRANT EXECUTE ON FUNCTION gen_random_uuid(), pg_catalog.lower(text), put(int) TO PUBLIC", None),
+        ("GRANT EXECUTE ON FUNCTION lower(boolean, boolean) TO PUBLIC", "42883"),
+        ("GRANT EXECUTE ON FUNCTION missing() TO PUBLIC", "42883"),
+        ("GRANT EXECUTE ON FUNCTION lower(text) TO nobody", "42704"),
+        ("GRANT SELECT ON FUNCTION lower(text) TO PUBLIC", "0LP01"),
+        ("REVOKE EXECUTE ON FUNCTION lower(text) FROM PUBLIC", "0A000"),
+    ],
+)
+def test_built_in_functions_can_be_granted_but_not_revoked(session, statement, error):
+    assert sqlstate(session, statement) == error
+
+
+def test_the_arguments_of_a_trigger_can_begin_with_a_comma(session):
+    session.execute("CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE '%', TG_ARGV[0]; END$$")
+    session.execute("CREATE TRIGGER tell AFTER INSERT ON t EXECUTE FUNCTION tell(, 'first')")
+    assert session.answer("INSERT INTO t VALUES (1)").error.message == "first"

@@ -142,7 +142,7 @@ class _AccessChange:
             for name in statement.objects.names or ():
                 large_objects.change_grants(self._context, name.name, self._letters(statement), change)
             return
-        for on in self._objects(statement.objects):
+        for on in self._objects(statement.objects, gives=not statement.revokes):
             pause_if_due()
             for letter in self._letters(statement):
                 if not self._may(on, letter):
@@ -282,10 +282,10 @@ class _AccessChange:
 
     # --- objects ------------------------------------------------------------------------------------------------------
 
-    def _objects(self, named: ast.GrantedObjects) -> Iterator[Object]:
+    def _objects(self, named: ast.GrantedObjects, *, gives: bool = False) -> Iterator[Object]:
         """The objects that a statement names."""
         if named.routines is not None:
-            yield from routines.named_in_grant(named.routines, self._catalog)
+            yield from routines.named_in_grant(named.routines, self._catalog, gives=gives)
         if named.names is None:
             schemas = {self._schema(schema.name, schema.position).name for schema in named.schemas}
             for routine in self._catalog.routines.values():

@@ -26,7 +26,7 @@ from mynode.sql.syntax.escapes import unescape_unicode
 from mynode.values.binary import escaped, from_escaped, from_hexadecimal
 from mynode.values.portions import change, find, joined, portions, too_long
 from mynode.values.text import check_text, shortened
-from mynode.values.types import BIGINT, BYTEA, FLOAT, INTEGER, REAL, TEXT, UUID
+from mynode.values.types import BIGINT, BYTEA, FLOAT, INTEGER, REAL, SMALLINT, TEXT, UUID
 
 _LONGEST_NAME: Final = 63
 _MAX_CODE_POINT: Final = 0x10FFFF
@@ -195,6 +195,7 @@ ENCODINGS: Final = (
     *(
         Function(f"{name}send", (type_,), BYTEA, Struct(code).pack)
         for name, type_, code in (
+            ("int2", SMALLINT, ">h"),
             ("int4", INTEGER, ">i"),
             ("int8", BIGINT, ">q"),
             ("float4", REAL, ">f"),

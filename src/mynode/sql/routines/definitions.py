@@ -30,6 +30,8 @@ from mynode.relation.schema import NO_ID
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs, current_role, denied, has_privilege, is_member, role_named
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.late import BUILT_IN
+from mynode.sql.functions.registry import is_function, resolve_function
 from mynode.sql.routines import aggregates, settings, syntax
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
@@ -39,6 +41,7 @@ from mynode.sql.routines.data_types import (
     reference_to,
     referenced_type,
     type_text,
+    written_type,
 )
 from mynode.sql.routines.dependents import drop_routines, rename_in_callers
 from mynode.sql.routines.invocation import Instance, body_of
@@ -116,14 +119,32 @@ def find_routine(signature: syntax.Signature, kind: str, catalog: Catalog) -> Ro
     raise UndefinedFunctionError(f"{word} {shown} does not exist")
 
 
-def named_in_grant(text: str, catalog: Catalog) -> list[Routine]:
-    """The routines that the text after the ON of a GRANT names."""
+def named_in_grant(text: str, catalog: Catalog, *, gives: bool) -> list[Routine]:
+    """The routines that the text after the ON of a GRANT or REVOKE names. Everybody may call the built-in functions."""
+    found: dict[Routine, None] = {}
     try:
         kind, signatures = syntax.parse_granted(text)
-        return list(dict.fromkeys(find_routine(signature, kind, catalog) for signature in signatures))
+        for signature in signatures:
+            try:
+                found[find_routine(signature, kind, catalog)] = None
+            except UndefinedFunctionError:
+                if kind == "procedure" or not _is_built_in(signature, catalog):
+                    raise
+                if not gives:
+                    raise FeatureNotSupportedError("privileges on built-in functions cannot be revoked") from None
     except SqlError as error:
         error.position = None
         raise
+    return list(found)
+
+
+def _is_built_in(signature: syntax.Signature, catalog: Catalog) -> bool:
+    name = signature.name
+    if not is_function(name.name, None if name.schema == BUILT_IN else name.schema):
+        return False
+    if signature.parameters is not None:
+        resolve_function(name.name, [written_type(each.type, catalog).type for each in signature.parameters], 0)
+    return True
 
 
 def _owned(signature: syntax.Signature, kind: str, tables: TableNames) -> Routine:

@@ -555,7 +555,10 @@ def _create_trigger(cursor: Cursor, kind: str, or_replace: bool) -> CreateTrigge
     cursor.expect("EXECUTE")
     _expect(cursor, "function", "procedure")
     function = parse_table(cursor)
-    fields["arguments"] = _in_parentheses(cursor, _trigger_argument)
+    cursor.expect("(")
+    has_more = cursor.accept(",")  # PostgreSQL allows a comma before the first argument.
+    fields["arguments"] = _listed(cursor, _trigger_argument) if has_more or cursor.symbol != ")" else ()
+    cursor.expect(")")
     return CreateTrigger(or_replace, table, function, columns, fields)
 
 
