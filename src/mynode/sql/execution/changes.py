@@ -6,7 +6,7 @@ The builder ensures that the source does not read rows that the statement has wr
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from functools import partial
 from typing import Final
 
@@ -26,6 +26,7 @@ from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck
 from mynode.sql.execution.spool import Backlog
 from mynode.sql.plan.result import Completion
+from mynode.values.datetimes import MICROSECOND
 from mynode.values.types import Row, Value
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -253,4 +254,4 @@ def _keys(batch: Sequence[Row], ordinal: int) -> list[bytes]:
 def microseconds(now: datetime) -> int:
     """Microseconds since 1970 in UTC; 0 for an earlier time."""
     aware = now if now.tzinfo is not None else now.replace(tzinfo=UTC)
-    return max((aware - _EPOCH) // timedelta(microseconds=1), 0)
+    return max((aware - _EPOCH) // MICROSECOND, 0)
