@@ -235,3 +235,36 @@ def test_a_lazy_pattern_is_not_tried_for_each_end(database: SqlDatabase) -> None
         assert database.rows("SELECT regexp_replace('<' || repeat('a', 999) || '>>', '<(.|b)*?>', '')") == [(">",)]
         assert database.rows("SELECT substring(repeat('a', 999) FROM 'a??a{7,}')") == [("a" * 7,)]
     assert search.call_count < 20
+
+
+@pytest.mark.parametrize(
+    ("query", "runs_once"),
+    [
+        ("* FROM t WHERE v = 5 OR {}u.t_id = t.id AND u.who = 7)", True),
+        ("* FROM t WHERE v = 5 OR NOT {}t.id = u.t_id AND u.who = 7)", True),
+        ("id, {}u.t_id = t.id AND u.who = 7) FROM t", True),
+        ("count(*) FROM t WHERE v = 5 OR {}u.t_id = t.id AND u.who < 100)", True),
+        ("* FROM t WHERE v = 5 OR {}u.t_id = t.id AND u.who < 100) LIMIT 5", False),
+        ("* FROM t WHERE id = 7 AND (v = 5 OR {}u.t_id = t.id AND u.who = 7))", False),
+        ("id, {}u.t_id = t.v AND u.who = 7) FROM t", False),
+        ("id, {}u.t_id = t.id AND u.who = t.v) FROM t", False),
+    ],
+)
+def test_an_exists_with_few_values_runs_once(database: SqlDatabase, query: str, runs_once: bool) -> None:
+    database.execute("UPDATE t SET v = NULL WHERE id % 9 = 0")
+    database.execute("CREATE TABLE u AS SELECT nullif(n % 700, 7) t_id, n % 1000 who FROM generate_series(1, 20000) n")
+    for statement in ("CREATE INDEX ON u (t_id)", "CREATE INDEX ON u (who)", "ANALYZE"):
+        database.execute(statement)
+    exists = "SELECT " + query.format("EXISTS (SELECT FROM u WHERE ")
+    counted = "SELECT " + query.format("(SELECT count(*) > 0 FROM u WHERE ")
+    assert sorted(database.rows(exists), key=str) == sorted(database.rows(counted), key=str)
+    assert (not re.search(r"t\.(id|v)", str(database.rows(f"EXPLAIN {exists}")))) is runs_once
+
+
+def test_an_index_on_a_routine_saves_its_calls(database: SqlDatabase) -> None:
+    database.execute("CREATE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1 % 5; END'")
+    database.execute("CREATE INDEX ON t (f(v), id)")
+    database.execute("ANALYZE")
+    with patch.object(Instance, "invoke", autospec=True, side_effect=Instance.invoke) as invoke:
+        assert database.rows("SELECT id FROM t WHERE f(v) = 1 AND id > 600 ORDER BY id LIMIT 2") == [(601,), (606,)]
+    assert invoke.call_count == 0

@@ -2,7 +2,7 @@
 
     SELECT * FROM post WHERE author = 5 OR EXISTS (SELECT FROM comment WHERE post_id = post.id AND writer = 5)
 
-    before  SubPlan 1                               after  SubPlan 1
+    before  SubPlan 1                               after  SubPlan 1 (hashed, for id)
             ->  Index Scan on comment                      ->  Index Scan on comment
                   Index Cond: (post_id = post.id)                Index Cond: (writer = 5)
                   Filter: (writer = 5)                           Filter: (NOT (post_id IS NULL))
@@ -35,8 +35,7 @@ _MOST_RUNS: Final = 50
 
 
 def exists_to_in(node: plan.QueryNode) -> plan.QueryNode:
-    """Takes an EXISTS, or an aggregation right above some, which needs all their rows."""
-    if isinstance(node, plan.Aggregation):
+    if isinstance(node, plan.Aggregation):  # It needs all rows.
         return change_inputs(node, _for_all_rows)
     return _as_set(node, _MOST_RUNS) or node
 
@@ -44,16 +43,15 @@ def exists_to_in(node: plan.QueryNode) -> plan.QueryNode:
 def _for_all_rows(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Filter | plan.Apply):
         return node
-    node = replace(node, input=_for_all_rows(node.input))
+    node = node if (below := _for_all_rows(node.input)) is node.input else replace(node, input=below)
     return _as_set(node, inf) or node
 
 
 def _as_set(node: plan.QueryNode, most_runs: float) -> plan.Apply | None:
     if not isinstance(node, plan.Apply) or not isinstance(node.question, plan.AnyRow):
         return None
-    runs = min(estimated_rows(rewrite_query(node.input, use_index)) / 2, most_runs)
     outer, source = frozenset(node.input.columns), only_existence(node.subquery)
-    if runs <= 1 or (found := uncorrelated(source, outer, only_existence=True)) is None:
+    if (found := uncorrelated(source, outer, only_existence=True)) is None:
         return None
     rows, conditions = found
     if len(conditions) != 1 or not isinstance(equal := conditions[0], Call):
@@ -63,6 +61,8 @@ def _as_set(node: plan.QueryNode, most_runs: float) -> plan.Apply | None:
         return None
     scans = (each for each in nodes(rows) if isinstance(each, plan.Scan))
     if outer_columns(rows) or is_volatile_plan(node.subquery) or not all(map(has_statistics, scans)):
+        return None
+    if (runs := min(estimated_rows(rewrite_query(node.input, use_index)) / 2, most_runs)) <= 1:
         return None
     operand, value = sides
     known = push_down_filters(plan.Filter(rows, Not(IsNull(value)))) if is_nullable(value) else rows

@@ -31,7 +31,6 @@ from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCK_ROW
 from mynode.sql.optimizer.choose_joins import equated_sides
-from mynode.sql.optimizer.late import exists_to_in
 from mynode.sql.optimizer.rewriting import merged_projections
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated
 from mynode.sql.plan.expressions import (
@@ -47,7 +46,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     walk,
 )
-from mynode.sql.plan.parts import below_filter, expressions, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
 
 
 def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
@@ -65,14 +64,6 @@ def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
     joined = _joined(node.input, conditions, set())
     rest = conjunction(tuple(conditions))
     return joined if rest is None else plan.Filter(joined, rest)
-
-
-def exists_as_set(node: plan.QueryNode) -> plan.QueryNode:
-    """The rule of `exists_to_in`, which is imported on first use."""
-    top = below_filter(node.input) if isinstance(node, plan.Aggregation) else node
-    if isinstance(top, plan.Apply) and isinstance(top.question, plan.AnyRow) and outer_columns(top.subquery):
-        return exists_to_in.exists_to_in(node)
-    return node
 
 
 def _lateral_as_join(node: plan.LookupJoin) -> plan.QueryNode | None:

@@ -4,12 +4,11 @@ from typing import TYPE_CHECKING
 
 from mynode.base.process.imports import LateModule
 
-__all__ = ["exists_to_in", "fetch_late", "key_grids", "label_order"]
+__all__ = ["fetch_late", "key_grids", "label_order"]
 
 if TYPE_CHECKING:
-    from mynode.sql.optimizer import exists_to_in, fetch_late, key_grids, label_order
+    from mynode.sql.optimizer import fetch_late, key_grids, label_order
 else:
-    exists_to_in = LateModule("mynode.sql.optimizer.exists_to_in", "sub-queries that no join replaces")
     fetch_late = LateModule("mynode.sql.optimizer.fetch_late", "large sorts")
     key_grids = LateModule("mynode.sql.optimizer.key_grids", "scans of several columns of an index")
     label_order = LateModule("mynode.sql.optimizer.label_order", "sorts by enumerated types")

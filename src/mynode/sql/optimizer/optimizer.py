@@ -13,13 +13,14 @@ from mynode.sql.optimizer.assumptions import note_knowledge
 from mynode.sql.optimizer.barriers import with_guards
 from mynode.sql.optimizer.choose_joins import choose_joins
 from mynode.sql.optimizer.drop_empty import drop_empty
+from mynode.sql.optimizer.exists_to_in import exists_to_in
 from mynode.sql.optimizer.fold_constants import fold_constants
 from mynode.sql.optimizer.init_plans import init_plans
 from mynode.sql.optimizer.inner_first import inner_first
 from mynode.sql.optimizer.join_aggregates import join_aggregates
 from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.join_in_order import join_in_order
-from mynode.sql.optimizer.join_subqueries import exists_as_set, join_subqueries
+from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
 from mynode.sql.optimizer.min_max_by_index import min_max_by_index
@@ -62,7 +63,7 @@ RULES: Final[tuple[Rule, ...]] = (
     total_apart,  # before the sort and the limit, which can then pass it
     push_down_sorts,
     push_down_limits,
-    exists_as_set,  # after filters and limits, which decide how often it would run
+    exists_to_in,  # after filters and limits, which decide how often it would run
     use_index,
     unite_indexes,  # where no single index helps
     use_inverted_index,  # after use_index, whose choice it can replace

@@ -345,7 +345,10 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
             return _Shown(title, inputs=(_shown(node.left, measures), _shown(node.right, measures)))
         case plan.Apply():
             below = _shown(node.input, measures)
-            subquery = replace(_shown(node.subquery, measures), label=node.column.source)
+            label = node.column.source
+            if isinstance(node.question, plan.AnyMatch) and node.column.name.startswith("EXISTS("):
+                label = f"{label} (hashed, for {describe_list(node.question.operands)})"
+            subquery = replace(_shown(node.subquery, measures), label=label)
             return replace(below, inputs=(*below.inputs, subquery))
         case plan.InitPlan():
             return _with_init_plans(node, measures)
