@@ -49,3 +49,19 @@ def test_without_memory_for_a_table_every_run_reads_it(
     expected = database.rows(sql)
     monkeypatch.setattr("mynode.sql.execution.kept_filter.MAX_QUERY_BYTES", 1_000)
     assert database.rows(sql) == expected
+
+
+@pytest.mark.parametrize(
+    ("expression", "runs"),
+    [
+        ("COALESCE((SELECT id), (SELECT nextval('s') + id))", 0),
+        ("COALESCE((SELECT 1), (SELECT nextval('s')))", 0),
+        ("CASE WHEN id < 7 THEN (SELECT nextval('s') + id) END", 7),
+        ("id >= 7 OR EXISTS (SELECT 1 WHERE nextval('s') > id)", 7),
+        ("CASE WHEN id < 7 THEN (SELECT nextval('s') + id) BETWEEN 1 AND 99 END", 7),
+    ],
+)
+def test_a_sub_query_runs_only_for_the_rows_that_use_it(database: SqlDatabase, expression: str, runs: int) -> None:
+    database.execute("CREATE SEQUENCE s")
+    assert len(database.rows(f"SELECT {expression} FROM t ORDER BY id")) == ROWS
+    assert database.rows("SELECT nextval('s')") == [(runs + 1,)]

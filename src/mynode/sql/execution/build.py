@@ -10,7 +10,7 @@ Expressions become Python functions over batches (see `compiler`).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from copy import copy
 from dataclasses import replace
 from functools import cache, partial
@@ -152,6 +152,7 @@ class Builder:
         "_in_merge",
         "_is_deep",
         "_keeps_rows",
+        "_lazy",
         "_measures",
         "_partitioned",
         "_read_whole",
@@ -167,6 +168,8 @@ class Builder:
         self._calls_writers = any(routine.volatility == "v" for routine in called)
         self.tables = {rows.table.key: rows for rows in tables}
         self._built: dict[int, Batches] = {}
+        self._lazy: set[int] = set()
+        """See `_lazy_below`."""
         self._chosen: dict[int, list[plan.Scan]] = {}
         """The nodes that may run on vectors, by `id()`, with their large scans."""
         self._read_whole: set[int] = set()
@@ -449,6 +452,8 @@ class Builder:
         waiting = [node]
         for each in waiting:  # the list grows during the loop
             waiting += self._sources(each)
+            if isinstance(each, plan.Project):
+                self._lazy.update(_lazy_below(each))
         self._is_deep |= len(waiting) > _MANY_OPERATORS
         for each in reversed(waiting[1:]):
             self._built[id(each)] = self._measured(each)
@@ -506,7 +511,7 @@ class Builder:
     def _fresh(self) -> Builder:
         """A builder for more operators of the same statement, which may be built while it runs."""
         builder = copy(self)
-        builder._built, builder._chosen = {}, {}
+        builder._built, builder._chosen, builder._lazy = {}, {}, set()
         return builder
 
     def ranges(self, node: plan.Scan) -> Ranges:
@@ -722,7 +727,11 @@ class Builder:
             has_equal_forms=any(has_equal_forms(column.type) for column in used),
         )
         source, subquery = self.query(node.input), self.query(node.subquery)
-        return subqueries.with_subquery(source, subquery, asking, bindings, deferred=node.column.deferred)
+        is_lazy = id(node) in self._lazy
+        self._lazy.discard(id(node))
+        return subqueries.with_subquery(
+            source, subquery, asking, bindings, deferred=node.column.deferred, is_lazy=is_lazy
+        )
 
     def _set_operation(self, node: plan.SetOperation) -> Batches:
         left, right = self.query(node.left), self.query(node.right)
@@ -864,6 +873,19 @@ def _tested(node: plan.Filter) -> Expression | None:
         case plan.Scan(search=plan.IndexSearch(exactly=exactly, condition=done), partitions=None) if exactly:
             return conjunction(tuple(each for each in conjuncts(node.condition) if each != done))
     return node.condition
+
+
+def _lazy_below(project: plan.Project) -> Iterator[int]:
+    """The `id()` of the sub-queries that can wait until their values are used, because no row keeps these values."""
+    node, used_by_others = project.input, set[PlanColumn]()
+    while isinstance(node, plan.Apply | plan.Filter):
+        if node.kept if isinstance(node, plan.Filter) else isinstance(node.question, plan.AnyMatch):
+            return  # It can keep rows, or write them to a file.
+        if isinstance(node, plan.Apply):
+            if node.column.deferred and node.column not in used_by_others:
+                yield id(node)
+            used_by_others |= outer_columns(node.subquery)
+        node = node.input
 
 
 def _reads_at_once(node: plan.QueryNode) -> bool:

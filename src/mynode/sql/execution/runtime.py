@@ -9,6 +9,8 @@ from operator import itemgetter
 from random import Random
 from typing import Any, Final, Protocol, TypeAlias
 
+from msgspec import Struct
+
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
@@ -126,8 +128,20 @@ class Deferred(Frozen):
     error: SqlError
 
 
-def reached(value: Value | Deferred) -> Value:
+class Unasked(Struct):
+    """Like `Deferred`, for a sub-query that has not run. It runs for its `row` when the value is first used."""
+
+    ask: Callable[[Row], Value] | None
+    row: Row
+    value: Value = None
+
+
+def reached(value: Value | Deferred | Unasked) -> Value:
     """The value of a deferred column. Raises its error if it has one."""
+    if isinstance(value, Unasked):
+        if value.ask is not None:
+            value.value, value.ask = value.ask(value.row), None
+        return value.value
     if isinstance(value, Deferred):
         raise value.error
     return value

@@ -25,7 +25,7 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, Memory, PerRow, in_batches
 from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, entered
-from mynode.sql.execution.runtime import Deferred
+from mynode.sql.execution.runtime import Deferred, Unasked
 from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.function import Implementation
 from mynode.sql.plan.expressions import PlanColumn
@@ -285,10 +285,13 @@ class _Digests:
 _MISSING: Final = object()
 
 
-def with_subquery(source: Batches, subquery: Batches, asking: Asking, bindings: Bindings, *, deferred: bool) -> Batches:
+def with_subquery(
+    source: Batches, subquery: Batches, asking: Asking, bindings: Bindings, *, deferred: bool, is_lazy: bool
+) -> Batches:
     """The rows of the source with the result of the sub-query as an additional last value.
 
     With `deferred`, an error of the sub-query becomes the value, and is raised only if the value is used.
+    If it `is_lazy`, the sub-query runs only then. The caller must use or drop the values before the next batch.
     """
     token = object()
     is_constant = not bindings.from_row and not bindings.from_outside
@@ -334,22 +337,31 @@ def with_subquery(source: Batches, subquery: Batches, asking: Asking, bindings: 
         pairs = zip(rows, repeat(()) if asking.operands is None else asking.operands(rows, context), strict=False)
         return [(*row, asking.conclude(digest, operands)) for row, operands in with_pauses(pairs)]
 
+    def digest_of(row: Row, digests: _Digests, context: ExecutionContext) -> Any:
+        key: Hashable = _bind(row, bindings, context)
+        digest = digests.get(key := exact(key) if bindings.has_equal_forms else key)
+        return digest_for(key, digests, context) if digest is _MISSING else digest
+
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         digests = context.kept.get(token) or context.kept.setdefault(token, _Digests(context.memory))
+
+        def ask(row: Row) -> Any:
+            return asking.conclude(digest_of(row, digests, context), ())
+
         batches = source(context)
         for batch in batches:
             if is_constant and (answered := at_once(batch, digests.get(()), context)) is not None:
                 yield answered
                 continue
+            if is_lazy:
+                unasked: list[Any] = [(*row, Unasked(ask, row)) for row in batch]
+                yield unasked
+                continue
             output: list[Row] = []
             for row in batch:
                 try:
                     operands = () if asking.operands is None else asking.operands([row], context)[0]
-                    key: Hashable = _bind(row, bindings, context)
-                    key = exact(key) if bindings.has_equal_forms else key
-                    digest = digests.get(key)
-                    if digest is _MISSING:
-                        digest = digest_for(key, digests, context)
+                    digest = digest_of(row, digests, context)
                     result: Any = _MISSING if type(digest) is _SpilledSet else asking.conclude(digest, operands)
                 except SqlError as error:
                     if not deferred:
