@@ -288,10 +288,16 @@ class SqlEngine:
         self, parsed: ParsedStatement, catalog: Catalog, declared: DeclaredTypes, source: ReadView | Transaction
     ) -> _Planned:
         who = catalog.has_row_security and viewer()
-        key = (parsed.text, session_context(), catalog.database, catalog.basis, tuple(declared.items()), who)
+        statement = (parsed.text, session_context(), catalog.database, catalog.basis)
+        key = (*statement, tuple(declared.items()), who)
 
         def find() -> _Planned | None:
             found = self._planned.get(key)
+            if found is None and declared:
+                # Many drivers have a statement described, and then declare the types that they were told.
+                described = self._planned.get((*statement, (), who))
+                if described is not None and declared.items() <= set(enumerate(described.parameter_types, 1)):
+                    found = described
             return found if found is not None and _is_valid(found, catalog, source) else None
 
         def make() -> _Planned:

@@ -25,6 +25,7 @@ from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import CATALOG_END, row_prefix, table_record_key
+from mynode.sql import engine
 from mynode.sql.engine import ExecutionContext, PreparedStatement, SqlEngine
 from mynode.sql.plan.result import ColumnInfo
 from mynode.values.key_codec import encode_key
@@ -364,3 +365,13 @@ def test_what_a_query_holds_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
             database.rows(sql)
     assert database.rows("SELECT a FROM t ORDER BY s DESC LIMIT 1") == [(999,)]
     assert database.rows("SELECT count(*) FROM t") == [(1000,)]
+
+
+@pytest.mark.parametrize(("declared", "plans"), [("integer", 1), ("bigint", 2)])
+def test_a_statement_is_not_planned_again_for_the_types_that_were_described(monkeypatch, declared, plans) -> None:
+    database, optimized, optimize = SqlDatabase(), [], engine.optimize
+    monkeypatch.setattr(engine, "optimize", lambda *args, **named: optimized.append(1) or optimize(*args, **named))
+    parsed = database.engine.parse("SELECT $1 + 1")
+    database.engine.describe(parsed, database.view, ())
+    prepared = database.engine.prepare(parsed, database.view, (5,), (declared,))
+    assert (str(prepared.column_types[0]), len(optimized)) == (declared, plans)
