@@ -8,7 +8,7 @@
                   Filter: (writer = 5)                           Filter: (NOT (post_id IS NULL))
 
 The sub-query then runs once, and each row only looks for its `id` in a set. IN and EXISTS differ for NULL, so the outer
-value must not be nullable.
+value must not be nullable. The set has values that nobody asks for, so no condition may fail for some rows.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.choose_joins import equated_sides
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.optimizer.join_aggregates import fails_for_no_row
 from mynode.sql.optimizer.join_subqueries import only_existence
 from mynode.sql.optimizer.push_down_filters import push_down_filters
 from mynode.sql.optimizer.rewriting import change_inputs, column_for, rewrite_query
@@ -61,6 +62,8 @@ def _as_set(node: plan.QueryNode, most_runs: float) -> plan.Apply | None:
         return None
     scans = (each for each in nodes(rows) if isinstance(each, plan.Scan))
     if outer_columns(rows) or is_volatile_plan(node.subquery) or not all(map(has_statistics, scans)):
+        return None
+    if not fails_for_no_row(rows):
         return None
     if (runs := min(estimated_rows(rewrite_query(node.input, use_index)) / 2, most_runs)) <= 1:
         return None

@@ -73,8 +73,7 @@ def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregat
     if not all(map(has_statistics, scans)) or estimated_rows(node.input) <= FEW_LOOKUPS:
         return None
     whole = replace(source, input=_without_lookups(source.input))
-    calls = (part for each in nodes(whole) for top in expressions(each) for part in walk(top) if isinstance(part, Call))
-    if any(isinstance(each, plan.Apply) for each in nodes(whole)) or not all(map(_cannot_fail, calls)):
+    if not fails_for_no_row(whole):
         return None
     joined = _joined(node, value, whole)
     if joined is None or not isinstance(joined.input, plan.Join):
@@ -90,6 +89,12 @@ def _without_lookups(node: plan.QueryNode) -> plan.QueryNode:
     if isinstance(scan, plan.Scan):
         return without_index(node) if outer_columns(scan) else node
     return change_inputs(node, _without_lookups)
+
+
+def fails_for_no_row(query: plan.QueryNode) -> bool:
+    """Whether the query can run for rows that nobody asked for, without the risk of an error."""
+    calls = (part for each in nodes(query) for top in expressions(each) for part in walk(top) if isinstance(part, Call))
+    return not any(isinstance(each, plan.Apply) for each in nodes(query)) and all(map(_cannot_fail, calls))
 
 
 def _cannot_fail(call: Call) -> bool:
