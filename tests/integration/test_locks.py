@@ -166,6 +166,17 @@ async def test_a_routine_locks_rows_in_the_order_of_its_statements(nursery, auto
         assert await waiting.result() == [1]
 
 
+@pytest.mark.parametrize("use", [LOCK.replace("UPDATE", "NO KEY UPDATE"), CHANGE])
+async def test_a_foreign_key_does_not_bring_the_lock_of_a_later_statement_forward(nursery, autojump_clock, use):
+    child = "CREATE TABLE child (parent integer REFERENCES t)"
+    function = downwards("INSERT INTO child VALUES ({});", use + use.format(2))
+    async with users(nursery, *TABLE, child, function) as (_, (a, b, _)):
+        await a("BEGIN", "UPDATE t SET n = 0 WHERE id = 1")
+        waiting = await b.waits("BEGIN", "SELECT downwards()")
+        await a("UPDATE t SET n = 0 WHERE id = 2", "COMMIT")
+        assert await waiting.result() == [1]
+
+
 async def test_a_routine_in_a_batch_gives_way_to_a_transaction(nursery, autojump_clock):
     async with users(nursery, *TABLE, downwards(CHANGE, CHANGE)) as (_, (a, b, c)):
         for _ in range(3):

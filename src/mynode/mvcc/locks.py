@@ -41,6 +41,7 @@ SESSION_SHARE: Final = 1 << 12
 SESSION_EXCLUSIVE: Final = 1 << 13
 SESSION_MODES: Final = SESSION_SHARE | SESSION_EXCLUSIVE
 """SHARE and EXCLUSIVE for advisory locks that outlast the transaction."""
+EXCLUSIVE_ROW_MODES: Final = FOR_NO_KEY_UPDATE | FOR_UPDATE
 ALL_MODES: Final = (1 << 14) - 1
 NOWAIT: Final = 1 << 14
 """Not a mode: added to the modes of a request that must not wait."""
@@ -136,7 +137,8 @@ class LockNotes(Struct):
         is_copy: whether it inserts rows of a COPY.
         loaded: the tables that earlier statements have made loaded; see `transactions.loads`.
         statements: how many statements have begun; functions and triggers run more than one.
-        steps: for the first statements of routines, how many locks were `wanted` and keys written when they began.
+        steps: for the first statements of routines, how many keys were written when they began.
+        step_of: how many `steps` had begun when a key was first `wanted` exclusively, or else at all.
     """
 
     busy: Set[bytes] = frozenset()
@@ -157,18 +159,22 @@ class LockNotes(Struct):
     is_copy: bool = False
     loaded: Set[bytes] = frozenset()
     statements: int = 0
-    steps: list[tuple[int, int]] = []
+    steps: list[int] = []
+    step_of: dict[bytes, int] = {}
     _most: int = MAX_ROW_LOCKS
 
     def begin_step(self, written: int) -> None:
         """A statement of a routine begins, after so many keys of `WriteSet.values`. Its locks follow the others."""
-        if len(self.steps) < _MOST_STEPS and (step := (len(self.wanted), written)) not in self.steps[-1:]:
-            self.steps.append(step)
+        if len(self.steps) < _MOST_STEPS:
+            self.steps.append(written)
 
     def need(self, key: bytes, modes: Modes) -> None:
         """Note a lock that goes with a read or a write."""
         wanted = self.wanted
-        wanted[key] = wanted.get(key, 0) | modes
+        before = wanted.get(key, 0)
+        wanted[key] = before | modes
+        if self.steps and (not before or (modes & EXCLUSIVE_ROW_MODES and not before & EXCLUSIVE_ROW_MODES)):
+            self.step_of[key] = len(self.steps)
         if len(wanted) > self._most:
             self._escalate()
 
@@ -193,6 +199,7 @@ class LockNotes(Struct):
         moved = (key for key in with_pauses(rows) if key[:TABLE_BYTES] in prefixes)
         for prefix, modes in {(key[:TABLE_BYTES], wanted.pop(key)) for key in moved}:
             self.need_whole(table_of(prefix), modes)
+        self.step_of.clear()
         self._most = 2 * len(wanted) + MAX_ROW_LOCKS // 8
 
     def ask(self, key: bytes, modes: Modes) -> None:

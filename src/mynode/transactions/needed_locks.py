@@ -42,6 +42,7 @@ from mynode.mvcc.locks import (
     ACCESS_SHARE,
     CONFLICTS,
     EXCLUSIVE,
+    EXCLUSIVE_ROW_MODES,
     FOR_KEY_SHARE,
     FOR_NO_KEY_UPDATE,
     FOR_SHARE,
@@ -217,13 +218,16 @@ def needs_of(
 
 
 def _steps_of_keys(statement: Transaction, written: int) -> dict[bytes, int]:
-    """For each key, how many `LockNotes.steps` had begun when it was first written or wanted."""
+    """For each key, how many `LockNotes.steps` had begun at its first exclusive use, or else at its first use.
+
+    A key is requested once, in all its modes. So the check of a foreign key must not bring a later write forward.
+    """
     notes, values = statement.notes, statement.writes.values
-    wanted_before, written_before = zip(*notes.steps, strict=True)
     newest = zip(reversed(values), range(len(values) - 1, len(values) - 1 - written, -1), strict=False)
-    steps = {key: bisect_right(written_before, number) for key, number in with_pauses(newest)}
-    for number, key in enumerate(with_pauses(notes.wanted)):
-        steps[key] = min(bisect_right(wanted_before, number), steps.get(key, len(notes.steps)))
+    steps = {key: bisect_right(notes.steps, number) for key, number in with_pauses(newest)}
+    for key, modes in with_pauses(notes.wanted.items()):
+        if modes & EXCLUSIVE_ROW_MODES or key not in steps:
+            steps[key] = min(notes.step_of.get(key, 0), steps.get(key, len(notes.steps)))
     return steps
 
 
