@@ -126,14 +126,19 @@ class Sql:
 
     @cached_property
     def expression(self) -> ast.Expression | None:
-        """The tree, if the text is nothing but an expression without sub-queries, or a SELECT of one."""
+        """The tree, if the text is only an expression without sub-queries or `set_config`, or a SELECT of one."""
         tree = self._tree if self.is_expression else _only_expression(self.parsed.ast)
-        return None if any(isinstance(node, ast.Query) for node in ast.walk(tree)) else tree
+        return None if self.may_set or any(isinstance(node, ast.Query) for node in ast.walk(tree)) else tree
 
     @cached_property
     def is_plain(self) -> bool:
         """Whether it is an `expression` that does nothing for which a statement must be prepared or followed up."""
-        return self.expression is not None and self.parsed.is_read_only and "set_config" not in self.text
+        return self.expression is not None and self.parsed.is_read_only
+
+    @cached_property
+    def may_set(self) -> bool:
+        """Whether it may change a setting, which the next statement must see."""
+        return "set_config" in self.text.lower()
 
     def check_syntax(self) -> None:
         """Raises `SqlSyntaxError`. Other errors, such as for missing features, wait until the statement is reached."""
@@ -403,7 +408,7 @@ class Frame:
             if not is_data:
                 self.context.forget_results()
                 self.activation.check_tables_in_use(self.context.unrecorded_catalog())
-            elif "set_config" in sql.text:
+            elif sql.may_set:
                 settings.refresh(self.context)
                 self.context.forget_results()
             names, column_types = [column.name for column in prepared.columns], prepared.column_types

@@ -90,6 +90,7 @@ def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionC
     """A block in which these settings hold."""
     session, path, zone = None if context.attempt else context.settings, search_path(), session_zone()
     before: list[tuple[str, str]] = []
+    outside = identity(), path, zone
     try:
         for name, values in settings:
             if session is not None:
@@ -110,6 +111,8 @@ def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionC
             session.set(*before.pop(), local=True, catalog=context.unrecorded_catalog())
         if session is not None:
             refresh(context)
+            if outside != (identity(), search_path(), session_zone()):  # A `set_config` has come into force.
+                context.forget_results()
 
 
 def prepare_for(parsed: ParsedStatement, context: ExecutionContext) -> None:
