@@ -1,9 +1,14 @@
 """Row and table locks and the three levels, with one session on each node."""
 
+from random import Random
+
 import pytest
 import trio
 
-from tests.support.waiting import users
+from mynode.client.client import open_client
+from mynode.client.options import ClientOptions
+from mynode.verification.simulation.in_process import LATENCY_S
+from tests.support.waiting import User, users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER UNIQUE)", "INSERT INTO t VALUES (1, 10), (2, 20), (3, 30)"
 CHILD = "CREATE TABLE child (parent INTEGER REFERENCES t)"
@@ -144,6 +149,30 @@ async def test_a_deadlock_across_nodes_fails_the_request_that_closes_it(nursery,
         assert await c("UPDATE t SET n = n + 1 WHERE id = 1") == "40P01"
         assert (await second.result(), await first.result()) == ([], [])
         assert await a("COMMIT", "SELECT n FROM t ORDER BY id") == [11, 22, 31]
+
+
+async def test_a_commit_keeps_its_locks_if_its_batch_loses_a_conflict(nursery, autojump_clock):
+    async with (
+        users(nursery, *TABLE) as (cluster, (holder, _, _)),
+        open_client(cluster.transports(), ClientOptions(), random=Random(2)) as client,
+    ):
+        waiter, in_batch, alone = (User(client.session(node=holder.node - 1), 0, nursery) for _ in range(3))
+        locked, other = "UPDATE t SET n = n - 1 WHERE id = 1", "UPDATE t SET n = n + 1 WHERE id = 3"
+        answers = []
+
+        async def run(user, sql, delay):
+            await trio.sleep(delay)
+            answers.append(await user(sql))
+
+        for step in range(8):
+            await holder("BEGIN", locked)
+            waiting = await waiter.waits("BEGIN ISOLATION LEVEL READ COMMITTED", locked, "COMMIT")
+            async with trio.open_nursery() as racing:
+                racing.start_soon(run, alone, f"DO $$BEGIN {other}; END$$", 0)
+                racing.start_soon(run, in_batch, other, step * LATENCY_S / 2)
+                racing.start_soon(run, holder, "COMMIT", step * LATENCY_S / 2)
+            answers.append(await waiting.result())
+        assert answers == [[]] * 32
 
 
 LOCK = "PERFORM FROM t WHERE id = {} FOR UPDATE;"

@@ -7,7 +7,8 @@ A statement in a batch can also ask for row locks, as FOR UPDATE does. It commit
 else holds them. The batch names them by keys in its read set, which validation always finds unchanged.
 
 Locks are released when their entry is appended, not when it is applied. The gate therefore remembers the entries that
-are not applied yet, and a grant names the last one that the new holder must see.
+are not applied yet, and a grant names the last one that the new holder must see. A batch that one of them has overtaken
+releases nothing: it will fail, and its transactions need their locks for the next attempt.
 
 A *fence* is a lock on the commits of a table. Transactions do not hold it while they run; the gate alone asks for it.
 Whoever takes it exclusively can check any condition on the table and commit, without waiting for open transactions.
@@ -15,6 +16,7 @@ Whoever takes it exclusively can check any condition on the table and commit, wi
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice, takewhile
@@ -38,6 +40,9 @@ from mynode.mvcc.locks import (
     Locks,
     covers,
 )
+from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.validation import conflict
+from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
 from mynode.transactions.lock_table import LockTable, Owner
 
@@ -132,16 +137,20 @@ class _Entry:
 
     def __init__(self, index: LogIndex, payload: bytes | Commit, released: Sequence[Locks]) -> None:
         self.index = index
-        self._payload = payload
+        self._payload: bytes | Commit | None = payload
         self._released = released
         self._keys: set[bytes] | None = None
         self._changes_all = False
 
+    def command(self) -> Commit | None:
+        if isinstance(self._payload, bytes):
+            self._payload = commit_of(self._payload)
+        return self._payload
+
     def concerns(self, keys: Collection[bytes]) -> bool:
         """Whether a new holder of these rows, and of weak locks on their tables, must see this entry."""
         if self._keys is None:
-            command = commit_of(self._payload) if isinstance(self._payload, bytes) else self._payload
-            self._keys = set()
+            command, self._keys = self.command(), set()
             if command is not None:
                 self._keys.update(dict(command.writes), command.reads.present, _asked_by(command))
             held_tables = (modes & ~_WEAK for locks in self._released for key, modes in locks.items() if _is_table(key))
@@ -158,6 +167,14 @@ def _changes_catalog(command: Commit) -> bool:
     """A transaction in parts may, too: its keys are not known here."""
     has_parts = isinstance(command, TransactionCommand) and bool(command.parts or command.staged)
     return has_parts or any(key[:1] == CATALOG for key, _ in command.writes[:1])
+
+
+def _changes(writes: Sequence[Write], reads: ReadSet) -> bool:
+    """Like `validation.overwrites`, for the sorted writes of a command."""
+    if any(key in reads.keys or (value is None and key in reads.present) for key, value in writes):
+        return True
+    firsts = ((bisect_left(writes, (low,)), high) for low, high in reads.ranges)
+    return any(first < len(writes) and (high is None or writes[first][0] < high) for first, high in firsts)
 
 
 class Unapplied:
@@ -180,6 +197,13 @@ class Unapplied:
         self._settled = max(self._settled, index)
         while self._entries and self._entries[0].index <= index:
             self._entries.popleft()
+
+    def have_overtaken(self, batch: BatchCommand, applied: ReadView) -> bool:
+        """Whether an entry that is here or in the view changes what the batch has read. The batcher's own never do."""
+        if applied.version > batch.view and conflict(applied.tree, batch.view, batch.reads) is not None:
+            return True
+        commands = (entry.command() for entry in self._entries if entry.index > batch.view)
+        return any(_changes(each.writes, batch.reads) for each in commands if isinstance(each, TransactionCommand))
 
     def index_for(self, locks: Locks) -> LogIndex:
         """The index that a view must have reached before the new holder of these locks relies on it."""

@@ -19,7 +19,9 @@ from typing import Final, assert_never
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
+from mynode.machine.commands import BatchCommand
 from mynode.mvcc.keyspace import ADVISORY
+from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Offered
 from mynode.raft.messages import Proposal
 from mynode.transactions.gate import Commit, Unapplied, commit_of, in_the_way, statements_of
@@ -301,12 +303,14 @@ class LockManager:
         messages, self._turned_away = self._turned_away, []
         return messages
 
-    def appended(self, proposals: Iterable[Proposal], last_index: LogIndex) -> None:
+    def appended(self, proposals: Iterable[Proposal], last_index: LogIndex, applied: ReadView) -> None:
         """These proposals, admitted or not offered, are in the log up to `last_index`. Their locks are released."""
         admitted, self._admitted = self._admitted, {}
         for proposal in proposals:
             command = admitted.get(proposal.id, proposal.payload)
             owners = () if isinstance(command, bytes) else self._owners_of(command)
+            if owners and isinstance(command, BatchCommand) and applied.version < last_index:
+                owners = () if self._unapplied.have_overtaken(command, applied) else owners
             self._unapplied.add(last_index, command, [owner.held for owner in owners])
             for owner in owners:
                 if owner.request is None:

@@ -165,7 +165,7 @@ class LocksActor:
                     manager.offer(offered)
             case Appended(term, proposals, last_index):
                 if manager is not None and manager.term == term:
-                    manager.appended(proposals, last_index)
+                    manager.appended(proposals, last_index, self._access.newest_view)
             case LockAsk(lock, reply):
                 if self._leader is not None and not self._has_locks(self._leader):
                     reply.answer(self._access.newest_view)
