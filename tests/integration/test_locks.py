@@ -175,6 +175,17 @@ async def test_a_commit_keeps_its_locks_if_its_batch_loses_a_conflict(nursery, a
         assert answers == [[]] * 32
 
 
+async def test_a_statement_outside_a_batch_waits_for_its_rows_in_their_order(nursery, autojump_clock):
+    change = "UPDATE t SET n = n + 1 WHERE id = {}"
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        await a("BEGIN", change.format(2))
+        waiting = await b.waits(f"DO $$BEGIN {change.format(1)}; {change.format(2)}; END$$")
+        orderly = await c.waits("BEGIN", change.format(1))
+        await a("COMMIT")
+        assert (await waiting.result(), await orderly.result()) == ([], [])
+        assert await c(change.format(2), "COMMIT", "SELECT n FROM t ORDER BY id") == [12, 23, 30]
+
+
 LOCK = "PERFORM FROM t WHERE id = {} FOR UPDATE;"
 CHANGE = "UPDATE t SET n = n + 1 WHERE id = {};"
 

@@ -290,17 +290,19 @@ class Autocommit:
     def _propose(
         self, write: Write, coordinator: Coordinator, answer: Collected | SqlError
     ) -> Steps[_Done | Committed | Refused | None]:
-        transaction = coordinator.transaction
-        self._runner.before_commit(transaction)
+        runner, transaction = self._runner, coordinator.transaction
+        runner.before_commit(transaction)
         result, stored = _stored(answer)
         newest = yield from open_view(OpenView(transaction.version))
-        segment = self._runner.data.segment
+        segment = runner.data.segment
         if segment is not None and segment.end is not None and not isinstance(result, SqlError):
             stored = encode_result(_partly_committed())
         outcome: object = None
         if coordinator.level is not Level.SERIALIZABLE or Guard(transaction.version, transaction.reads).holds(newest):
+            # At a weaker level, the next attempt asks for all locks in order. Holding some could deadlock others.
+            locks = not coordinator.skips_locks or runner.level_of(runner.data.isolation) is Level.SERIALIZABLE
             try:
-                outcome = yield from coordinator.commit(write.submission, stored, waits=False)
+                outcome = yield from coordinator.commit(write.submission, stored, waits=False, locks=locks)
             except (SerializationFailureError, UniqueViolationError) as error:
                 if isinstance(error, DeadlockError):
                     raise

@@ -504,8 +504,10 @@ class Coordinator:
             self._final = final
         return self._final
 
-    def commit(self, submission: Submission, result: bytes, *, waits: bool = True) -> Steps[Outcome | TurnedAway]:
-        """Propose the transaction. If the gate turns it away, wait for the locks, and propose it again if `waits`.
+    def commit(
+        self, submission: Submission, result: bytes, *, waits: bool = True, locks: bool = True
+    ) -> Steps[Outcome | TurnedAway]:
+        """Propose the transaction. If the gate turns it away, get the `locks`, and propose it again if `waits`.
 
         A large transaction is staged first, so that it holds no fence meanwhile. It always waits.
         """
@@ -525,7 +527,8 @@ class Coordinator:
             return command
         while isinstance(outcome := (yield from offer(command)), TurnedAway):
             submission.is_unsure |= not outcome.is_final
-            yield from self.locks.acquire(outcome.locks, again=True)
+            if locks or staged is not None:
+                yield from self.locks.acquire(outcome.locks, again=True)
             if not waits and staged is None:
                 return outcome
         self.locks.release_all(is_committed=isinstance(outcome, Committed) and not outcome.replayed)
