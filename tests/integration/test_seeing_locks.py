@@ -36,6 +36,7 @@ async def test_waits_for_rows_and_tables_are_seen_from_any_node(nursery, autojum
                 [
                     (first, "relation", "t", "RowExclusiveLock", True),
                     (first, "tuple", "t", "ExclusiveLock", True),
+                    (second, "relation", "t", "RowExclusiveLock", True),
                     (second, "tuple", "t", "ExclusiveLock", False),
                 ]
             )
