@@ -274,6 +274,8 @@ class _Simulation:
                     nursery.start_soon(clients.work, CLIENTS)
                     await (nemesis.transfer_only if focus.is_calm else nemesis.harm)(steps)
                     clients.stop()
+                for node_id in cluster.nodes if cluster.lost_control_share else ():
+                    cluster.hang_up(node_id)  # A caller without a time limit may wait for a session that nobody ends.
                 cluster.hang_up_share = cluster.lost_control_share = 0
                 stop.set()
 
