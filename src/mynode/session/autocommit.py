@@ -211,9 +211,8 @@ class Autocommit:
         numbers, level = data.last_numbers, Level.SERIALIZABLE
         is_weaker = runner.level_of(data.isolation) is not Level.SERIALIZABLE
         first = 2 if is_weaker and write.parsed.locks_rows else 1  # It needs locks anyway.
-        if isinstance(query := write.parsed.ast, ast.AlterTable) and ast.ValidateConstraint in map(
-            type, query.alterations
-        ):
+        tree = write.parsed.ast
+        if isinstance(tree, ast.AlterTable) and ast.ValidateConstraint in map(type, tree.alterations):
             first = 2  # It records no reads that could show its view to be stale.
         queue = data.user, data.state.settings.effective, (write.parsed.general or write.parsed).text
         if not is_weaker and (touched := self._queues.follow(queue)) is not None:

@@ -507,8 +507,9 @@ class Coordinator:
     def commit(
         self, submission: Submission, result: bytes, *, waits: bool = True, locks: bool = True
     ) -> Steps[Outcome | TurnedAway]:
-        """Propose the transaction. If the gate turns it away, get the `locks`, and propose it again if `waits`.
+        """Propose the transaction. If the gate turns it away, wait for the locks, and propose it again if `waits`.
 
+        A caller that neither `waits` nor wants the `locks` gets the answer at once.
         A large transaction is staged first, so that it holds no fence meanwhile. It always waits.
         """
         writes = self.transaction.writes
@@ -527,9 +528,10 @@ class Coordinator:
             return command
         while isinstance(outcome := (yield from offer(command)), TurnedAway):
             submission.is_unsure |= not outcome.is_final
-            if locks or staged is not None:
+            tries_again = waits or staged is not None
+            if tries_again or locks:
                 yield from self.locks.acquire(outcome.locks, again=True)
-            if not waits and staged is None:
+            if not tries_again:
                 return outcome
         self.locks.release_all(is_committed=isinstance(outcome, Committed) and not outcome.replayed)
         if staged is not None and isinstance(outcome, Committed):

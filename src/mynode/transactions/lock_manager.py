@@ -304,7 +304,10 @@ class LockManager:
         return messages
 
     def appended(self, proposals: Iterable[Proposal], last_index: LogIndex, applied: ReadView) -> None:
-        """These proposals, admitted or not offered, are in the log up to `last_index`. Their locks are released."""
+        """These proposals, admitted or not offered, are in the log up to `last_index`. Their locks are released.
+
+        A batch that is overtaken keeps them. That cannot be told once `applied` has the batch's own writes.
+        """
         admitted, self._admitted = self._admitted, {}
         for proposal in proposals:
             command = admitted.get(proposal.id, proposal.payload)

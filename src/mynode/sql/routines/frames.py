@@ -439,9 +439,8 @@ class Frame:
                 raise in_use(table)
 
     def _known_plan(self, sql: Sql) -> PreparedStatement:
-        found = self._shared().plans.get(sql)
-        is_same = found is not None and found.pick(self.types) == found.types
-        if found is None or not (is_same and found.made.assumptions.still_hold(self.context.transaction)):
+        found, transaction = self._shared().plans.get(sql), self.context.transaction
+        if found is None or found.pick(self.types) != found.types or not found.made.assumptions.still_hold(transaction):
             prepared = self._allowed_plan(sql, self.types, self.tables)
             found = self._shared_now().plans[sql] = _found(prepared, sql, self.types)
         return found.made
