@@ -130,3 +130,21 @@ async def test_the_golden_scripts_answer_as_they_do_alone(short, name, monkeypat
     assert short
     monkeypatch.setattr(Session, "if_short", lambda *_: None)
     assert in_batches == await answers()
+
+
+async def test_calls_of_a_procedure_share_an_entry(short, autojump_clock) -> None:
+    async with crowd_on(3) as crowd:
+        await crowd.run(crowd.inserts(0, 1, 2))
+        body = "UPDATE t SET n = n + step WHERE id = 0 RETURNING n INTO total; IF step = 9 THEN COMMIT; END IF;"
+        for name, text in (("add", body), ("outer_add", "CALL add(step, total);")):
+            signature = f"{name}(step int, INOUT total bigint)"
+            await crowd.other.execute(f"CREATE PROCEDURE {signature} LANGUAGE plpgsql AS 'BEGIN {text} END'")
+        assert await crowd.script(0, "CALL outer_add(1, 0); CALL outer_add(2, 0)") == [[(1,)], [(3,)]]
+        crowd.connection.submit([crowd.request(each, f"CALL outer_add({each + 3}, 0)") for each in range(3)])
+        replies = await crowd.replies(3)
+        assert len({reply.version for reply in replies}) == 1
+        assert [reply.rows[0] for reply in replies] == [(6,), (10,), (15,)]
+        assert {f"CALL outer_add({step}, 0)" for step in (3, 4, 5)} <= set(short)
+        assert await crowd.script(0, "CALL outer_add(9, 0); SELECT max(n) FROM t") == [[(24,)]] * 2
+        in_block = "BEGIN; CALL outer_add(1, 0); CALL outer_add(9, 0); ROLLBACK; SELECT max(n) FROM t"
+        assert await crowd.script(0, in_block) == [[], [(25,)], "2D000", [], [(24,)]]

@@ -283,6 +283,8 @@ class Session:
             return self._explicit.run(request, parsed, block)
         if isinstance(parsed.ast, ast.LockTable) and parsed.ast.mode != "ACCESS SHARE":
             data.block_for("LOCK TABLE")
+        if isinstance(parsed.ast, ast.Call | ast.RoutineStatement):
+            return self._autocommit.call(request, parsed)
         if self._runner.is_unsure(request):  # A query's function may have written in a batch, whatever it does now.
             return self._autocommit.write(request, parsed)
         if parsed.is_read_only or as_of(parsed) is not None:
@@ -290,8 +292,6 @@ class Session:
         may_only_read = isinstance(parsed.ast, ast.Query | ast.Maintain) and not request.is_retry
         if may_only_read and data.state.settings.effective.is_read_only:
             return self._autocommit.read(request, parsed)  # `nextval` refuses to run there, and ANALYZE warns.
-        if isinstance(parsed.ast, ast.RoutineStatement):
-            return self._autocommit.call(request, parsed)
         return self._autocommit.write(request, parsed)
 
     def _together(self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock) -> Steps[None]:

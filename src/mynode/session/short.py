@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from mynode.session.data import SessionData
 
 
-_CHANGES: Final = ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges
+_CHANGES: Final = ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges, ast.Call
 
 
 class NeedsSessionError(MyNodeError):

@@ -81,7 +81,7 @@ _CONTROL: Final = frozenset(
         "discard",
     ]
 )
-SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete", "merge"}
+SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete", "merge", "call"}
 """How the statements begin that may be short."""
 _EARLY: Final = OpenEarlyView()
 _FRESH: Final = AwaitFreshView()

@@ -187,7 +187,7 @@ class TransactionBlock:
         ANALYZE only warns.
         """
         is_allowed = parsed.is_read_only or isinstance(
-            parsed.ast, ast.Query | ast.Notify | ast.LockTable | ast.RoutineStatement | ast.Maintain
+            parsed.ast, ast.Query | ast.Notify | ast.LockTable | ast.Call | ast.RoutineStatement | ast.Maintain
         )
         if self.is_read_only and not is_allowed:
             raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")

@@ -82,6 +82,7 @@ def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
         ("SELECT a FROM t WHERE b = 5 -- it's here", ("SELECT a FROM t WHERE b = $1  ", (5,))),
         ("SELECT a FROM t WHERE b = $$5$$ AND c = 5", None),
         ("SELECT a FROM t WHERE b = 5 FOR UPDATE", ("SELECT a FROM t WHERE b = $1 FOR UPDATE", (5,))),
+        ("CALL p(5, NULL, b => 'x')", ("CALL p($1, NULL, b => $2)", (5, "x"))),
         ("CREATE TABLE t (a INTEGER CHECK (a > 5))", None),
     ],
 )

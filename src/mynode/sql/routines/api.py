@@ -26,6 +26,7 @@ from mynode.sql.routines.resolution import bind_call as bind_call
 from mynode.sql.routines.resolution import is_visible as is_visible
 from mynode.sql.routines.resolution import takes_row as takes_row
 from mynode.sql.routines.resolution import with_columns as with_columns
+from mynode.sql.routines.statements import plan_call as plan_call
 from mynode.sql.routines.statements import plan_statement as plan_statement
 from mynode.sql.routines.triggers import Firing as Firing
 from mynode.sql.routines.triggers import truncate as truncate

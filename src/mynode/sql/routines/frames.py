@@ -104,8 +104,6 @@ class Sql:
     @cached_property
     def slots(self) -> tuple[int, ...]:
         """The slots on whose types the plan depends."""
-        if isinstance(self.parsed.ast, ast.RoutineStatement):
-            return tuple({*self.names.values(), *range(self._parameters)})
         numbers = {node.number for node in ast.walk(self.parsed.ast) if isinstance(node, ast.Parameter)}
         if numbers and max(numbers) > self._parameters:
             raise UndefinedParameterError(f"there is no parameter ${max(numbers)}")
@@ -375,7 +373,7 @@ class Frame:
         postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
         try:
             parsed = sql.parsed
-            is_data = isinstance(parsed.ast, ast.DataStatement)
+            is_data = isinstance(parsed.ast, ast.DataStatement | ast.Call)
             if not is_data:
                 self.context.must_stay_undoable()
             if parsed.control is not None:

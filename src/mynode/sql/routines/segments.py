@@ -67,7 +67,7 @@ def as_segment(start: Callable[[ExecutionContext], Value], context: ExecutionCon
     if activation.frames:
         resumed, activation.resumed = activation.resumed, None
         return run(resumed)
-    segment = None if context.settings is None else context.settings.segment
+    segment = None if context.settings is None or context.attempt else context.settings.segment
     writes, deferral = context.transaction.writes, context.deferral
     savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
     try:

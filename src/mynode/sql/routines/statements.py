@@ -8,7 +8,6 @@ from itertools import islice
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.relation.catalog import read_catalog
-from mynode.relation.roles import USAGE
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql import plan
@@ -38,13 +37,11 @@ from mynode.values.records import Record
 from mynode.values.types import VOID
 
 
-def plan_statement(text: str, tables: TableNames, parameters: ParameterTypes) -> plan.Compiled:
+def plan_statement(text: str) -> plan.Compiled:
     """The plan of an `ast.RoutineStatement`. A definition needs none: it looks up its names when it runs."""
     if [token.value for token in islice(tokenize(text), 2)] == ["create", "schema"]:
         return plan_schema(text)
     statement = syntax.whole(text, _statement)
-    if isinstance(statement, ast.FunctionCall):
-        return _call(statement, tables, parameters)
     if isinstance(statement, syntax.Do):
         return _do(statement)
 
@@ -95,7 +92,7 @@ def _do(statement: syntax.Do) -> plan.Compiled:
     return plan.Compiled(without_rows(run))
 
 
-def _call(node: ast.FunctionCall, tables: TableNames, parameters: ParameterTypes) -> plan.Compiled:
+def plan_call(node: ast.FunctionCall, tables: TableNames, parameters: ParameterTypes) -> plan.Compiled:
     """CALL returns one row if the procedure has outputs."""
     check_plain_call(node)
     ids = ColumnIds()
@@ -105,7 +102,6 @@ def _call(node: ast.FunctionCall, tables: TableNames, parameters: ParameterTypes
         "none is built in"
     )
     call = call_of(choice, node, arguments, TypedCalls(parameters), tables.catalog, in_from=False)
-    tables.need(USAGE, tables.catalog.schemas[choice.routine.schema])
     compute = Compiler().values((call,))
     columns = [ids.column(name, type_, nullable=True) for name, type_ in call.type.fields]
     if parameters.variables is not None:  # PL/pgSQL assigns each output to its argument.

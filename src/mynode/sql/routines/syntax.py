@@ -156,8 +156,7 @@ class DropTrigger(Frozen):
 
 RoutineChange: TypeAlias = CreateRoutine | AlterRoutine | DropRoutine | CommentOnRoutine
 TriggerChange: TypeAlias = CreateTrigger | ChangeTriggers | DropTrigger
-Statement: TypeAlias = RoutineChange | TriggerChange | Do | ast.FunctionCall
-"""A `FunctionCall` stands for CALL."""
+Statement: TypeAlias = RoutineChange | TriggerChange | Do
 
 
 def whole(text: str, parse: Callable[[Cursor], T]) -> T:
@@ -173,11 +172,6 @@ def whole(text: str, parse: Callable[[Cursor], T]) -> T:
 def parse_type_text(text: str) -> WrittenType:
     """The type of a variable."""
     return whole(text, _type)
-
-
-def parse_call_text(text: str) -> ast.FunctionCall:
-    """A CALL."""
-    return whole(text, _call)
 
 
 def parse_signature_text(text: str) -> Signature:
@@ -235,8 +229,6 @@ def _expression_text(cursor: Cursor) -> str:
 
 def parse_statement(cursor: Cursor) -> Statement:
     """A statement about routines or triggers."""
-    if cursor.token.value == "call":
-        return _call(cursor)
     word = _expect(cursor, "do", "create", "alter", "drop", "comment")
     if word == "do":
         return _do(cursor)
@@ -269,14 +261,6 @@ def _is(cursor: Cursor) -> str | None:
 
 
 # --- routines ---------------------------------------------------------------------------------------------------------
-
-
-def _call(cursor: Cursor) -> ast.FunctionCall:
-    _expect(cursor, "call")
-    call = parse_expression(cursor)
-    if not isinstance(call, ast.FunctionCall):
-        raise cursor.error("(")
-    return call
 
 
 def _do(cursor: Cursor) -> Do:

@@ -73,8 +73,10 @@ class Planner:
                 return plan.SetConstraints(names, deferred)
             case ast.Notify(channel, payload):
                 return plan.Notify(channel, payload)
+            case ast.Call(procedure):
+                return routines.plan_call(procedure, self._tables, self._parameters)
             case ast.RoutineStatement(text):
-                return routines.plan_statement(text, self._tables, self._parameters)
+                return routines.plan_statement(text)
             case ast.ExtensionStatement(text):
                 return extensions.plan_statement(text)
             case ast.CommentOn(ast.Commented.LARGE_OBJECT, name, _, text):

@@ -28,7 +28,7 @@ from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.frames import Sql, find_variable
 from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.plpgsql.conditions import OTHERS, codes_of, is_sqlstate
-from mynode.sql.routines.syntax import parse_call_text, parse_type_text
+from mynode.sql.routines.syntax import parse_type_text
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER, PARAMETER, STRING, Token, tokenize
 from mynode.values.types import VOID
@@ -593,7 +593,9 @@ class _Parser:
         self._at -= 1
         sql = self._sql(self._skip_to((";",)))
         targets: list[nodes.Target | None] = []
-        for argument in parse_call_text(sql.text).arguments:
+        call = sql.parsed.ast
+        assert isinstance(call, ast.Call)
+        for argument in call.procedure.arguments:
             found = None
             if isinstance(argument, ast.ColumnReference):
                 found = self._variable([*(argument.table.split("\0") if argument.table else ()), argument.column])

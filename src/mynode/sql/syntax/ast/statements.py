@@ -8,7 +8,7 @@ from mynode.sql.syntax.ast.changes import Delete, Insert, Merge, Update, WithCha
 from mynode.sql.syntax.ast.copying import Copy
 from mynode.sql.syntax.ast.cursors import CloseCursor, DeclareCursor, Fetch
 from mynode.sql.syntax.ast.explain import ExplainOptions
-from mynode.sql.syntax.ast.expressions import Expression, Identifier, TableName, TypeName
+from mynode.sql.syntax.ast.expressions import Expression, FunctionCall, Identifier, TableName, TypeName
 from mynode.sql.syntax.ast.node import Located
 from mynode.sql.syntax.ast.queries import Query
 from mynode.sql.syntax.ast.roles import AccessChange
@@ -97,8 +97,15 @@ class QueryOfMaterialized(Located):
     position: int
 
 
+class Call(Located):
+    """`CALL procedure(arguments)`."""
+
+    procedure: FunctionCall
+    position: int
+
+
 class RoutineStatement(Located):
-    """DO, CALL, or a statement about functions, procedures or triggers. `mynode.sql.routines` parses the text."""
+    """DO, or a statement about functions, procedures or triggers. `mynode.sql.routines` parses the text."""
 
     text: str
     position: int
@@ -354,6 +361,7 @@ Statement: TypeAlias = (
     | SetConstraints
     | Maintain
     | Reindex
+    | Call
     | RoutineStatement
     | ExtensionStatement
     | MaterializedStatement

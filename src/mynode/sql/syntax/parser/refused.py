@@ -33,7 +33,6 @@ After CREATE, ALTER and DROP, the second word counts, and CREATE stands for all 
 
 _OF_ROUTINES: Final = frozenset(
     (
-        "CALL",
         "DO",
         *(f"CREATE {word}" for word in ("FUNCTION", "PROCEDURE", "AGGREGATE", "ROUTINE", "TRIGGER", "CONSTRAINT")),
         "CREATE OPERATOR",

@@ -95,6 +95,14 @@ def _skip_transaction_word(cursor: Cursor) -> None:
         cursor.accept("TRANSACTION")
 
 
+def _parse_call(cursor: Cursor) -> ast.Call:
+    position = cursor.advance().position
+    procedure = parse_expression(cursor)
+    if not isinstance(procedure, ast.FunctionCall):
+        raise cursor.error("(")
+    return ast.Call(procedure, position)
+
+
 def _parse_with(cursor: Cursor) -> ast.DataStatement:
     """`WITH ... {query | INSERT ... | UPDATE ... | DELETE ...}`."""
     position = cursor.token.position
@@ -248,6 +256,7 @@ _STATEMENTS: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "GRANT": parse_grant,
 }
 _STATEMENTS_BY_NAME: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
+    "call": _parse_call,
     "cancel": parse_cancel,
     "close": parse_close,
     "declare": parse_declare,
