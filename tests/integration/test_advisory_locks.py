@@ -57,6 +57,9 @@ async def test_the_next_holder_sees_what_the_last_one_wrote(nursery, autojump_cl
         assert await second.result() == [2]
         assert await b("INSERT INTO t VALUES (3, 0)", "COMMIT") == []
         assert await third.result() == [3]
+        alone = await a.waits("SELECT add()")
+        await c("INSERT INTO t VALUES (4, 0)", "COMMIT")
+        assert await alone.result() == [4]
 
 
 async def test_a_statement_that_runs_again_takes_its_lock_once(nursery, autojump_clock):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+import trio
 
 from mynode.session.session import Session
 from mynode.sql.syntax.tokens import split_statements
@@ -81,14 +82,53 @@ async def test_calls_of_a_function_that_writes_share_an_entry(short, autojump_cl
         assert len({reply.version for reply in replies}) == 1
         assert [reply.rows[0] for reply in replies] == [(2,), (3,), (4,)]
         assert await crowd.run([crowd.request(0, call, 0), crowd.request(1, call, 9)]) == [[(5,)], [(None,)]]
-        assert short.count(call) == 4
+        assert short.count(call) == 5
         assert await crowd.script(0, "BEGIN; SELECT f(1); SELECT f(1); ROLLBACK") == [[], [(1,)], [(2,)], []]
         assert "SELECT f(1)" in short
         assert await crowd.script(0, "BEGIN READ ONLY; SELECT f(1); ROLLBACK") == [[], "25006", []]
         await crowd.other.execute("CREATE OR REPLACE FUNCTION f(int) RETURNS BIGINT LANGUAGE sql AS 'SELECT 7::int8'")
         await crowd.both("SELECT 1")
         assert await crowd.run([crowd.request(0, call, 0)]) == [[(7,)]]
-        assert short.count(call) == 5
+        assert short.count(call) == 6
+
+
+READ_OR_ADD = """
+    CREATE FUNCTION f(key int) RETURNS bigint LANGUAGE plpgsql AS $$
+    BEGIN
+        IF key < 0 THEN RETURN nextval('s'); END IF;
+        IF NOT EXISTS (SELECT FROM t WHERE id = key) THEN INSERT INTO t VALUES (key, key); END IF;
+        RETURN (SELECT n FROM t WHERE id = key);
+    END $$"""
+
+
+async def test_a_volatile_function_that_only_reads_runs_as_a_query(short, autojump_clock) -> None:
+    async with crowd_on(3) as crowd:
+        await crowd.other.execute(READ_OR_ADD)
+        call = "SELECT f(?)"
+        for key in (1, 1, 2, 2):
+            assert await crowd.run([crowd.request(0, call, key)]) == [[(key,)]]
+        assert short.count(call) == 4
+        assert await crowd.other.execute("SELECT id FROM t ORDER BY id") == [(1,), (2,)]
+        assert await crowd.script(0, "SELECT f(-1); SELECT currval('s')") == [[(1,)]] * 2
+        assert await crowd.script(0, "BEGIN; SELECT f(-01); SELECT currval('s'); COMMIT") == [[], [(2,)], [(2,)], []]
+        read_only = "BEGIN READ ONLY; SELECT f(1) + 1; SELECT f(3); ROLLBACK"
+        assert await crowd.script(0, read_only) == [[], [(2,)], "25006", []]
+        assert "SELECT f(1) + 1" in short
+
+
+@pytest.mark.parametrize("is_short", [True, False])
+async def test_a_volatile_function_reads_nothing_outdated(monkeypatch, autojump_clock, is_short) -> None:
+    async with crowd_on(3) as crowd:
+        if not is_short:
+            monkeypatch.setattr(Session, "if_short", lambda *_: None)
+        await crowd.other.execute(READ_OR_ADD)
+        assert await crowd.both("SELECT f(1)") == [[(1,)]] * 2
+        crowd.isolate()
+        await crowd.other.execute("UPDATE t SET n = 5")
+        crowd.connection.submit([crowd.request(session, "SELECT f(1)") for session in range(3)])
+        await trio.sleep(0.1)
+        crowd.cluster.network.heal()
+        assert await crowd.answers(3) == [[(5,)]] * 3
 
 
 async def test_a_function_of_another_role_leaves_the_session_as_it_was(short, autojump_clock) -> None:

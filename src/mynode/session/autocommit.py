@@ -17,7 +17,7 @@ Why they are strictly serializable:
   not notice any of this.
 - **Writes that propose nothing**, because they found no row or failed, ran on a view that is not proved to be current.
   So a fresh view is opened. The result counts only if everything that was read is the same there; otherwise it is a
-  conflict.
+  conflict. A query that calls VOLATILE routines has opened its fresh view before, and needs no second one.
 
 Why they run exactly once:
 
@@ -119,13 +119,17 @@ class Autocommit:
         transaction = self._runner.transaction(view, record_reads=False)
         may_write = when is None and not self._runner.data.state.settings.effective.is_read_only
         if may_write and not self._runner.only_reads(request, parsed, transaction):
-            yield from self.write(request, parsed)
+            yield from self.write(request, parsed, is_fresh=True)
         else:
             yield from runner.stream(request, parsed, transaction, now)
 
-    def write(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
-        """Run a statement that writes or locks until its changes are committed, or until it fails."""
-        yield from self._reply(request, (yield from self._outcome(request, parsed)))
+    def write(self, request: StatementRequest, parsed: ParsedStatement, *, is_fresh: bool = False) -> Steps[None]:
+        """Run a statement that writes or locks until its changes are committed, or until it fails.
+
+        Args:
+            is_fresh: whether the statement has opened a fresh view already.
+        """
+        yield from self._reply(request, (yield from self._outcome(request, parsed, is_fresh=is_fresh)))
 
     def call(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Run a CALL or DO, which can commit. Each of its segments (`sql.routines.segments`) is like one `write`.
@@ -160,12 +164,14 @@ class Autocommit:
             data.segment, (data.locks.session, data.locks.sequence) = None, identity
         yield from self._reply(request, outcome)
 
-    def _outcome(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[_Outcome]:
+    def _outcome(
+        self, request: StatementRequest, parsed: ParsedStatement, *, is_fresh: bool = False
+    ) -> Steps[_Outcome]:
         runner = self._runner
         view = yield from open_view(OpenView(request.floor))
         # A client's very first statement knows no version yet, and this view contains no attempt at it.
         floor = request.floor or (0 if request.is_retry else view.version)
-        write = Write(request, parsed, runner.submission_of(request, floor))
+        write = Write(request, parsed, runner.submission_of(request, floor), is_fresh)
         try:
             return (yield from conclusively(write.submission, self._settle(write, view)))
         except SessionForgottenError as forgotten:
@@ -270,7 +276,8 @@ class Autocommit:
             answer = error
         if transaction.writes or write.is_retry:
             return (yield from self._propose(write, coordinator, answer))
-        if is_first and not (yield from self._is_current(request, transaction)):
+        is_fresh = write.is_fresh and not runner.data.advisory.is_used  # It must see what the last holder committed.
+        if is_first and not is_fresh and not (yield from self._is_current(request, transaction)):
             return None
         if isinstance(answer, SqlError):
             raise answer

@@ -131,12 +131,10 @@ class Shortcut:
         parameters, types = general.completed(request.parameters, request.parameter_types)
         return replace(request, sql=general.text, parameters=parameters, parameter_types=types)
 
-    def calls_writer(self, request: StatementRequest, catalog: CatalogVersion | None = None) -> bool:
-        """Whether this query called a VOLATILE routine when it was last planned, if given for this catalog."""
+    def calls_writer(self, request: StatementRequest) -> bool:
+        """Whether this query called a VOLATILE routine when it was last planned."""
         plan = self._plans.get(request.sql)
-        if plan is None or plan.prepared.is_read_only:
-            return False
-        return plan.prepared.uses_routines and catalog in (None, plan.catalog)
+        return plan is not None and not plan.prepared.is_read_only and plan.prepared.uses_routines
 
     def run(
         self,
@@ -197,7 +195,9 @@ class Shortcut:
                 plan.valid = range(plan.catalog, max(plan.valid.stop, transaction.version + 1))
         prepared = plan.prepared
         most_bytes = writes.size_bytes + SHORT_WRITES_BYTES if may_write else 0
-        if not (may_write or prepared.is_read_only) or (is_generalized and prepared.needs_literals):
+        # Without a read set, a transaction refuses the writes of routines.
+        is_allowed = may_write or (prepared.is_read_only if transaction.record_reads else prepared.may_only_read)
+        if not is_allowed or (is_generalized and prepared.needs_literals):
             raise NeedsSessionError("the query writes or locks, or needs a plan for its literals")
         if block is not None:
             context.deferral = block.deferral

@@ -3,7 +3,7 @@
 | statement                            | runs                             | shares with other sessions         |
 |--------------------------------------|----------------------------------|------------------------------------|
 | a query outside a transaction        | here                             | its fresh view and its plan        |
-| a write outside a transaction        | in the batcher (`session.batch`) | its entry                          |
+| a write or CALL outside of one       | in the batcher (`session.batch`) | its entry                          |
 | a query or a write in a transaction  | here, by the usual coordinator   | its fresh view, its lock message   |
 | COMMIT of a small transaction        | in the batcher                   | its entry                          |
 | BEGIN, ROLLBACK, any other COMMIT    | here                             |                                    |
@@ -83,6 +83,9 @@ _CONTROL: Final = frozenset(
 )
 SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete", "merge", "call"}
 """How the statements begin that may be short."""
+_USUALLY_WRITES: Final = 4
+"""Routines are VOLATILE by default, although many only read. So their queries try that first, until so many in a row
+have written."""
 _EARLY: Final = OpenEarlyView()
 _FRESH: Final = AwaitFreshView()
 _READ_COMMITTED: Final = Level.READ_COMMITTED
@@ -197,15 +200,20 @@ class ShortStatements:
         general = self._shortcut.generalized(request)
         if counts.word == "with" and not self._is_query(general.sql):
             return (yield from self._write(request, counts))
-        if self._shortcut.calls_writer(general):
-            newest = yield from open_view(_NEWEST)
-            if self._shortcut.calls_writer(general, self._engine.catalog(newest).version):
-                return (yield from self._write(request, counts))
-        result, version = yield from _on_fresh_view(self._data, partial(self._query, general, general is not request))
-        if result is None:
+        if counts.writes_in_a_row < _USUALLY_WRITES:
+            query = partial(self._query, general, general is not request)
+            result, version = yield from _on_fresh_view(self._data, query)
+            if result is not None:
+                counts.writes_in_a_row = 0
+                return self._runner.reply(request, result, version)
+            if not self._shortcut.calls_writer(general):
+                counts.has_failed()
+                return None
+        reply = yield from self._write(request, counts)
+        counts.writes_in_a_row = 0 if reply is None else counts.writes_in_a_row + 1
+        if reply is None:
             counts.has_failed()
-            return None
-        return self._runner.reply(request, result, version)
+        return reply
 
     def _is_query(self, sql: str) -> bool:
         try:
@@ -296,7 +304,7 @@ class ShortStatements:
             parsed = self._engine.parse(general.sql)
         except SqlError:
             return None
-        only_reads = parsed.is_read_only and not self._shortcut.calls_writer(general)
+        only_reads = parsed.is_read_only and (block.is_read_only or not self._shortcut.calls_writer(general))
         if block.is_read_only and not only_reads:
             return None
         coordinator = block.coordinator

@@ -46,6 +46,8 @@ class StatementCounts:
     """The detours after the last failure."""
     failed_at: int | None = None
     """The number of calls at that failure."""
+    writes_in_a_row: int = 0
+    """For a query that calls VOLATILE routines: how many of its last runs have written in a batch."""
     needs_session: bool = False
     """Whether it cannot run together with others of its pipeline (`session.together`)."""
 

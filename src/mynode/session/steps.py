@@ -38,6 +38,7 @@ class Write:
         request: as the client sent it.
         parsed: its statement.
         submission: what is known about its attempts.
+        is_fresh: whether even its first attempt has a fresh view.
         touched: where its last attempt has read and written, if that attempt lost a conflict.
         runs: how often this session has run it.
         queue: the name of the queue for fences that it has joined; see `session.fence_queues`.
@@ -46,6 +47,7 @@ class Write:
     request: StatementRequest
     parsed: ParsedStatement
     submission: Submission
+    is_fresh: bool = False
     touched: Collection[bytes] = ()
     runs: int = 0
     queue: object = None

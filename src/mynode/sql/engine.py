@@ -486,7 +486,8 @@ class _Planned(Frozen):
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
         export, insert_all, uses_routines: see `Builder`.
-        writes: whether it locks rows, or calls a function that can write, perhaps through a view.
+        writes: whether it locks rows or changes a sequence, perhaps through a view.
+        calls_writer: whether it calls a VOLATILE routine.
         intents: see `LockNotes`.
         reliance: the catalogs in which it is valid.
         column_types: the types of `columns`, as a routine sees them.
@@ -504,6 +505,7 @@ class _Planned(Frozen):
     insert_all: Callable[[], BulkInsert | None]
     uses_routines: bool
     writes: bool
+    calls_writer: bool
     intents: Locks
     reliance: Reliance
     column_types: tuple[SqlType, ...]
@@ -609,8 +611,7 @@ def _plan(
     used = tuple(builder.tables.values())
     needs_literals = parameters.needs_literals or (has_expressions and depends_on_literals(node))
     needs = Needs(tuple(tables.needs.values()))
-    calls_writer = any(routine.volatility == "v" for routine, _ in calls)
-    writes = calls_writer or bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
+    writes = bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
     only_explains = isinstance(node, plan.Explain) and not node.options.analyze
     return _Planned(
         _result_columns(node),
@@ -625,6 +626,7 @@ def _plan(
         insert_all=cache(lambda: None if calls else builder.insert_all(node)),
         uses_routines=uses_routines,
         writes=writes and not only_explains,
+        calls_writer=any(routine.volatility == "v" for routine, _ in calls) and not only_explains,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
@@ -772,6 +774,7 @@ class PreparedStatement:
     Attributes:
         columns: the result columns; empty if it returns no rows.
         is_read_only: whether it cannot change data.
+        may_only_read: whether it changes data only if its VOLATILE routines do.
         needs: the privileges that it needs.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
@@ -794,6 +797,7 @@ class PreparedStatement:
         "column_types",
         "columns",
         "is_read_only",
+        "may_only_read",
         "needs",
         "needs_literals",
         "reliance",
@@ -812,7 +816,8 @@ class PreparedStatement:
     ) -> None:
         self.columns = planned.columns
         self.column_types = planned.column_types or (TEXT,) * len(planned.columns)  # That of EXPLAIN is in no plan.
-        self.is_read_only = is_read_only and not planned.writes
+        self.may_only_read = is_read_only and not planned.writes
+        self.is_read_only = self.may_only_read and not planned.calls_writer
         self.uses_routines = planned.uses_routines
         self.needs = planned.needs
         self.assumptions, self.reliance = planned.assumptions, planned.reliance

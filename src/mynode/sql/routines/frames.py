@@ -383,7 +383,7 @@ class Frame:
             is_lasting = is_data and types is self.types
             prepared = self._known_plan(sql) if is_lasting else self._allowed_plan(sql, types, tables)
             self._check_may_run(sql, prepared)
-            if self.context.attempt == "query" and not prepared.is_read_only:
+            if self.context.attempt == "query" and not prepared.may_only_read:
                 self.context.must_stay_undoable()
             if not prepared.is_read_only:
                 self.activation.effects += 1
