@@ -217,6 +217,25 @@ async def test_a_foreign_key_does_not_bring_the_lock_of_a_later_statement_forwar
         assert await waiting.result() == [1]
 
 
+@pytest.mark.parametrize("share", ["INSERT INTO child VALUES ({});", LOCK.replace("UPDATE", "SHARE")])
+@pytest.mark.parametrize("use", [LOCK, CHANGE])
+async def test_a_routine_waits_where_it_first_shares_a_row(nursery, autojump_clock, share, use):
+    async with users(nursery, *TABLE, CHILD, downwards(share, use + use.format(2))) as (_, (a, b, _)):
+        await a("BEGIN", "SELECT FROM t WHERE id = 2 FOR UPDATE")
+        waiting = await b.waits("BEGIN", "SELECT downwards()")
+        assert await a("UPDATE t SET n = 0 WHERE id = 1", "COMMIT") == []
+        assert await waiting.result() == [1]
+
+
+async def test_a_routine_keeps_its_order_after_many_statements_without_rows(nursery, autojump_clock):
+    in_vain = "FOR i IN 1..1100 LOOP UPDATE t SET n = 0 WHERE id = -i; END LOOP;"
+    async with users(nursery, *TABLE, downwards(in_vain + CHANGE, CHANGE)) as (_, (a, b, _)):
+        await a("BEGIN", "UPDATE t SET n = 0 WHERE id = 2")
+        waiting = await b.waits("BEGIN", "SELECT downwards()")
+        assert await a("UPDATE t SET n = 5 WHERE id = 1", "COMMIT") == []
+        assert await waiting.result() == [1]
+
+
 async def test_a_routine_in_a_batch_gives_way_to_a_transaction(nursery, autojump_clock):
     async with users(nursery, *TABLE, downwards(CHANGE, CHANGE)) as (_, (a, b, c)):
         for _ in range(3):

@@ -137,8 +137,9 @@ class LockNotes(Struct):
         is_copy: whether it inserts rows of a COPY.
         loaded: the tables that earlier statements have made loaded; see `transactions.loads`.
         statements: how many statements have begun; functions and triggers run more than one.
-        steps: for the first statements of routines, how many keys were written when they began.
+        steps: for the first statements of routines that need locks, how many keys were written when they began.
         step_of: how many `steps` had begun when a key was first `wanted` exclusively, or else at all.
+        shared_before: the step and the modes of a key before it was wanted exclusively.
     """
 
     busy: Set[bytes] = frozenset()
@@ -161,12 +162,16 @@ class LockNotes(Struct):
     statements: int = 0
     steps: list[int] = []
     step_of: dict[bytes, int] = {}
+    shared_before: dict[bytes, tuple[int, Modes]] = {}
+    _has_wanted: bool = False
     _most: int = MAX_ROW_LOCKS
 
     def begin_step(self, written: int) -> None:
         """A statement of a routine begins, after so many keys of `WriteSet.values`. Its locks follow the others."""
-        if len(self.steps) < _MOST_STEPS:
-            self.steps.append(written)
+        steps = self.steps
+        if len(steps) < _MOST_STEPS and (not steps or steps[-1] != written or self._has_wanted):
+            steps.append(written)
+            self._has_wanted = False
 
     def need(self, key: bytes, modes: Modes) -> None:
         """Note a lock that goes with a read or a write."""
@@ -174,7 +179,9 @@ class LockNotes(Struct):
         before = wanted.get(key, 0)
         wanted[key] = before | modes
         if self.steps and (not before or (modes & EXCLUSIVE_ROW_MODES and not before & EXCLUSIVE_ROW_MODES)):
-            self.step_of[key] = len(self.steps)
+            if before:
+                self.shared_before[key] = self.step_of.get(key, 0), before
+            self.step_of[key], self._has_wanted = len(self.steps), True
         if len(wanted) > self._most:
             self._escalate()
 
@@ -200,6 +207,7 @@ class LockNotes(Struct):
         for prefix, modes in {(key[:TABLE_BYTES], wanted.pop(key)) for key in moved}:
             self.need_whole(table_of(prefix), modes)
         self.step_of.clear()
+        self.shared_before.clear()
         self._most = 2 * len(wanted) + MAX_ROW_LOCKS // 8
 
     def ask(self, key: bytes, modes: Modes) -> None:

@@ -66,7 +66,14 @@ from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
 from mynode.transactions.loads import check_duplicates, own_keys
 from mynode.transactions.lock_messages import Busy, TurnedAway
-from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
+from mynode.transactions.needed_locks import (
+    Needs,
+    keys_of_rows,
+    needs_of,
+    rows_of_locked_tables,
+    shared_tables,
+    with_tables_at_once,
+)
 from mynode.transactions.schema_locks import SchemaGuard
 
 T = TypeVar("T")
@@ -332,9 +339,14 @@ class Coordinator:
         if needs.changes_schema and self._schema is None:
             self._schema = SchemaGuard(statement.view)
         tries_tables = self.level is Level.READ_COMMITTED and not (needs.changes_schema or needs.large)
-        wanted = needs.with_tables_at_once() if tries_tables else needs.locks
-        granted = yield from self.locks.acquire(wanted if waits else {key: wanted[key] | NOWAIT for key in wanted})
-        if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
+        granted: ReadView | None = None
+        for locks in (needs.first, needs.locks) if needs.first and waits else (needs.locks,):
+            wanted = with_tables_at_once(locks) if tries_tables else locks
+            answer = yield from self.locks.acquire(wanted if waits else {key: wanted[key] | NOWAIT for key in wanted})
+            if isinstance(answer, Busy):
+                return answer
+            granted = granted if answer is None else answer
+        if self._advisory is not None and self._advisory.is_granted:
             return (yield from self._advisory.view_of_grant())
         return granted
 

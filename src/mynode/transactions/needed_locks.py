@@ -26,7 +26,6 @@ which it only inserts becomes *loaded* instead; see `loads`.
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Set
 from dataclasses import replace
@@ -42,7 +41,6 @@ from mynode.mvcc.locks import (
     ACCESS_SHARE,
     CONFLICTS,
     EXCLUSIVE,
-    EXCLUSIVE_ROW_MODES,
     FOR_KEY_SHARE,
     FOR_NO_KEY_UPDATE,
     FOR_SHARE,
@@ -65,6 +63,7 @@ from mynode.relation.names import INTERNAL, RelationKey, is_temporary
 from mynode.relation.rows import rows_in
 from mynode.relation.schema import Table, View
 from mynode.transactions.guards import Guard
+from mynode.transactions.lock_order import in_order_of_steps
 from mynode.transactions.schema_locks import schema_locks_of
 
 _SHARED: Final = FOR_KEY_SHARE | FOR_SHARE
@@ -77,6 +76,7 @@ class Needs(Frozen):
     Attributes:
         locks: in the order in which they are requested: tables, the catalog, rows with NOWAIT, other rows. Rows are
             in the order of their keys, but those of a routine follow the order of its statements.
+        first: a request that comes before, if a routine shares a row, locks others, and then wants it exclusively.
         guard: what must be unchanged when they are granted, and until COMMIT.
         definitions: what must be unchanged only when they are granted.
         changes_schema: whether it changes the schema in a way that concerns others.
@@ -86,6 +86,7 @@ class Needs(Frozen):
     """
 
     locks: Locks
+    first: Locks
     guard: Guard
     definitions: Guard
     changes_schema: bool
@@ -97,15 +98,16 @@ class Needs(Frozen):
         """Whether a lock keeps all other writers out of a table."""
         return any(CONFLICTS[modes] & ROW_EXCLUSIVE for modes in self.locks.values())
 
-    def with_tables_at_once(self) -> Locks:
-        """The locks, with NOWAIT for those on tables that go with locks on rows."""
-        locks = self.locks.copy()
-        for key, modes in self.locks.items():
-            if len(key) != TABLE_BYTES:
-                break
-            if not modes & ~(ROW_SHARE | ROW_EXCLUSIVE):
-                locks[key] |= NOWAIT
-        return locks
+
+def with_tables_at_once(wanted: Locks) -> Locks:
+    """The locks, with NOWAIT for those on tables that go with locks on rows."""
+    locks = wanted.copy()
+    for key, modes in wanted.items():
+        if len(key) != TABLE_BYTES:
+            break
+        if not modes & ~(ROW_SHARE | ROW_EXCLUSIVE):
+            locks[key] |= NOWAIT
+    return locks
 
 
 def shared_tables(catalog: Catalog) -> _TablesByLock:
@@ -202,33 +204,19 @@ def needs_of(
             definitions.add_key(record)
             reads.add_range(*notes_within(index_prefix_of_table(definition.id)))
     whole = checked | {table for table, modes in tables.items() if covers(held.get(table, 0) | modes, EXCLUSIVE)}
-    keys = sorted(rows)
-    if notes.steps and len(keys) > 1:
-        steps = _steps_of_keys(statement, len(written))
-        keys.sort(key=lambda key: steps.get(key, len(notes.steps)))
-    if notes.is_explicit:
-        keys.sort(key=lambda key: not rows[key] & NOWAIT)
+    keys = sorted([key for key in with_pauses(rows) if table_of(key) not in whole] if whole else rows)
     locks = tables | on_schema
+    first: Locks = {}
+    if notes.steps and len(keys) > 1:
+        keys, first = in_order_of_steps(keys, rows, statement, len(written))
+    if notes.is_explicit and any(modes & NOWAIT for modes in rows.values()):
+        keys, first = sorted(keys, key=lambda key: not rows[key] & NOWAIT), {}
+    first = first and locks | first
     for key in keys:
         pause_if_due()
-        if not whole or table_of(key) not in whole:
-            locks[key] = rows[key]
+        locks[key] = rows[key]
     guard = Guard(statement.version, reads, predicates)
-    return Needs(locks, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
-
-
-def _steps_of_keys(statement: Transaction, written: int) -> dict[bytes, int]:
-    """For each key, how many `LockNotes.steps` had begun at its first exclusive use, or else at its first use.
-
-    A key is requested once, in all its modes. So the check of a foreign key must not bring a later write forward.
-    """
-    notes, values = statement.notes, statement.writes.values
-    newest = zip(reversed(values), range(len(values) - 1, len(values) - 1 - written, -1), strict=False)
-    steps = {key: bisect_right(notes.steps, number) for key, number in with_pauses(newest)}
-    for key, modes in with_pauses(notes.wanted.items()):
-        if modes & EXCLUSIVE_ROW_MODES or key not in steps:
-            steps[key] = min(notes.step_of.get(key, 0), steps.get(key, len(notes.steps)))
-    return steps
+    return Needs(locks, first, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
 
 
 def rows_of_locked_tables(statement: Transaction) -> ReadSet:
