@@ -151,7 +151,8 @@ async def test_a_deadlock_across_nodes_fails_the_request_that_closes_it(nursery,
         assert await a("COMMIT", "SELECT n FROM t ORDER BY id") == [11, 22, 31]
 
 
-async def test_a_commit_keeps_its_locks_if_its_batch_loses_a_conflict(nursery, autojump_clock):
+@pytest.mark.parametrize("changed", [3, 2])
+async def test_a_commit_keeps_its_locks_just_until_its_batch_has_succeeded(nursery, autojump_clock, changed):
     async with (
         users(nursery, *TABLE) as (cluster, (holder, _, _)),
         open_client(cluster.transports(), ClientOptions(), random=Random(2)) as client,
@@ -168,10 +169,10 @@ async def test_a_commit_keeps_its_locks_if_its_batch_loses_a_conflict(nursery, a
             await holder("BEGIN", locked)
             waiting = await waiter.waits("BEGIN ISOLATION LEVEL READ COMMITTED", locked, "COMMIT")
             async with trio.open_nursery() as racing:
-                racing.start_soon(run, alone, f"DO $$BEGIN {other}; END$$", 0)
+                racing.start_soon(run, alone, f"DO $$BEGIN {CHANGE.format(changed)} END$$", 0)
                 racing.start_soon(run, in_batch, other, step * LATENCY_S / 2)
                 racing.start_soon(run, holder, "COMMIT", step * LATENCY_S / 2)
-            answers.append(await waiting.result())
+            answers.append(await waiting.result(within_s=20 * LATENCY_S))
         assert answers == [[]] * 32
 
 

@@ -7,8 +7,8 @@ A statement in a batch can also ask for row locks, as FOR UPDATE does. It commit
 else holds them. The batch names them by keys in its read set, which validation always finds unchanged.
 
 Locks are released when their entry is appended, not when it is applied. The gate therefore remembers the entries that
-are not applied yet, and a grant names the last one that the new holder must see. A batch that one of them has overtaken
-releases nothing: it will fail, and its transactions need their locks for the next attempt.
+are not applied yet, and a grant names the last one that the new holder must see. A batch that one of them may have
+overtaken releases its locks only once it has succeeded: its transactions would need them for the next attempt.
 
 A *fence* is a lock on the commits of a table. Transactions do not hold it while they run; the gate alone asks for it.
 Whoever takes it exclusively can check any condition on the table and commit, without waiting for open transactions.
@@ -16,7 +16,6 @@ Whoever takes it exclusively can check any condition on the table and commit, wi
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice, takewhile
@@ -40,7 +39,6 @@ from mynode.mvcc.locks import (
     Locks,
     covers,
 )
-from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
@@ -169,14 +167,6 @@ def _changes_catalog(command: Commit) -> bool:
     return has_parts or any(key[:1] == CATALOG for key, _ in command.writes[:1])
 
 
-def _changes(writes: Sequence[Write], reads: ReadSet) -> bool:
-    """Like `validation.overwrites`, for the sorted writes of a command."""
-    if any(key in reads.keys or (value is None and key in reads.present) for key, value in writes):
-        return True
-    firsts = ((bisect_left(writes, (low,)), high) for low, high in reads.ranges)
-    return any(first < len(writes) and (high is None or writes[first][0] < high) for first, high in firsts)
-
-
 class Unapplied:
     """The entries that this leader has appended, but not applied yet.
 
@@ -198,12 +188,11 @@ class Unapplied:
         while self._entries and self._entries[0].index <= index:
             self._entries.popleft()
 
-    def have_overtaken(self, batch: BatchCommand, applied: ReadView) -> bool:
-        """Whether an entry that is here or in the view changes what the batch has read. The batcher's own never do."""
+    def may_overtake(self, batch: BatchCommand, applied: ReadView) -> bool:
+        """Whether an entry here or in the view may change what the batch has read. The batcher's own never do."""
         if applied.version > batch.view and conflict(applied.tree, batch.view, batch.reads) is not None:
             return True
-        commands = (entry.command() for entry in self._entries if entry.index > batch.view)
-        return any(_changes(each.writes, batch.reads) for each in commands if isinstance(each, TransactionCommand))
+        return any(isinstance(each.command(), TransactionCommand) for each in self._entries if each.index > batch.view)
 
     def index_for(self, locks: Locks) -> LogIndex:
         """The index that a view must have reached before the new holder of these locks relies on it."""

@@ -20,6 +20,7 @@ from typing import Final, assert_never
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.machine.commands import BatchCommand
+from mynode.machine.outcomes import stored_outcome
 from mynode.mvcc.keyspace import ADVISORY
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Offered
@@ -303,23 +304,34 @@ class LockManager:
         messages, self._turned_away = self._turned_away, []
         return messages
 
-    def appended(self, proposals: Iterable[Proposal], last_index: LogIndex, applied: ReadView) -> None:
+    def appended(self, proposals: Iterable[Proposal], last_index: LogIndex, applied: ReadView) -> list[BatchCommand]:
         """These proposals, admitted or not offered, are in the log up to `last_index`. Their locks are released.
 
-        A batch that is overtaken keeps them. That cannot be told once `applied` has the batch's own writes.
+        Returns the batches that keep them, because they may be overtaken. Each must be answered by `decided`.
         """
         admitted, self._admitted = self._admitted, {}
+        doubtful: list[BatchCommand] = []
         for proposal in proposals:
             command = admitted.get(proposal.id, proposal.payload)
             owners = () if isinstance(command, bytes) else self._owners_of(command)
-            if owners and isinstance(command, BatchCommand) and applied.version < last_index:
-                owners = () if self._unapplied.have_overtaken(command, applied) else owners
+            if owners and isinstance(command, BatchCommand) and self._unapplied.may_overtake(command, applied):
+                doubtful.append(command)
+                owners = ()
             self._unapplied.add(last_index, command, [owner.held for owner in owners])
-            for owner in owners:
-                if owner.request is None:
-                    self.table.release(owner)
-                    if not owner.held:
-                        self._forget(self._clients[owner.node], owner)
+            self._release(owners)
+        return doubtful
+
+    def decided(self, batch: BatchCommand, applied: ReadView) -> None:
+        """The view has the entry of a doubtful batch. If that has succeeded, its locks are released."""
+        if all(stored_outcome(applied, *statement) is not None for statement in statements_of(batch)):
+            self._release(self._owners_of(batch))
+
+    def _release(self, owners: Iterable[Owner]) -> None:
+        for owner in owners:
+            if owner.request is None:
+                self.table.release(owner)
+                if not owner.held:
+                    self._forget(self._clients[owner.node], owner)
 
     def _owners_of(self, command: Commit) -> dict[Owner, None]:
         by_session = self._by_session

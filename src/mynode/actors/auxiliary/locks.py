@@ -39,7 +39,7 @@ from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_ADVISORY_LOCKS
 from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, ProgramLimitExceededError
-from mynode.machine.commands import TransactionCommand
+from mynode.machine.commands import BatchCommand, TransactionCommand
 from mynode.machine.outcomes import Committed
 from mynode.mvcc.keyspace import ADVISORY, revocation_key
 from mynode.mvcc.readset import ReadSet
@@ -165,7 +165,8 @@ class LocksActor:
                     manager.offer(offered)
             case Appended(term, proposals, last_index):
                 if manager is not None and manager.term == term:
-                    manager.appended(proposals, last_index, self._access.newest_view)
+                    for batch in manager.appended(proposals, last_index, self._access.newest_view):
+                        self._access.ask_view(last_index, Forwarded(self._inbox.post, (manager, batch)))
             case LockAsk(lock, reply):
                 if self._leader is not None and not self._has_locks(self._leader):
                     reply.answer(self._access.newest_view)
@@ -191,6 +192,8 @@ class LocksActor:
                     self._answer(number, message.outcome())
             case Forwarded(subject=(LockManager() as asker, Revocation() as revocation)):
                 asker.revoked(revocation, is_committed=message.outcome() is True)
+            case Forwarded(subject=(LockManager() as asker, BatchCommand() as batch)):
+                asker.decided(batch, self._access.newest_view)
             case NewLeader():
                 self._follow(message)
             case LinkBroken(peer):
