@@ -187,6 +187,10 @@ def _setting_if_known(context: _Context, name: str, missing_ok: bool) -> str | N
         raise
 
 
+HAS_SET: Final = "has set"
+"""A key in `ExecutionContext.kept` once the statement has called `set_config`."""
+
+
 def _set_config(context: _Context, name: str | None, text: str | None, is_local: bool | None) -> str:
     """A NULL value means RESET."""
     if name is None:
@@ -194,6 +198,7 @@ def _set_config(context: _Context, name: str | None, text: str | None, is_local:
     name = _known_length(name)
     catalog = context.catalog() if name in ("role", "session_authorization", "session_replication_role") else None
     context.forget_results()
+    context.kept[HAS_SET] = True
     return settings_of(context).set(name, text, local=bool(is_local), catalog=catalog)
 
 

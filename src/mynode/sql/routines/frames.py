@@ -48,6 +48,7 @@ from mynode.sql.binding.session_context import session_context
 from mynode.sql.engine import ParsedStatement, PreparedStatement, nested, parsed_from
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext, Memory
+from mynode.sql.functions.system import HAS_SET
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.result import Completion
@@ -126,17 +127,12 @@ class Sql:
     def expression(self) -> ast.Expression | None:
         """The tree, if the text is only an expression without sub-queries or `set_config`, or a SELECT of one."""
         tree = self._tree if self.is_expression else _only_expression(self.parsed.ast)
-        return None if self.may_set or any(isinstance(node, ast.Query) for node in ast.walk(tree)) else tree
+        return None if any(map(_needs_statement, ast.walk(tree))) else tree
 
     @cached_property
     def is_plain(self) -> bool:
         """Whether it is an `expression` that does nothing for which a statement must be prepared or followed up."""
         return self.expression is not None and self.parsed.is_read_only
-
-    @cached_property
-    def may_set(self) -> bool:
-        """Whether it may change a setting, which the next statement must see."""
-        return "set_config" in self.text.lower()
 
     def check_syntax(self) -> None:
         """Raises `SqlSyntaxError`. Other errors, such as for missing features, wait until the statement is reached."""
@@ -145,6 +141,10 @@ class Sql:
         except SqlError as error:
             if isinstance(error, SqlSyntaxError):
                 raise
+
+
+def _needs_statement(node: object) -> bool:
+    return isinstance(node, ast.Query) or (isinstance(node, ast.FunctionCall) and node.name == "set_config")
 
 
 def _only_expression(statement: ast.Statement) -> ast.Expression | None:
@@ -406,7 +406,7 @@ class Frame:
             if not is_data:
                 self.context.forget_results()
                 self.activation.check_tables_in_use(self.context.unrecorded_catalog())
-            elif sql.may_set:
+            elif HAS_SET in context.kept:
                 settings.refresh(self.context)
                 self.context.forget_results()
             names, column_types = [column.name for column in prepared.columns], prepared.column_types
