@@ -506,3 +506,11 @@ async def test_the_updates_of_a_batch_lock_in_their_order(client: Client, sessio
             "ZI",
         ]
         assert await client.replies() == ["UPDATE 1"] * 3 + ["ZI"]
+
+
+async def test_each_statement_of_a_batch_has_its_own_notices(client: Client) -> None:
+    body = "BEGIN UPDATE t SET a = a WHERE a = n; IF n = 2 THEN RAISE NOTICE 'two'; END IF; END"
+    await client.ask(run("INSERT INTO t VALUES (1)", f"CREATE PROCEDURE p(n int) LANGUAGE plpgsql AS $${body}$$"))
+    for _ in range(3):
+        told = await client.ask(inserts("CALL p($1)", (1, 2, 3, 2)))
+        assert told == ["CALL", "N", "CALL", "CALL", "N", "CALL", "ZI"]

@@ -52,10 +52,9 @@ async def test_a_trigger_that_fails_leaves_nothing_in_its_batch(autojump_clock) 
 @pytest.mark.parametrize(
     ("then", "kind", "options"),
     [
-        ("RAISE NOTICE 'x'", "TRIGGER g AFTER UPDATE ON t", ""),
         ("PERFORM set_config('a.b', 'c', true)", "TRIGGER g AFTER UPDATE ON t", ""),
         ("CREATE TABLE made ()", "TRIGGER g AFTER UPDATE ON t", ""),
-        ("BEGIN PERFORM 1 / (new.n - 1); EXCEPTION WHEN OTHERS THEN END", "TRIGGER g AFTER UPDATE ON t", ""),
+        ("BEGIN PERFORM FROM missing; EXCEPTION WHEN OTHERS THEN END", "TRIGGER g AFTER UPDATE ON t", ""),
         ("NULL", "TRIGGER g AFTER UPDATE ON t", "SET work_mem = '1MB'"),
         ("PERFORM current_setting('search_path')", "TRIGGER g AFTER UPDATE ON t", "SET search_path = public"),
         ("RAISE NOTICE 'x'", "CONSTRAINT TRIGGER g AFTER UPDATE ON t INITIALLY DEFERRED", ""),
@@ -68,6 +67,38 @@ async def test_a_trigger_that_needs_its_session_fires_once(short, autojump_clock
         assert [(1,)] in await crowd.script(0, f"BEGIN; {update}; COMMIT" if in_transaction else update)
         assert update not in short
         assert await crowd.other.execute("SELECT id FROM log") == [(0,)]
+
+
+@pytest.mark.parametrize(
+    ("then", "shares"),
+    [
+        ("RAISE NOTICE 'x %', new.id USING DETAIL = 'why'", True),
+        ("RAISE NOTICE 'x' USING HINT = 'how'", False),
+        ("RAISE DEBUG 'hidden'", True),
+        ("RAISE EXCEPTION 'no %', new.id USING HINT = 'how'", True),
+        ("RAISE check_violation USING COLUMN = 'n'", True),
+        ("RAISE NOTICE 'first'; RAISE EXCEPTION 'no'", False),
+        ("RAISE serialization_failure", False),
+        ("INSERT INTO t VALUES (2, 0)", True),
+        ("BEGIN INSERT INTO log VALUES (7); PERFORM 1 / (new.n - 1); EXCEPTION WHEN OTHERS THEN END", True),
+    ],
+)
+async def test_notices_and_errors_of_a_trigger_are_the_same_in_a_batch(monkeypatch, autojump_clock, then, shares):
+    async def answers():
+        async with crowd_on(3) as crowd:
+            body = f"BEGIN INSERT INTO log VALUES (new.id); IF new.id = 1 THEN {then}; END IF; RETURN new; END"
+            await with_trigger(crowd, body)
+            crowd.connection.submit([crowd.request(key, UPDATE, key) for key in range(3)])
+            replies = sorted(await crowd.replies(3), key=lambda reply: reply.session_id)
+            told = [(list(each.rows), each.error or each.completion.notices) for each in replies]
+            return told, await crowd.other.execute("SELECT id FROM log ORDER BY id")
+
+    alone, execute = [], Session.execute
+    monkeypatch.setattr(Session, "execute", lambda self, request: alone.append(request.sql) or execute(self, request))
+    in_batch = await answers()
+    assert (UPDATE not in alone) == shares
+    monkeypatch.setattr(Session, "if_short", lambda *_: None)
+    assert in_batch == await answers()
 
 
 async def test_calls_of_a_function_that_writes_share_an_entry(short, autojump_clock) -> None:
@@ -188,3 +219,11 @@ async def test_calls_of_a_procedure_share_an_entry(short, autojump_clock) -> Non
         assert await crowd.script(0, "CALL outer_add(9, 0); SELECT max(n) FROM t") == [[(24,)]] * 2
         in_block = "BEGIN; CALL outer_add(1, 0); CALL outer_add(9, 0); ROLLBACK; SELECT max(n) FROM t"
         assert await crowd.script(0, in_block) == [[], [(25,)], "2D000", [], [(24,)]]
+
+
+async def test_a_procedure_that_only_reads_needs_no_entry(short, autojump_clock) -> None:
+    async with crowd_on(3) as crowd:
+        await crowd.other.execute("CREATE PROCEDURE p(OUT n bigint) LANGUAGE sql AS 'SELECT count(*) FROM t'")
+        await crowd.run(crowd.inserts(0))
+        assert await crowd.both("CALL p(NULL)") == [[(1,)]] * 2
+        assert short.count("CALL p(NULL)") == 2

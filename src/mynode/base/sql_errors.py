@@ -8,6 +8,11 @@ from mynode.base.errors import MyNodeError, OperationRefusedError
 class SqlError(MyNodeError):
     """The base class of errors caused by a statement's text, types or data."""
 
+    @property
+    def is_due_to_data(self) -> bool:
+        """Whether it is about a value or a constraint, or one of PL/pgSQL's own, such as that of RAISE."""
+        return self.sqlstate[:2] in ("22", "23", "P0")
+
 
 class SqlSyntaxError(SqlError):
     sqlstate = "42601"

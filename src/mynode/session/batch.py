@@ -48,7 +48,7 @@ from mynode.base.limits import (
 )
 from mynode.base.pausing import TooLongError
 from mynode.base.recently_used import RecentlyUsed
-from mynode.base.sql_errors import ProgramLimitExceededError, SqlError
+from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
 from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, LockNotes, Locks, Modes
@@ -357,13 +357,15 @@ class Batch:
                 is_generalized=general is not request,
                 may_pause=self._may_pause,
             )
-            if answer.completion.tag.startswith("SELECT") and not transaction.writes.written_since(savepoint):
-                raise NeedsSessionError("the functions of a query have only read, so it needs no entry")
+            if answer.completion.tag.startswith(("SELECT", "CALL")) and not transaction.writes.written_since(savepoint):
+                raise NeedsSessionError("its routines have only read, so it needs no entry")
+            if any(notice.hint for notice in answer.completion.notices):
+                raise NeedsSessionError("a stored notice has no hint")
             result = encode_result(answer)
         except SqlError as error:
             # Only the exact text can say where an invalid literal is.
-            stored = ("22", "23") if general is request else ("23",)
-            if isinstance(error, ProgramLimitExceededError) or error.sqlstate[:2] not in stored:
+            is_of_literal = general is not request and error.sqlstate[:2] == "22" and error.context is None
+            if is_of_literal or error.notices or not error.is_due_to_data:
                 raise
             transaction.writes.rollback_to(savepoint)
             result = encode_result(error)

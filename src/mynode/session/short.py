@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
 from mynode.base.pausing import without_pause
-from mynode.base.sql_errors import SqlError, UndefinedSettingError
+from mynode.base.sql_errors import UndefinedSettingError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
@@ -214,12 +214,8 @@ class Shortcut:
                 rows_bytes += estimated_bytes(batch)
         except StopIteration as stop:
             is_unfit = may_write and (writes.size_bytes > most_bytes or (not block and changes_catalog(transaction)))
-            if not (is_unfit or stop.value.notices):
+            if not is_unfit:
                 return WriteResult(stop.value, prepared.columns, rows)
-        except SqlError as error:
-            if not prepared.uses_routines:
-                raise
-            raise NeedsSessionError("the error may come with notices and a context") from error
         run.close()
         raise NeedsSessionError("the statement returns or writes too much")
 

@@ -3,7 +3,7 @@
 | statement                            | runs                             | shares with other sessions         |
 |--------------------------------------|----------------------------------|------------------------------------|
 | a query outside a transaction        | here                             | its fresh view and its plan        |
-| a write or CALL outside of one       | in the batcher (`session.batch`) | its entry                          |
+| a write outside a transaction        | in the batcher (`session.batch`) | its entry                          |
 | a query or a write in a transaction  | here, by the usual coordinator   | its fresh view, its lock message   |
 | COMMIT of a small transaction        | in the batcher                   | its entry                          |
 | BEGIN, ROLLBACK, any other COMMIT    | here                             |                                    |
@@ -62,7 +62,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 ShortSteps: TypeAlias = Steps[StatementReply | None]
 
-_QUERIES: Final = frozenset(("select", "with", "values", "(select"))
+_QUERIES: Final = frozenset(("select", "with", "values", "(select", "table", "call"))
+"""How the statements begin that may only read."""
 _CONTROL: Final = frozenset(
     [
         "begin",
@@ -81,7 +82,7 @@ _CONTROL: Final = frozenset(
         "discard",
     ]
 )
-SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete", "merge", "call"}
+SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete", "merge"}
 """How the statements begin that may be short."""
 _USUALLY_WRITES: Final = 4
 """Routines are VOLATILE by default, although many only read. So their queries try that first, until so many in a row

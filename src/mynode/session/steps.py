@@ -103,12 +103,15 @@ def encode_result(answer: WriteResult | MyNodeError) -> bytes:
     | rows      | [tag, rows affected, columns: [[name, type name], …], rows: [record, …]]    |
     | error     | [sqlstate, message, position, hint, detail], then the fields of its subject |
 
+    The context of an error in a routine follows its subject, whose fields are all nil if it has none.
     If the statement ran more than once, [rows affected, runs] replaces the rows affected. If there are notices, that
     element is [rows affected, runs, notices: [the fields of each, ...]].
     """
     if not isinstance(answer, WriteResult):
-        subject = () if answer.subject is None else (astuple(answer.subject),)
-        return pack((answer.sqlstate, answer.message, answer.position, answer.hint, answer.detail, *subject))
+        more: tuple[object, ...] = () if answer.subject is None else (astuple(answer.subject),)
+        if answer.context is not None:
+            more = astuple(answer.subject or ErrorSubject(schema=None)), answer.context
+        return pack((answer.sqlstate, answer.message, answer.position, answer.hint, answer.detail, *more))
     done = answer.completion
     is_plain = done.runs == 1 and not done.notices
     counts = done.rows_affected if is_plain else (done.rows_affected, done.runs, *_packable(done.notices))
@@ -131,13 +134,16 @@ def decode_result(result: bytes) -> WriteResult | MyNodeError:
         case [tag, counts, shape, records]:
             columns = tuple(ColumnInfo(name, type_name) for name, type_name in shape)
             return WriteResult(_completion(tag, counts), columns, list(map(decode_record, records)))
-        case [sqlstate, message, position, hint, detail, *subject]:
-            about = ErrorSubject(*subject[0]) if subject else None
+        case [sqlstate, message, position, hint, detail, *more]:
+            about = ErrorSubject(*more[0]) if more and any(more[0]) else None
             error = error_from_wire(sqlstate, message, position=position, hint=hint, detail=detail, subject=about)
-            if isinstance(error, SqlError):
-                return error
-            # RAISE can give any code to an error, also one that means a bug or a stopping node.
-            return RemoteError(message, sqlstate=sqlstate, position=position, hint=hint, detail=detail, subject=about)
+            if not isinstance(error, SqlError):
+                # RAISE can give any code to an error, also one that means a bug or a stopping node.
+                error = RemoteError(
+                    message, sqlstate=sqlstate, position=position, hint=hint, detail=detail, subject=about
+                )
+            error.context = more[1] if len(more) > 1 else None
+            return error
         case other:
             raise AssertionError(f"an outcome of {len(other)} elements")
 

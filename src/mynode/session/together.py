@@ -115,7 +115,7 @@ class Together:
                     may_pause=True,
                 )
             except (SqlError, NeedsSessionError, TooLongError) as error:
-                each.counts.needs_session = not isinstance(error.__cause__ or error, SqlError)
+                each.counts.needs_session = not isinstance(error, SqlError)
                 raise _StatementFailed from error
             results.append(result)
             if end is not None and clock() > end:

@@ -255,7 +255,7 @@ class SqlEngine:
             planned = _plan_for_values(value_types, plan_with)
             check_count(len(planned.parameter_types), len(value_types))
             convert = converter(planned.parameter_types, value_types)
-        prepared = PreparedStatement(planned, convert, value_types, self, is_read_only=parsed.is_read_only)
+        prepared = PreparedStatement(planned, convert, value_types, self)
         self._prepared.put(key, len(parsed.text), prepared)
         if general is not None:
             self._narrow(parsed.text)
@@ -486,8 +486,7 @@ class _Planned(Frozen):
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
         export, insert_all, uses_routines: see `Builder`.
-        writes: whether it locks rows or changes a sequence, perhaps through a view.
-        calls_writer: whether it calls a VOLATILE routine.
+        is_read_only, may_only_read: see `PreparedStatement`.
         intents: see `LockNotes`.
         reliance: the catalogs in which it is valid.
         column_types: the types of `columns`, as a routine sees them.
@@ -504,8 +503,8 @@ class _Planned(Frozen):
     export: Callable[[], Callable[[ExecutionContext], Export | None] | None]
     insert_all: Callable[[], BulkInsert | None]
     uses_routines: bool
-    writes: bool
-    calls_writer: bool
+    is_read_only: bool
+    may_only_read: bool
     intents: Locks
     reliance: Reliance
     column_types: tuple[SqlType, ...]
@@ -613,6 +612,8 @@ def _plan(
     needs = Needs(tuple(tables.needs.values()))
     writes = bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
     only_explains = isinstance(node, plan.Explain) and not node.options.analyze
+    may_only_read = only_explains or (not writes and (parsed.is_read_only or isinstance(parsed.ast, ast.Call)))
+    calls_writer = not only_explains and any(routine.volatility == "v" for routine, _ in calls)
     return _Planned(
         _result_columns(node),
         parameters.types(),
@@ -625,8 +626,8 @@ def _plan(
         export=cache(partial(builder.export, node)),
         insert_all=cache(lambda: None if calls else builder.insert_all(node)),
         uses_routines=uses_routines,
-        writes=writes and not only_explains,
-        calls_writer=any(routine.volatility == "v" for routine, _ in calls) and not only_explains,
+        is_read_only=parsed.is_read_only and may_only_read and not calls_writer,
+        may_only_read=may_only_read,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
@@ -719,7 +720,7 @@ def nested(parsed: ParsedStatement, parameters: ParameterTypes, context: Executi
     with _errors_depend_on_catalog(source):
         planned = _plan(parsed, context.unrecorded_catalog(), parameters, source)
     engine = context.engine or unreachable("a catalog was loaded")
-    return PreparedStatement(planned, tuple, (), engine, is_read_only=parsed.is_read_only)
+    return PreparedStatement(planned, tuple, (), engine)
 
 
 def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalog: bool) -> Execute:
@@ -774,7 +775,7 @@ class PreparedStatement:
     Attributes:
         columns: the result columns; empty if it returns no rows.
         is_read_only: whether it cannot change data.
-        may_only_read: whether it changes data only if its VOLATILE routines do.
+        may_only_read: whether it changes data only if its VOLATILE functions or its procedure do.
         needs: the privileges that it needs.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
@@ -805,19 +806,10 @@ class PreparedStatement:
         "uses_routines",
     )
 
-    def __init__(
-        self,
-        planned: _Planned,
-        convert: Convert,
-        value_types: ValueTypes,
-        engine: SqlEngine,
-        *,
-        is_read_only: bool,
-    ) -> None:
+    def __init__(self, planned: _Planned, convert: Convert, value_types: ValueTypes, engine: SqlEngine) -> None:
         self.columns = planned.columns
         self.column_types = planned.column_types or (TEXT,) * len(planned.columns)  # That of EXPLAIN is in no plan.
-        self.may_only_read = is_read_only and not planned.writes
-        self.is_read_only = self.may_only_read and not planned.calls_writer
+        self.is_read_only, self.may_only_read = planned.is_read_only, planned.may_only_read
         self.uses_routines = planned.uses_routines
         self.needs = planned.needs
         self.assumptions, self.reliance = planned.assumptions, planned.reliance

@@ -68,6 +68,7 @@ Names: TypeAlias = Mapping[tuple[str, ...], int]
 """The slots of variables, by their name alone, and by the label of their block and their name."""
 
 _LONGEST_TEXT_SHOWN: Final = 1_000
+_ON_DATA: Final = ast.DataStatement | ast.Call
 
 
 class Sql:
@@ -373,7 +374,7 @@ class Frame:
         postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
         try:
             parsed = sql.parsed
-            is_data = isinstance(parsed.ast, ast.DataStatement | ast.Call)
+            is_data = isinstance(parsed.ast, _ON_DATA)
             if not is_data:
                 self.context.must_stay_undoable()
             if parsed.control is not None:
@@ -390,7 +391,8 @@ class Frame:
                 transaction.notes.begin_step(len(transaction.writes.values))
             memory = Memory(self.activation.memory.held_bytes)
             context = replace(self.context, parameters=values, memory=memory, outer={}, kept={}, held=[], measures={})
-            execution, rows = prepared.run(context), list[Row]()
+            execution = prepared.run(context)
+            rows: list[Row] = []
             try:
                 while most is None or len(rows) < most or not isinstance(parsed.ast, ast.Query):
                     batch = next(execution)

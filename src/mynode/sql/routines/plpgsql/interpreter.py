@@ -168,7 +168,8 @@ class Interpreter:
         try:
             return self._without_end(node.body)
         except SqlError as error:
-            context.must_stay_undoable()  # The error may be due to what an attempt lacks.
+            if not error.is_due_to_data:
+                context.must_stay_undoable()  # The error may be due to what an attempt lacks.
             handler = _handler_for(error, node.handlers)
             if handler is None:
                 raise
