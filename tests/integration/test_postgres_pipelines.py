@@ -514,3 +514,10 @@ async def test_each_statement_of_a_batch_has_its_own_notices(client: Client) -> 
     for _ in range(3):
         told = await client.ask(inserts("CALL p($1)", (1, 2, 3, 2)))
         assert told == ["CALL", "N", "CALL", "CALL", "N", "CALL", "ZI"]
+
+
+async def test_missing_values_have_postgresql_s_codes(client: Client) -> None:
+    for _ in range(3):
+        await client.send(query("SELECT $1"))
+        assert await client.replies() == ["42P02", "ZI"]
+        assert await client.ask(parse("SELECT $1, $2") + execute("1")) == ["08P01", "ZI"]

@@ -281,7 +281,10 @@ class Portals:
         """
         sent = waiting_bytes = 0
         while True:
-            reply = await self._session.next_reply()
+            try:
+                reply = await self._session.next_reply()
+            except StatementFailed as failed:
+                raise failed.in_protocol(is_simple=is_simple) from None
             if reply.is_final and reply.columns and not self._session.is_in_transaction and lacks_types(reply.columns):
                 reply = replace(reply, columns=await self._with_types(portal.statement, reply.columns))
             room = max_rows - sent if max_rows else len(reply.rows)

@@ -27,9 +27,9 @@ import structlog
 from msgspec.structs import replace as changed
 
 from mynode.actors.plumbing.ports import SessionPort
-from mynode.base.errors import QueryCanceledError, ShuttingDownError
+from mynode.base.errors import ProtocolViolationError, QueryCanceledError, ShuttingDownError
 from mynode.base.progress import CopyProgress
-from mynode.base.sql_errors import NoActiveTransactionError, SqlError
+from mynode.base.sql_errors import NoActiveTransactionError, ParameterCountError, SqlError, UndefinedParameterError
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
     CancelRequest,
@@ -76,6 +76,13 @@ class StatementFailed(Exception):
         if not self.error.position or not offset:
             return self
         return StatementFailed(replace(self.error, position=self.error.position + offset), self.where)
+
+    def in_protocol(self, *, is_simple: bool) -> StatementFailed:
+        """The same error, with PostgreSQL's code if the number of values is wrong."""
+        if self.error.sqlstate != ParameterCountError.sqlstate or self.error.context is not None:
+            return self
+        kind = UndefinedParameterError if is_simple else ProtocolViolationError
+        return StatementFailed(replace(self.error, sqlstate=kind.sqlstate), self.where)
 
     def without_position(self) -> StatementFailed:
         """The same error without a position, because the client has not written this statement."""

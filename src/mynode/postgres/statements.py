@@ -9,8 +9,8 @@ from functools import cached_property
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from mynode.base.errors import ProtocolViolationError
 from mynode.base.limits import MAX_STATEMENT_BYTES
-from mynode.base.sql_errors import ParameterCountError
 from mynode.postgres.formats import bound_types, decoder, spread, type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.requests import Bind
@@ -135,7 +135,7 @@ class Statement:
         )
 
     def decoders_for(self, bind: Bind) -> Sequence[Callable[[bytes], Value]]:
-        """What reads each of these parameters. Raises `ProtocolViolationError` or `ParameterCountError`."""
+        """What reads each of these parameters. Raises `ProtocolViolationError`."""
         layout = (bind.formats, len(bind.values), bind.result_formats, self.description)
         if self.layout == layout:
             return self.decoders
@@ -146,7 +146,7 @@ class Statement:
             if self._lacks_types(formats):
                 oids = self.description[0]
         if any(formats) and len(oids) != len(formats):
-            raise ParameterCountError(
+            raise ProtocolViolationError(
                 f"bind message supplies {len(formats)} parameters, but the statement requires {len(oids)}"
             )
         decoders = [
