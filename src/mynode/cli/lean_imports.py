@@ -32,7 +32,8 @@ _OF_LIBRARIES: Final = """
     calendar difflib h11 idna locale shutil sqlparse.cli sqlparse.engine sqlparse.filters sqlparse.formatter
     structlog.stdlib structlog.threadlocal tempfile"""
 _OWN: Final = """
-    backup.extraction mvcc.spill postgres.copying postgres.function_calls session.index_build session.together
+    backup.extraction cluster.survey mvcc.spill postgres.copying postgres.function_calls session.index_build
+    session.together
     sql.binding.definition_text sql.binding.ordered_sets sql.execution.alter_table
     sql.binding.partial_assignments sql.catalog.facts sql.catalog.view_definition sql.execution.access_changes
     sql.execution.frames sql.execution.subqueries sql.execution.windows sql.plan.explain sql.schema.alter_relation

@@ -13,6 +13,7 @@ import trio
 from mynode.base.address import Address
 from mynode.base.errors import AddressInUseError
 from mynode.base.ids import NodeId
+from mynode.cluster import survey
 from mynode.cluster.directory import (
     ClusterPlan,
     check_addresses_free,
@@ -22,7 +23,6 @@ from mynode.cluster.directory import (
 )
 from mynode.cluster.faults import Faults
 from mynode.cluster.launcher import Launcher
-from mynode.cluster.survey import wait_for_leader
 from mynode.cluster.terminal import Terminal
 
 DEFAULT_BASE_PORT = 9601
@@ -63,10 +63,10 @@ async def _announce_leader(plan: ClusterPlan, terminal: Terminal, console: Addre
     """Wait for a leader, then print how to connect."""
     leader = None
     with trio.move_on_after(_PATIENCE_S):
-        leader = await wait_for_leader(plan.addresses)
+        leader = await survey.wait_for_leader(plan.addresses)
     if leader is None:
         terminal.say(f"no leader was elected within {_PATIENCE_S} s; see the nodes' logs above")
-        leader = await wait_for_leader(plan.addresses)
+        leader = await survey.wait_for_leader(plan.addresses)
     terminal.say(_welcome(plan, leader, console))
 
 
