@@ -186,7 +186,9 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
 
 
 def text_parser(target: SqlType) -> Callable[[str], Value]:
-    """`parse_text` for one type. This is faster for integers."""
+    """`parse_text` for one type. This is faster for integers and texts."""
+    if target in (TEXT, VARCHAR):
+        return check_text
     most = SURE_CHARS.get(target)
     if most is None:
         return lambda text: parse_text(text, target)
