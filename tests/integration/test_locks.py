@@ -220,12 +220,21 @@ async def test_a_foreign_key_does_not_bring_the_lock_of_a_later_statement_forwar
 
 @pytest.mark.parametrize("share", ["INSERT INTO child VALUES ({});", LOCK.replace("UPDATE", "SHARE")])
 @pytest.mark.parametrize("use", [LOCK, CHANGE])
-async def test_a_routine_waits_where_it_first_shares_a_row(nursery, autojump_clock, share, use):
+async def test_a_routine_gives_way_to_the_holder_of_a_row_that_it_shares_first(nursery, autojump_clock, share, use):
     async with users(nursery, *TABLE, CHILD, downwards(share, use + use.format(2))) as (_, (a, b, _)):
         await a("BEGIN", "SELECT FROM t WHERE id = 2 FOR UPDATE")
         waiting = await b.waits("BEGIN", "SELECT downwards()")
         assert await a("UPDATE t SET n = 0 WHERE id = 1", "COMMIT") == []
         assert await waiting.result() == [1]
+
+
+async def test_routines_that_share_a_row_before_they_change_it_do_not_deadlock(nursery, autojump_clock):
+    function = downwards(LOCK.replace("UPDATE", "SHARE"), CHANGE + CHANGE.format(2))
+    async with users(nursery, *TABLE, function) as (_, (a, b, c)):
+        await a("BEGIN", "SELECT FROM t WHERE id = 1 FOR UPDATE")
+        both = [await each.waits("BEGIN", "SELECT downwards()", "COMMIT") for each in (b, c)]
+        await a("COMMIT")
+        assert [await each.result() for each in both] == [[], []]
 
 
 async def test_a_routine_keeps_its_order_after_many_statements_without_rows(nursery, autojump_clock):

@@ -41,6 +41,7 @@ SESSION_SHARE: Final = 1 << 12
 SESSION_EXCLUSIVE: Final = 1 << 13
 SESSION_MODES: Final = SESSION_SHARE | SESSION_EXCLUSIVE
 """SHARE and EXCLUSIVE for advisory locks that outlast the transaction."""
+SHARED_ROW_MODES: Final = FOR_KEY_SHARE | FOR_SHARE
 EXCLUSIVE_ROW_MODES: Final = FOR_NO_KEY_UPDATE | FOR_UPDATE
 ALL_MODES: Final = (1 << 14) - 1
 NOWAIT: Final = 1 << 14
@@ -139,7 +140,7 @@ class LockNotes(Struct):
         statements: how many statements have begun; functions and triggers run more than one.
         steps: for the first statements of routines that need locks, how many keys were written when they began.
         step_of: how many `steps` had begun when a key was first `wanted` exclusively, or else at all.
-        shared_before: the step and the modes of a key before it was wanted exclusively.
+        shared_at: the earlier `step_of` a key that was shared before it was wanted exclusively.
     """
 
     busy: Set[bytes] = frozenset()
@@ -162,7 +163,7 @@ class LockNotes(Struct):
     statements: int = 0
     steps: list[int] = []
     step_of: dict[bytes, int] = {}
-    shared_before: dict[bytes, tuple[int, Modes]] = {}
+    shared_at: dict[bytes, int] = {}
     _has_wanted: bool = False
     _most: int = MAX_ROW_LOCKS
 
@@ -180,7 +181,7 @@ class LockNotes(Struct):
         wanted[key] = before | modes
         if self.steps and (not before or (modes & EXCLUSIVE_ROW_MODES and not before & EXCLUSIVE_ROW_MODES)):
             if before:
-                self.shared_before[key] = self.step_of.get(key, 0), before
+                self.shared_at[key] = self.step_of.get(key, 0)
             self.step_of[key], self._has_wanted = len(self.steps), True
         if len(wanted) > self._most:
             self._escalate()
@@ -207,7 +208,7 @@ class LockNotes(Struct):
         for prefix, modes in {(key[:TABLE_BYTES], wanted.pop(key)) for key in moved}:
             self.need_whole(table_of(prefix), modes)
         self.step_of.clear()
-        self.shared_before.clear()
+        self.shared_at.clear()
         self._most = 2 * len(wanted) + MAX_ROW_LOCKS // 8
 
     def ask(self, key: bytes, modes: Modes) -> None:

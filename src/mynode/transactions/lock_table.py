@@ -8,8 +8,8 @@ Each key has a queue, first come first served. There are four exceptions, all as
 - FOR SHARE on a row overtakes waiting writers. Unlike in PostgreSQL, only `_OVERTAKERS` pass one, so it cannot starve.
 - If a cycle of waits exists only because of the order of a queue, that order changes.
 
-A deadlock is found when the wait that closes its cycle begins, and that request fails, unless the cycle has a job
-of a batch that can fail instead. PostgreSQL looks only after `deadlock_timeout`, to save the cost; here the search ends
+A deadlock is found when the wait that closes its cycle begins, and that request fails, unless the cycle has one
+that gives way instead. PostgreSQL looks only after `deadlock_timeout`, to save the cost; here the search ends
 at once if nobody waits for the requester.
 """
 
@@ -27,10 +27,12 @@ from mynode.mvcc.keyspace import ROWS, TABLE_BYTES
 from mynode.mvcc.locks import (
     ACCESS_SHARE,
     CONFLICTS,
+    EXCLUSIVE_ROW_MODES,
     FOR_KEY_SHARE,
     FOR_SHARE,
     NOWAIT,
     SESSION_MODES,
+    SHARED_ROW_MODES,
     Locks,
     Modes,
     covers,
@@ -60,6 +62,15 @@ class Owner:
         self.overtaken = 0
         self.request: Acquire | None = None
         self.steps: deque[tuple[bytes, Modes]] = deque()
+
+
+def _gives_way(owner: Owner) -> bool:
+    """Whether it may wait in another order than its program's. It can then start again unnoticed.
+
+    That is so for a job of a batch, and for a routine that both shares and changes a row (`lock_order`).
+    """
+    modes = owner.steps[0][1]
+    return owner.holder.is_batched or bool(modes & SHARED_ROW_MODES and modes & EXCLUSIVE_ROW_MODES)
 
 
 class LockTable:
@@ -257,8 +268,7 @@ class LockTable:
         self._queues.setdefault(key, []).insert(self._place(owner, key), owner)
         owner.overtaken = 0
         while cycle := self._deadlock(owner):
-            # A job of a batch waits in the order of the keys, not in its program's. It can start again unnoticed.
-            victim = next((each for each in cycle if each.holder.is_batched), owner)
+            victim = next(filter(_gives_way, cycle), owner)
             number = (victim.request or request).number
             self._withdraw(victim)
             self.answers.append((victim, Deadlocked(number, [each.holder.pid for each in cycle])))

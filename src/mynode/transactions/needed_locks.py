@@ -29,7 +29,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Set
 from dataclasses import replace
-from typing import Final, TypeAlias
+from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_COPIED_LOCKS, MAX_ROW_LOCKS
@@ -50,6 +50,7 @@ from mynode.mvcc.locks import (
     ROW_SHARE,
     SHARE,
     SHARE_ROW_EXCLUSIVE,
+    SHARED_ROW_MODES,
     Locks,
     Modes,
     covers,
@@ -66,7 +67,6 @@ from mynode.transactions.guards import Guard
 from mynode.transactions.lock_order import in_order_of_steps
 from mynode.transactions.schema_locks import schema_locks_of
 
-_SHARED: Final = FOR_KEY_SHARE | FOR_SHARE
 _TablesByLock: TypeAlias = Mapping[bytes, tuple[Table, ...]]
 
 
@@ -76,7 +76,7 @@ class Needs(Frozen):
     Attributes:
         locks: in the order in which they are requested: tables, the catalog, rows with NOWAIT, other rows. Rows are
             in the order of their keys, but those of a routine follow the order of its statements.
-        first: a request that comes before, if a routine shares a row, locks others, and then wants it exclusively.
+        other_order: the keys of the rows in the order to try after a deadlock, if there is one; see `lock_order`.
         guard: what must be unchanged when they are granted, and until COMMIT.
         definitions: what must be unchanged only when they are granted.
         changes_schema: whether it changes the schema in a way that concerns others.
@@ -86,7 +86,7 @@ class Needs(Frozen):
     """
 
     locks: Locks
-    first: Locks
+    other_order: list[bytes]
     guard: Guard
     definitions: Guard
     changes_schema: bool
@@ -98,16 +98,15 @@ class Needs(Frozen):
         """Whether a lock keeps all other writers out of a table."""
         return any(CONFLICTS[modes] & ROW_EXCLUSIVE for modes in self.locks.values())
 
-
-def with_tables_at_once(wanted: Locks) -> Locks:
-    """The locks, with NOWAIT for those on tables that go with locks on rows."""
-    locks = wanted.copy()
-    for key, modes in wanted.items():
-        if len(key) != TABLE_BYTES:
-            break
-        if not modes & ~(ROW_SHARE | ROW_EXCLUSIVE):
-            locks[key] |= NOWAIT
-    return locks
+    def with_tables_at_once(self) -> Locks:
+        """The locks, with NOWAIT for those on tables that go with locks on rows."""
+        locks = self.locks.copy()
+        for key, modes in self.locks.items():
+            if len(key) != TABLE_BYTES:
+                break
+            if not modes & ~(ROW_SHARE | ROW_EXCLUSIVE):
+                locks[key] |= NOWAIT
+        return locks
 
 
 def shared_tables(catalog: Catalog) -> _TablesByLock:
@@ -205,18 +204,17 @@ def needs_of(
             reads.add_range(*notes_within(index_prefix_of_table(definition.id)))
     whole = checked | {table for table, modes in tables.items() if covers(held.get(table, 0) | modes, EXCLUSIVE)}
     keys = sorted([key for key in with_pauses(rows) if table_of(key) not in whole] if whole else rows)
-    locks = tables | on_schema
-    first: Locks = {}
+    other: list[bytes] = []
     if notes.steps and len(keys) > 1:
-        keys, first = in_order_of_steps(keys, rows, statement, len(written))
-    if notes.is_explicit and any(modes & NOWAIT for modes in rows.values()):
-        keys, first = sorted(keys, key=lambda key: not rows[key] & NOWAIT), {}
-    first = first and locks | first
+        keys, other = in_order_of_steps(keys, statement, len(written))
+    for order in (keys, other) if notes.is_explicit else ():
+        order.sort(key=lambda key: not rows[key] & NOWAIT)
+    locks = tables | on_schema
     for key in keys:
         pause_if_due()
         locks[key] = rows[key]
     guard = Guard(statement.version, reads, predicates)
-    return Needs(locks, first, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
+    return Needs(locks, other, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
 
 
 def rows_of_locked_tables(statement: Transaction) -> ReadSet:
@@ -238,7 +236,7 @@ def _only_inserted(statement: Transaction, rows: Locks, tables: Locks, known: _T
         table
         for table, modes in tables.items()
         if modes & ROW_EXCLUSIVE and table in known and staying[table] <= room
-        if not notes.whole.get(table, 0) & _SHARED and _can_be_loaded(known[table][0])
+        if not notes.whole.get(table, 0) & SHARED_ROW_MODES and _can_be_loaded(known[table][0])
     }
 
 
@@ -266,7 +264,7 @@ def _add_rows(guarded: ReadSet, reads: ReadSet, known: Container[bytes], large: 
 
 def _on_table(row_modes: Modes) -> Modes:
     """The lock on a table that stands for these locks on its rows."""
-    return EXCLUSIVE if row_modes & ~_SHARED else SHARE
+    return EXCLUSIVE if row_modes & ~SHARED_ROW_MODES else SHARE
 
 
 def _row_locks(

@@ -204,7 +204,7 @@ class SqlType:
         return "character" if self is BPCHAR else "bit" if self is BIT else self.name
 
     def __hash__(self) -> int:
-        return hash(self.name)
+        return hash(self.name) ^ self.oid  # Test suites create a type with the same name again and again.
 
     def __eq__(self, other: object) -> bool:
         return other is self or (type(other) is SqlType and self.name == other.name and _all_of(self) == _all_of(other))
