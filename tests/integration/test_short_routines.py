@@ -101,6 +101,29 @@ async def test_notices_and_errors_of_a_trigger_are_the_same_in_a_batch(monkeypat
     assert in_batch == await answers()
 
 
+@pytest.mark.parametrize(
+    ("fails", "succeeds"), [("CALL take(0)", "CALL take(2)"), ("INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (3)")]
+)
+async def test_a_statement_that_fails_in_a_batch_waits_for_the_holder_of_its_row(autojump_clock, fails, succeeds):
+    async with crowd_on(3) as crowd:
+        body = "BEGIN UPDATE t SET n = n - 1 WHERE id = $1 RETURNING n INTO $1; IF $1 < 0 THEN RAISE 'no'; END IF; END"
+        await crowd.other.execute(f"CREATE PROCEDURE take(int) LANGUAGE plpgsql AS $${body}$$")
+        await crowd.other.execute("INSERT INTO t VALUES (0, 0), (1, 0), (2, 9)")
+        await crowd.script(0, "BEGIN; UPDATE t SET n = 5 WHERE id = 0; DELETE FROM t WHERE id = 1")
+        crowd.connection.submit([crowd.request(1, fails), crowd.request(2, succeeds)])
+        assert await crowd.answers(1) == [[]]
+        crowd.connection.submit([crowd.request(0, "COMMIT")])
+        assert await crowd.answers(2) == [[], []]
+
+
+async def test_a_statement_that_leaves_its_batch_skips_no_number(autojump_clock) -> None:
+    async with crowd_on(1) as crowd:
+        await crowd.run(crowd.inserts(0))
+        for number in (1, 2, 3):
+            script = "INSERT INTO t VALUES (0, nextval('s')); SELECT last_value FROM s"
+            assert await crowd.script(0, script) == ["23505", [(number,)]]
+
+
 async def test_calls_of_a_function_that_writes_share_an_entry(short, autojump_clock) -> None:
     async with crowd_on(3) as crowd:
         await crowd.run(crowd.inserts(0, 1, 2))

@@ -198,7 +198,7 @@ BUGS = {
             BatcherActor,
             "_settle",
             "self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)",
-            "self._answer(task, Settled(self._access.newest_view.version, member.request.result, member.numbers))",
+            "self._answer(task, Settled(self._access.newest_view.version, member.request.result, member.last_numbers))",
             calm("counter"),
         ),
     ],

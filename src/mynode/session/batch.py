@@ -51,6 +51,7 @@ from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
+from mynode.mvcc.keyspace import ROWS, TABLE_BYTES
 from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, LockNotes, Locks, Modes
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
@@ -87,21 +88,30 @@ _request_of: Final = attrgetter("request")
 _session_of: Final = attrgetter("session")
 
 
+class _OnlyReadError(NeedsSessionError):
+    """Similar statements may well write, so they should still come to a batch."""
+
+
 class Member(Frozen):
     """A job in a batch.
 
     Attributes:
         written, present: the keys that it has written, and those whose existence it was the first to rely on. They
             are not known for a job of `Batch.repeat`.
-        numbers: see `Settled`.
+        numbers: those that a statement has taken.
         asked: the locks of a statement that asks for some by name.
     """
 
     request: Request
     written: Collection[bytes]
     present: Collection[bytes]
-    numbers: dict[int, int]
+    numbers: Numbers | None
     asked: Locks | None = None
+
+    @property
+    def last_numbers(self) -> dict[int, int]:
+        """See `Settled.numbers`."""
+        return {} if self.numbers is None else self.numbers.last
 
 
 class Batches:
@@ -188,6 +198,8 @@ class Batch:
             return self._commit(job, is_again) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
         except TooLongError:
             return TOO_LONG
+        except _OnlyReadError:
+            return Returned(is_unsure=False)
         except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
             return _UNFIT
         except Exception as error:
@@ -228,7 +240,7 @@ class Batch:
             runs, self._may_repeat = {}, False
         finally:
             transaction.writes.release(savepoint)
-        return [self._join(Member(request, (), (), numbers.last)) for request, (_, numbers) in runs.items()]
+        return [self._join(Member(request, (), (), numbers)) for request, (_, numbers) in runs.items()]
 
     def _similar(self, last: StatementRequest, jobs: Iterable[Job]) -> dict[Request, tuple[Row, Numbers]]:
         """The first jobs that have the plan of `last`, each with its parameters."""
@@ -254,6 +266,12 @@ class Batch:
             asked = keys_for_asked(self._asked, implied_locks(writes, reads.present))
             reads = ReadSet(reads.keys | dict.fromkeys(asked), reads.ranges, reads.present)
         return BatchCommand(transaction.version, reads, writes, requests)
+
+    def drop(self) -> None:
+        """It will not be proposed, so its members will take their numbers again."""
+        for member in reversed(self._members.values()):
+            if member.numbers is not None:
+                member.numbers.give_back()
 
     def depends_on(self, earlier: Batch) -> bool:
         """Whether it has read what the earlier batch writes."""
@@ -300,7 +318,7 @@ class Batch:
         for key, value in job.writes.items():
             shared.writes.put(key, value)
         request = Request(job.session, job.sequence, job.floor, ENCODED_COMMIT)
-        return self._join(Member(request, job.writes, job.present, {}))
+        return self._join(Member(request, job.writes, job.present, None))
 
     def _can_come_first(self, job: BatchedCommit) -> bool:
         """Whether the members neither read nor write what the transaction writes."""
@@ -334,7 +352,7 @@ class Batch:
             written = writes.release(savepoint)
         relied_on = list(islice(present, known, None)) if len(present) > known else []
         return self._join(
-            Member(Request(job.session, job.sequence, job.floor, result), written, relied_on, numbers.last, asked)
+            Member(Request(job.session, job.sequence, job.floor, result), written, relied_on, numbers, asked)
         )
 
     def _result(self, job: BatchedStatement, numbers: Numbers, savepoint: int) -> bytes:
@@ -358,7 +376,7 @@ class Batch:
                 may_pause=self._may_pause,
             )
             if answer.completion.tag.startswith(("SELECT", "CALL")) and not transaction.writes.written_since(savepoint):
-                raise NeedsSessionError("its routines have only read, so it needs no entry")
+                raise _OnlyReadError("its routines have only read, so it needs no entry")
             if any(notice.hint for notice in answer.completion.notices):
                 raise NeedsSessionError("a stored notice has no hint")
             result = encode_result(answer)
@@ -367,6 +385,11 @@ class Batch:
             is_of_literal = general is not request and error.sqlstate[:2] == "22" and error.context is None
             if is_of_literal or error.notices or not error.is_due_to_data:
                 raise
+            # It must wait for the holders of its rows all the same. Their changes may let it succeed.
+            for key, modes in implied_locks(transaction.writes.written_since(savepoint).items(), ()).items():
+                if key[:1] == ROWS and len(key) > TABLE_BYTES:
+                    transaction.notes.need(key, modes)
+            transaction.notes.is_explicit = True
             transaction.writes.rollback_to(savepoint)
             result = encode_result(error)
         if len(result) > SHORT_RESULT_BYTES:

@@ -201,7 +201,7 @@ class ShortStatements:
         general = self._shortcut.generalized(request)
         if counts.word == "with" and not self._is_query(general.sql):
             return (yield from self._write(request, counts))
-        if counts.writes_in_a_row < _USUALLY_WRITES:
+        if tries_reading := counts.writes_in_a_row < _USUALLY_WRITES:
             query = partial(self._query, general, general is not request)
             result, version = yield from _on_fresh_view(self._data, query)
             if result is not None:
@@ -212,7 +212,7 @@ class ShortStatements:
                 return None
         reply = yield from self._write(request, counts)
         counts.writes_in_a_row = 0 if reply is None else counts.writes_in_a_row + 1
-        if reply is None:
+        if reply is None and tries_reading:
             counts.has_failed()
         return reply
 

@@ -208,10 +208,12 @@ class BatcherActor:
         # COMMITs come first: their entry releases their locks, so the statements may then change the same rows.
         members = await self._fill(batch, self._commits) + await self._fill(batch, self._statements)
         if any(map(batch.depends_on, earlier)):
+            batch.drop()
             self._in_turn = self._penalty = min(2 * self._penalty + 2, _MOST_IN_TURN)
             for task, _ in reversed(members):
                 self._put_back(task)
         elif not batch.has_writes:  # Alone, they need no entry.
+            batch.drop()
             for task, _ in members:
                 self._answer(task, Returned(task.is_unsure, is_unfit=True))
         else:
@@ -239,7 +241,7 @@ class BatcherActor:
     ) -> None:
         if isinstance(outcome, Committed):
             for task, member in members:
-                self._answer(task, Settled(outcome.version, member.request.result, member.numbers))
+                self._answer(task, Settled(outcome.version, member.request.result, member.last_numbers))
         elif isinstance(outcome, MyNodeError):
             for task, _ in members:
                 self._answer(task, Returned(task.is_unsure or isinstance(outcome, OutcomeUnknownError)))
