@@ -198,16 +198,23 @@ class SqlType:
     subtype: SqlType | None = None
     multirange: tuple[str, int, int] | None = None
     collation: Collating | None = None
+    _hash: int = field(init=False, repr=False)
+
+    def __post_init__(self) -> None:
+        # The name is not enough: all rows are a `record`, and test suites create the same types again and again.
+        object.__setattr__(self, "_hash", hash((self.name, self.oid, self.element, self.labels, self.fields)))
 
     def __str__(self) -> str:
         """The name in messages. A CHAR of any length is a `character`."""
         return "character" if self is BPCHAR else "bit" if self is BIT else self.name
 
     def __hash__(self) -> int:
-        return hash(self.name) ^ self.oid  # Test suites create a type with the same name again and again.
+        return self._hash
 
     def __eq__(self, other: object) -> bool:
-        return other is self or (type(other) is SqlType and self.name == other.name and _all_of(self) == _all_of(other))
+        if other is self:
+            return True
+        return type(other) is SqlType and self._hash == other._hash and _all_of(self) == _all_of(other)
 
     @property
     def base(self) -> SqlType:

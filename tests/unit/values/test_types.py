@@ -31,7 +31,9 @@ from mynode.values.types import (
     SqlType,
     WideInteger,
     array_of,
+    enum_type,
     python_types,
+    record_of,
     type_from_text,
     type_named,
     type_of_oid,
@@ -144,3 +146,10 @@ def test_python_values_say_their_types() -> None:
 
 def test_messages_name_types_as_postgresql_does() -> None:
     assert f"{FLOAT}, {INTEGER}, {BPCHAR}" == "double precision, integer, character"
+
+
+def test_types_with_one_name_have_different_hashes() -> None:
+    rows = [record_of(((f"c{number}", INTEGER),)) for number in range(3)]
+    enums = [enum_type("mood", 20_000 + 2 * number, 20_001 + 2 * number, ("a",)) for number in range(3)]
+    types = [*rows, *enums, *map(array_of, (*rows, *enums))]
+    assert len(set(map(hash, types))) == len(types)
