@@ -237,6 +237,14 @@ async def test_routines_that_share_a_row_before_they_change_it_do_not_deadlock(n
         assert [await each.result() for each in both] == [[], []]
 
 
+async def test_a_routine_that_gives_way_in_vain_reports_the_deadlock(nursery, autojump_clock):
+    function = downwards("INSERT INTO child VALUES ({});", CHANGE + CHANGE.format(2))
+    async with users(nursery, *TABLE, CHILD, function) as (_, (a, b, _)):
+        await a("BEGIN", "SELECT FROM t WHERE id = 2 FOR UPDATE")
+        waiting = await b.waits("BEGIN", CHANGE.format(3), "SELECT downwards()")
+        assert (await a(CHANGE.format(3)), await waiting.result()) == ([], "40P01")
+
+
 async def test_a_routine_keeps_its_order_after_many_statements_without_rows(nursery, autojump_clock):
     in_vain = "FOR i IN 1..1100 LOOP UPDATE t SET n = 0 WHERE id = -i; END LOOP;"
     async with users(nursery, *TABLE, downwards(in_vain + CHANGE, CHANGE)) as (_, (a, b, _)):

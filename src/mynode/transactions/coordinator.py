@@ -66,6 +66,7 @@ from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
 from mynode.transactions.loads import check_duplicates, own_keys
 from mynode.transactions.lock_messages import Busy, TurnedAway
+from mynode.transactions.lock_order import acquire_in_either_order
 from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
 from mynode.transactions.schema_locks import SchemaGuard
 
@@ -333,15 +334,10 @@ class Coordinator:
             self._schema = SchemaGuard(statement.view)
         tries_tables = self.level is Level.READ_COMMITTED and not (needs.changes_schema or needs.large)
         wanted = needs.with_tables_at_once() if tries_tables else needs.locks
-        try:
+        if waits and needs.other_order:
+            granted = yield from acquire_in_either_order(self.locks, wanted, needs.other_order)
+        else:
             granted = yield from self.locks.acquire(wanted if waits else {key: wanted[key] | NOWAIT for key in wanted})
-        except DeadlockError:
-            if not needs.other_order:
-                raise
-            wanted = wanted.copy()
-            for key in with_pauses(needs.other_order):
-                wanted[key] = wanted.pop(key)
-            granted = yield from self.locks.acquire(wanted)
         if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
             return (yield from self._advisory.view_of_grant())
         return granted

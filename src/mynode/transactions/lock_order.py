@@ -14,10 +14,20 @@ would cost a round trip, and two routines that share it would deadlock much more
 from __future__ import annotations
 
 from bisect import bisect_right
+from contextlib import suppress
+from typing import Final
 
 from mynode.base.pausing import with_pauses
-from mynode.mvcc.locks import EXCLUSIVE_ROW_MODES
+from mynode.base.sql_errors import DeadlockError
+from mynode.mvcc.locks import EXCLUSIVE_ROW_MODES, Locks
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.transactions.effects import Steps
+from mynode.transactions.held_locks import HeldLocks
+from mynode.transactions.lock_messages import Busy
+
+_ROUNDS: Final = 2
+"""A deadlock that comes again after so many rounds of both orders is due to the locks of earlier statements."""
 
 
 def in_order_of_steps(keys: list[bytes], statement: Transaction, written: int) -> tuple[list[bytes], list[bytes]]:
@@ -38,3 +48,16 @@ def in_order_of_steps(keys: list[bytes], statement: Transaction, written: int) -
     usual = sorted(keys, key=lambda key: steps.get(key, last))
     other = sorted(usual, key=lambda key: shared.get(key, steps.get(key, last))) if shared else usual
     return usual, [] if other == usual else other
+
+
+def acquire_in_either_order(locks: HeldLocks, wanted: Locks, other: list[bytes]) -> Steps[ReadView | Busy | None]:
+    """Like `HeldLocks.acquire`. After a deadlock it tries the other order of the rows, and then the usual one again."""
+    for _ in range(_ROUNDS):
+        with suppress(DeadlockError):
+            return (yield from locks.acquire(wanted))
+        reordered = wanted.copy()
+        for key in with_pauses(other):
+            reordered[key] = reordered.pop(key)
+        with suppress(DeadlockError):
+            return (yield from locks.acquire(reordered))
+    return (yield from locks.acquire(wanted))

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Collection, Iterator
-from itertools import islice, pairwise
+from itertools import chain, islice, pairwise
 from typing import Final
 
 from mynode.base.ids import NodeId, SessionId
@@ -64,13 +64,16 @@ class Owner:
         self.steps: deque[tuple[bytes, Modes]] = deque()
 
 
-def _gives_way(owner: Owner) -> bool:
-    """Whether it may wait in another order than its program's. It can then start again unnoticed.
+def _victim(cycle: list[Owner]) -> Owner:
+    """The requester, which is the first, unless another may wait in a different order than its program would.
 
-    That is so for a job of a batch, and for a routine that both shares and changes a row (`lock_order`).
+    That is so for a job of a batch, and for a routine that both shares and changes a row (`lock_order`). They give way,
+    because they can start again unnoticed.
     """
-    modes = owner.steps[0][1]
-    return owner.holder.is_batched or bool(modes & SHARED_ROW_MODES and modes & EXCLUSIVE_ROW_MODES)
+    jobs = (each for each in cycle if each.holder.is_batched)
+    awaited = {each: each.steps[0][1] for each in cycle}
+    routines = (each for each, modes in awaited.items() if modes & SHARED_ROW_MODES and modes & EXCLUSIVE_ROW_MODES)
+    return next(chain(jobs, routines, cycle))
 
 
 class LockTable:
@@ -268,7 +271,7 @@ class LockTable:
         self._queues.setdefault(key, []).insert(self._place(owner, key), owner)
         owner.overtaken = 0
         while cycle := self._deadlock(owner):
-            victim = next(filter(_gives_way, cycle), owner)
+            victim = _victim(cycle)
             number = (victim.request or request).number
             self._withdraw(victim)
             self.answers.append((victim, Deadlocked(number, [each.holder.pid for each in cycle])))
