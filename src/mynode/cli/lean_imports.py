@@ -33,8 +33,7 @@ _OF_LIBRARIES: Final = """
     structlog.stdlib structlog.threadlocal tempfile"""
 _OWN: Final = """
     backup.extraction cluster.survey mvcc.spill postgres.copying postgres.function_calls session.index_build
-    session.together
-    sql.binding.definition_text sql.binding.ordered_sets sql.execution.alter_table
+    session.together sql.binding.definition_text sql.binding.ordered_sets sql.execution.alter_table
     sql.binding.partial_assignments sql.catalog.facts sql.catalog.view_definition sql.execution.access_changes
     sql.execution.frames sql.execution.subqueries sql.execution.windows sql.plan.explain sql.schema.alter_relation
     sql.schema.alter_table sql.schema.comments sql.schema.like sql.schema.schemas sql.schema.types
