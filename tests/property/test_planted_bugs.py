@@ -198,8 +198,16 @@ BUGS = {
             BatcherActor,
             "_settle",
             "self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)",
-            "self._answer(task, Settled(self._access.newest_view.version, member.request.result, member.last_numbers))",
+            "self._answer(task, Settled(self._access.newest_view.version, member.request.result, {}, True))",
             calm("counter"),
+        ),
+        Bug(
+            "a batch without writes takes the leader's own state",
+            BatcherActor,
+            "_propose",
+            "self._access.ask_fresh_view(outcome)",
+            "outcome.answer(self._access.newest_view)",
+            faulty("single registers"),
         ),
     ],
     "lock table": [

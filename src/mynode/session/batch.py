@@ -17,9 +17,12 @@ that fails in any way, each job runs by itself, and that decides what it means.
 **Row locks.** A statement with FOR UPDATE takes no locks here: the gate turns the batch away if somebody holds the rows
 that it asks for. So workers that take jobs with SKIP LOCKED get one each, without meeting.
 
+**No writes.** If no member writes, as when workers poll an empty queue, a fresh view confirms the batch instead of an
+entry. Nothing is stored then, and a retry just runs again.
+
 **Exactly once.** The entry names the session and the sequence number of each job, and is applied only if none of them
 has an outcome yet (`Machine`). So of all attempts at a statement, in batches or alone, the first in the log counts. A
-statement gets an outcome even if it fails or writes nothing, because what it read is validated with the batch.
+member gets an outcome even if it fails or writes nothing, because what it read is validated with the entry.
 """
 
 from __future__ import annotations
@@ -267,6 +270,11 @@ class Batch:
             reads = ReadSet(reads.keys | dict.fromkeys(asked), reads.ranges, reads.present)
         return BatchCommand(transaction.version, reads, writes, requests)
 
+    def holds(self, view: ReadView) -> bool:
+        """Whether what it has read is the same in a newer view."""
+        version = self._transaction.version
+        return version >= watermark(view) and conflict(view.tree, version, self._reads) is None
+
     def drop(self) -> None:
         """It will not be proposed, so its members will take their numbers again."""
         for member in reversed(self._members.values()):
@@ -297,7 +305,7 @@ class Batch:
             return None
         stored = stored_outcome(self._transaction.view, session, sequence, floor=floor)
         if isinstance(stored, Committed):
-            return Settled(stored.version, stored.result, None)
+            return Settled(stored.version, stored.result, None, has_released=False)
         return None if stored is None else Returned(is_unsure=False)
 
     def _commit(self, job: BatchedCommit, is_again: bool) -> Member | BatchAnswer | None:
@@ -375,8 +383,9 @@ class Batch:
                 is_generalized=general is not request,
                 may_pause=self._may_pause,
             )
-            if answer.completion.tag.startswith(("SELECT", "CALL")) and not transaction.writes.written_since(savepoint):
-                raise _OnlyReadError("its routines have only read, so it needs no entry")
+            is_query = answer.completion.tag.startswith(("SELECT", "CALL"))
+            if is_query and not (numbers.last or transaction.writes.written_since(savepoint)):
+                raise _OnlyReadError("its routines have only read, so it needs no batch")
             if any(notice.hint for notice in answer.completion.notices):
                 raise NeedsSessionError("a stored notice has no hint")
             result = encode_result(answer)

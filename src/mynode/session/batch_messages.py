@@ -51,15 +51,17 @@ Job: TypeAlias = BatchedStatement | BatchedCommit
 
 
 class Settled(Frozen, tag=1):
-    """The job has this outcome in the outcome table.
+    """The job has this outcome. It is in the outcome table, unless its batch has written nothing.
 
     Attributes:
         numbers: the last number that the statement took from each sequence, for `currval`; None if that is not known.
+        has_released: whether its entry has released the locks of its session.
     """
 
     version: Version
     result: bytes
     numbers: dict[int, int] | None
+    has_released: bool
 
 
 class Lost(Frozen, tag=2):

@@ -283,7 +283,7 @@ class ShortStatements:
         """Wait for the locks that block a job, and let it join later batches. Returns None after a deadlock."""
         locks = self._data.locks
         try:
-            while isinstance(answer, Blocked):
+            while isinstance(answer, Blocked) and not answer.is_unsure:
                 wanted = answer.locks
                 if locks.held and not wanted.keys() <= locks.held.keys():
                     # Waiting with some of its rows, in any order, could deadlock others who keep to one order.
@@ -294,7 +294,7 @@ class ShortStatements:
         except DeadlockError:
             return None
         finally:
-            locks.release_all(is_committed=isinstance(answer, Settled) and answer.numbers is not None)
+            locks.release_all(is_committed=isinstance(answer, Settled) and answer.has_released)
         return answer
 
     # --- in a transaction ---------------------------------------------------------------------------------------------
@@ -369,7 +369,7 @@ class ShortStatements:
             if not isinstance(answer, Settled) or answer.result != ENCODED_COMMIT:
                 return None
             version = answer.version
-            data.locks.release_all(is_committed=answer.numbers is not None)
+            data.locks.release_all(is_committed=answer.has_released)
         data.use(data.end_block())
         return self._runner.reply(request, COMMITTED, version)
 
@@ -412,13 +412,13 @@ def _commit_of(submission: Submission, final: Transaction) -> BatchedCommit:
 
 
 def _in_batch(job: Job, submission: Submission) -> Steps[BatchAnswer]:
-    """Hand a job to the batcher. Until it answers, the job may be applied."""
-    was_unsure, submission.is_unsure = submission.is_unsure, True
+    """Hand a job to the batcher. Until it answers, the job may be applied. No earlier attempt may be in doubt."""
+    submission.is_unsure = True
     answer = yield RunInBatch(job)
     if isinstance(answer, (Settled, Lost)):
-        submission.is_unsure = was_unsure and isinstance(answer, Lost)
+        submission.is_unsure = False
     elif isinstance(answer, (Blocked, Returned)):
-        submission.is_unsure = was_unsure or answer.is_unsure
+        submission.is_unsure = answer.is_unsure
     else:
         unreachable(f"a job was answered with {answer}")
     return answer

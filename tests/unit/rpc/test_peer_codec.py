@@ -41,7 +41,7 @@ COMMIT = BatchedCommit(SESSION, 3, 4, 5, (b"a",), ((b"b", None),), (b"c",), {b"a
 STATEMENT = BatchedStatement(SESSION, 3, 7, "UPDATE t SET a = ?", b"\x91\x01", (), (), b"context")
 MESSAGES: list[PeerMessage] = [
     BatchRequests(2, 5, [(1, STATEMENT), (2, COMMIT)]),
-    BatchAnswers(5, [(1, Settled(9, b"result", {4: 10})), (2, Lost())]),
+    BatchAnswers(5, [(1, Settled(9, b"result", {4: 10}, True)), (2, Lost())]),
     BatchAnswers(5, [(3, Blocked(LOCKS, is_unsure=True)), (4, Returned(is_unsure=False, is_unfit=True))]),
     LockRequests(2, 5, 0, [Hold(HOLDER, LOCKS), Acquire(HOLDER, 1, LOCKS), Release(7, LOCKS), Release(7, None)]),
     LockAnswers(5, 0, 1, [Queued(1), Granted(1, 90), Busy(2, list(LOCKS)), Deadlocked(3, [7, 8])]),

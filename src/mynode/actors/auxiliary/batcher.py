@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from math import inf
-from typing import Final, assert_never
+from typing import Any, Final, assert_never
 
 import trio
 from msgspec import Struct
@@ -27,6 +27,7 @@ from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
 from mynode.base.pausing import TURN_S, Pause, TooLongError, paced
 from mynode.machine.outcomes import Committed, Outcome
 from mynode.mvcc.locks import NOWAIT
+from mynode.mvcc.view import ReadView
 from mynode.raft.effects import LeaderChange
 from mynode.session.batch import TOO_LONG, Batch, Batches, Member
 from mynode.session.batch_messages import (
@@ -72,11 +73,14 @@ class _Task(Struct):
 
 @dataclass(slots=True, eq=False)
 class _Proposal:
-    """A batch on its way through the log. `id` is None once it is abandoned."""
+    """A batch on its way through the log or, if it writes nothing, waiting for a fresh view.
+
+    `id` is that of its entry, until it is abandoned.
+    """
 
     batch: Batch
     members: list[tuple[_Task, Member]]
-    outcome: Forwarded[Outcome | TurnedAway]
+    outcome: Forwarded[Outcome | TurnedAway] | Forwarded[ReadView]
     began: float
     id: ProposalId | None = None
 
@@ -212,36 +216,44 @@ class BatcherActor:
             self._in_turn = self._penalty = min(2 * self._penalty + 2, _MOST_IN_TURN)
             for task, _ in reversed(members):
                 self._put_back(task)
-        elif not batch.has_writes:  # Alone, they need no entry.
-            batch.drop()
-            for task, _ in members:
-                self._answer(task, Returned(task.is_unsure, is_unfit=True))
-        else:
+        elif not batch.has_writes and any(task.is_unsure or member.asked for task, member in members):
+            batch.drop()  # Only an entry settles earlier attempts, or passes the gate. Alone, few of them need one.
+            for task, member in members:
+                self._answer(task, Returned(task.is_unsure, is_unfit=bool(member.asked)))
+        elif members:
             self._in_turn, self._penalty = max(0, self._in_turn - 1), self._penalty // (2 if earlier else 1)
-            proposal = _Proposal(batch, members, Forwarded(self._inbox.post, None), trio.current_time())
-            self._proposed.append(proposal)
-            try:
-                proposal.id = self._access.ask_outcome(batch.command(), proposal.outcome)
-            except MyNodeError as error:
-                proposal.outcome.answer(error)
+            self._propose(batch, members)
+
+    def _propose(self, batch: Batch, members: list[tuple[_Task, Member]]) -> None:
+        outcome: Forwarded[Any] = Forwarded(self._inbox.post, None)
+        self._proposed.append(proposal := _Proposal(batch, members, outcome, trio.current_time()))
+        try:
+            if batch.has_writes:
+                proposal.id = self._access.ask_outcome(batch.command(), outcome)
+            else:
+                self._access.ask_fresh_view(outcome)
+        except MyNodeError as error:
+            outcome.answer(error)
 
     def _follow_proposals(self, now: float) -> None:
         """This looks at the replies themselves, because a full inbox drops the messages that announce them."""
         for proposal in list(self._proposed):
             if proposal.outcome.is_answered:
                 self._proposed.remove(proposal)
-                self._access.commits.add(now - proposal.began)
+                if proposal.batch.has_writes:
+                    self._access.commits.add(now - proposal.began)
                 self._settle(proposal.batch, proposal.members, proposal.outcome.outcome())
             elif proposal.id is not None and now >= proposal.began + OUTCOME_PATIENCE_S:
                 self._access.abandon(proposal.id)
                 proposal.id = None
 
     def _settle(
-        self, batch: Batch, members: list[tuple[_Task, Member]], outcome: Outcome | TurnedAway | MyNodeError
+        self, batch: Batch, members: list[tuple[_Task, Member]], outcome: Outcome | TurnedAway | ReadView | MyNodeError
     ) -> None:
-        if isinstance(outcome, Committed):
+        has_entry = isinstance(outcome, Committed)
+        if isinstance(outcome, Committed) or (isinstance(outcome, ReadView) and batch.holds(outcome)):
             for task, member in members:
-                self._answer(task, Settled(outcome.version, member.request.result, member.last_numbers))
+                self._answer(task, Settled(outcome.version, member.request.result, member.last_numbers, has_entry))
         elif isinstance(outcome, MyNodeError):
             for task, _ in members:
                 self._answer(task, Returned(task.is_unsure or isinstance(outcome, OutcomeUnknownError)))
