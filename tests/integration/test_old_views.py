@@ -66,6 +66,22 @@ async def test_a_transaction_lets_go_of_an_old_view_and_gets_it_back(autojump_cl
         assert await reader.execute("SELECT value FROM t WHERE id = 0") == [(VIEW_S - 2,)]
 
 
+@pytest.mark.parametrize("level", ["SERIALIZABLE", "READ COMMITTED"])
+async def test_so_does_a_transaction_that_changes_the_schema(level: str, autojump_clock: MockClock) -> None:
+    async with opened() as (cluster, writer):
+        migration = SqlClient(cluster.nodes[1])
+        epoch = newest_epoch(cluster)
+        await migration.execute(f"BEGIN ISOLATION LEVEL {level}")
+        await migration.execute("CREATE TABLE u (id INTEGER)")
+        await writer.execute("CREATE TABLE v (id INTEGER)")
+        cluster.engines[1].checkpoint()
+        await trio.sleep(VIEW_S + 1)
+        assert not is_held(epoch)
+        await migration.execute("CREATE INDEX ON u (id)")
+        await migration.execute("COMMIT")
+        assert await writer.execute("SELECT * FROM u, v") == []
+
+
 async def test_who_only_read_may_be_idle_and_who_wrote_hears_of_it(autojump_clock: MockClock) -> None:
     async with opened() as (cluster, writer):
         reader, other = SqlClient(cluster.nodes[1]), SqlClient(cluster.nodes[1])

@@ -128,8 +128,8 @@ class TransactionBlock:
 
     def let_go_of_view(self) -> None:
         """Release the view, if there is one."""
-        if self.transaction is not None and self.holds_view:
-            self.transaction.let_go_of_view()
+        if self.coordinator is not None and self.holds_view:
+            self.coordinator.let_go_of_view()
             self.holds_view = False
 
     def see(self, view: ReadView) -> None:

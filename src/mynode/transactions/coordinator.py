@@ -200,6 +200,12 @@ class Coordinator:
         self._schema = schema
         return True
 
+    def let_go_of_view(self) -> None:
+        """See `Transaction.let_go_of_view`."""
+        self.transaction.let_go_of_view()
+        if self._schema is not None:
+            self._schema.copy_records()
+
     def _check_loads(self, view: ReadView) -> None:
         """Move the guard of the loaded tables to the view. If it fails there, it stays for COMMIT to report."""
         if self._loads is not None and self._loads.version < view.version and self._loads.holds(view):

@@ -72,7 +72,13 @@ class SchemaGuard:
 
     def __init__(self, view: ReadView) -> None:
         self._version = view.version
-        self._records = view.records(CATALOG, CATALOG_END)
+        self._records: ReadView | dict[bytes, bytes] = view
+
+    def copy_records(self) -> dict[bytes, bytes]:
+        """The catalog's records, which it keeps instead of the view from now on. This also reads their tombstones."""
+        if isinstance(self._records, ReadView):
+            self._records = self._records.records(CATALOG, CATALOG_END)
+        return self._records
 
     def locks(self, writes: WriteSet) -> Locks:
         """The locks of all changes among the writes."""
@@ -80,10 +86,13 @@ class SchemaGuard:
 
     def at(self, view: ReadView, writes: WriteSet) -> SchemaGuard | None:
         """The guard for a newer view; None if a change since then interferes with the writes."""
-        if view.version == self._version or not view.newest_exceeds(CATALOG, CATALOG_END, self._version):
+        if view.version <= self._version:
             return self
-        newer, own = SchemaGuard(view), self.locks(writes)
-        changed = {key for key, _ in self._records.items() ^ newer._records.items()}
+        newer = SchemaGuard(view)
+        if not view.newest_exceeds(CATALOG, CATALOG_END, self._version):
+            return newer
+        own = self.locks(writes)
+        changed = {key for key, _ in self.copy_records().items() ^ newer.copy_records().items()}
         if view.newest_exceeds(ACCESS_CHANGED, ACCESS_CHANGED + b"\0", self._version):  # Its value never changes.
             changed.add(ACCESS_CHANGED)
         others = _locks((key, self._records.get(key), newer._records.get(key)) for key in changed)
