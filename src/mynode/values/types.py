@@ -62,6 +62,7 @@ from operator import attrgetter
 from typing import Any, Final, NamedTuple, TypeAlias
 from weakref import WeakValueDictionary
 
+from mynode.base.interned import interned
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
@@ -610,7 +611,7 @@ def _array_of_rows(element: SqlType) -> SqlType:
 # --- collations ------------------------------------------------------------------------------------------------------
 
 
-@cache
+@interned
 def collated(plain: SqlType, collation: Collating) -> SqlType:
     """TEXT, a VARCHAR or TEXT[] with a collation. Clients see the plain type; the base of a VARCHAR is TEXT."""
     text = None if plain is TEXT else collated(TEXT, collation)

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from functools import cache, lru_cache, partial
+from functools import lru_cache, partial
 from math import prod
 from operator import add, eq, ge, gt, le, lt, ne
 from typing import Any, Final
 
+from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
@@ -55,7 +56,7 @@ from mynode.values.types import (
 # --- making and joining ----------------------------------------------------------------------------------------------
 
 
-@cache
+@interned
 def array_maker(array: SqlType, *, of_arrays: bool) -> Function:
     """The function for `ARRAY[…]`. Its arguments are the elements or, for several dimensions, arrays."""
     make: Implementation = (lambda *parts: nested(parts)) if of_arrays else (lambda *values: within_limits(values))
@@ -426,20 +427,20 @@ ARRAY_FUNCTIONS: Final = (
 # --- what the binder makes -------------------------------------------------------------------------------------------
 
 
-@cache
+@interned
 def subscript(array: SqlType, count: int) -> Function:
     """The function for `array[i][j]…` with `count` subscripts."""
     element = array.element or array
     return Function("subscript", (array, *(INTEGER,) * count), element.base, element_at, nullable=True)
 
 
-@cache
+@interned
 def slicing(array: SqlType, count: int) -> Function:
     """The function for `array[i:j][k:l]…` with `count` bounds."""
     return Function("slice", (array, *(INTEGER,) * count), array, slice_of)
 
 
-@cache
+@interned
 def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool) -> Function:
     """The function for `value operator ANY (array)`, or ALL.
 
@@ -464,7 +465,7 @@ def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool)
     return Function(f"{compare.name} {word}", (compare.parameters[0], array), BOOLEAN, run, strict=False, nullable=True)
 
 
-@cache
+@interned
 def boxing(element: SqlType) -> Function:
     """The function from a value to a tuple with only this value. NULL becomes `(None,)`."""
     return Function("", (element,), RECORD, lambda value: (value,), "({0},)", strict=False)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Sequence
-from functools import cache, partial, reduce
+from functools import partial, reduce
 from typing import Final
 
+from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, StringLengthMismatchError
 from mynode.sql.functions.function import Aggregate, Function
@@ -45,7 +46,7 @@ def _folded(combine: Callable[[str, str], str], state: str | None, values: Seque
     return reduce(combine, with_pauses(values if state is None else (state, *values))) if values else state
 
 
-@cache
+@interned
 def from_integer(source: SqlType, target: SqlType) -> Function:
     """The cast of an integer to BIT(n). It keeps the last bits, while a cast of bits keeps the first."""
     return Function(f"::{target}", (source,), BIT, partial(bits_of, length=(*target.modifiers, 1)[0]))

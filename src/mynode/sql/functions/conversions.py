@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from datetime import time
-from functools import cache, partial
+from functools import partial
 from typing import Any, Final
 
+from mynode.base.interned import interned
 from mynode.sql.functions.function import Function, Implementation
 from mynode.sql.functions.object_names import object_reader
 from mynode.values.arrays import change_elements, parse_array
@@ -30,7 +31,7 @@ from mynode.values.types import (
 CAST_SYMBOL: Final = "::"
 
 
-@cache
+@interned
 def cast_function(cast: Cast) -> Function:
     """The function for a cast. It is the same object for the same cast, so that equal expressions compare equal."""
     name = f"{CAST_SYMBOL}{cast.target}"
@@ -79,7 +80,7 @@ def _in_session_zone_now(context: Any, value: time) -> ZonedTime:
     return in_session_zone(value, context.now)
 
 
-@cache
+@interned
 def restricting_function(target: SqlType, *, explicit: bool) -> Function | None:
     """The function that applies the modifiers of a type, such as the 20 of `varchar(20)`; None if it has none."""
     restrict = restriction(target, explicit=explicit)

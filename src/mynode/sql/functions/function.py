@@ -14,7 +14,7 @@ Implementation: TypeAlias = Callable[..., Value]
 """Gets the arguments as Python values of the declared types. Raises `SqlError`."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, slots=True, weakref_slot=True, eq=False)
 class Function:
     """An operator, function or cast for one list of argument types.
 
@@ -60,7 +60,7 @@ class Function:
         return self.parameters
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, slots=True, weakref_slot=True, eq=False)
 class Aggregate:
     """An aggregate for one argument type.
 

@@ -12,9 +12,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from functools import cache, partial
+from functools import partial
 from typing import Any, Final, TypeAlias
 
+from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import NumericOutOfRangeError
 from mynode.sql.functions.function import Aggregate, Function
@@ -72,7 +73,7 @@ def _finish(found: _Sorted | None, choose: Callable[..., Value]) -> Value:
     return choose(fraction, values)
 
 
-@cache
+@interned
 def percentile(name: str, value: SqlType, *, of_many: bool) -> Aggregate | None:
     """The aggregate for values of this type; None if there is none. With `of_many`, it returns an array."""
     is_discrete = name == "percentile_disc"
@@ -101,7 +102,7 @@ def _count_runs(found: _Runs | None, values: Sequence[Any]) -> _Runs | None:
     return found
 
 
-@cache
+@interned
 def most_frequent(value: SqlType) -> Aggregate:
     """`mode()` for values of this type."""
     return Aggregate(MODE, value, value, None, _count_runs, lambda found: found and found[0], nullable=True)
@@ -133,7 +134,7 @@ ORDERED_SETS: Final = frozenset((MODE, *PERCENTILES))
 """The aggregates that only exist with WITHIN GROUP. The functions in `RANKS` are window functions, too."""
 
 
-@cache
+@interned
 def same_in_group(type_: SqlType) -> Function:
     """A function that returns its first argument, an aggregate. The others are passed so that GROUP BY checks them."""
     return Function("", (type_, ANY), type_, lambda value, *_: value, strict=False, nullable=True)

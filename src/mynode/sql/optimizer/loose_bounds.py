@@ -15,10 +15,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import UTC, date, datetime, timedelta
-from functools import cache, partial
+from functools import partial
 from math import copysign, inf
 from typing import Final
 
+from mynode.base.interned import interned
 from mynode.base.sql_errors import NumericOutOfRangeError, SqlError
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
@@ -88,7 +89,7 @@ _NETWORK_ENDS: Final = {
 }
 
 
-@cache
+@interned
 def _bound(stored: SqlType, cast: SqlType, sign: int) -> Function:
     """No value of the stored type beyond the result is cast to the argument, or to its other side."""
     end = "earliest" if sign < 0 else "latest"
