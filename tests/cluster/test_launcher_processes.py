@@ -52,6 +52,7 @@ async def test_a_killed_node_comes_back(tmp_path: Path) -> None:
         assert await cluster.end() == 0
 
 
+@pytest.mark.skipif(not hasattr(os, "pidfd_open"), reason="this build of Python has no process descriptors")
 async def test_kill_9_of_the_launcher_leaves_no_node(tmp_path: Path) -> None:
     async with launched(tmp_path) as cluster:
         await cluster.hear("MyNode is ready")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import grpc
@@ -46,6 +47,8 @@ def test_a_failed_import_fails_one_request(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=":")
     with running_node(tmp_path) as address:
         for use in (match, scrape, check_health):
-            with pytest.raises(Exception, match=r"cannot load its code|503: Service Unavailable"):
+            with pytest.raises(Exception, match=r"cannot load its code|503: Service Unavailable") as failure:
                 use(address)
+            if isinstance(failure.value, HTTPError):
+                failure.value.close()
             use(address)

@@ -141,7 +141,7 @@ def test_the_scalars_of_numpy() -> None:
         numpy.datetime64("2026-01-02"): date(2026, 1, 2),
         numpy.datetime64("2026-01-02T12:00:00"): datetime(2026, 1, 2, 12),
         numpy.datetime64("2026-01-02T12:00:00.000007999"): datetime(*NOON),
-        numpy.datetime64("NaT"): None,
+        numpy.datetime64("NaT", "s"): None,
     }
     assert list(map(repr, sent(*given))) == list(map(repr, given.values()))
     for refused in (numpy.timedelta64(5, "s"), numpy.array([1, 2]), numpy.array(5), numpy.complex64(1)):

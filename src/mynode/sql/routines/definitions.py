@@ -272,7 +272,7 @@ def _result(statement: syntax.CreateRoutine, parameters: Sequence[Parameter], ca
 def _check_types(routine: Routine, catalog: Catalog) -> None:
     results = [routine.result, *(each.type for each in routine.outputs)]
     if any(
-        not kinds.keys().isdisjoint(results) and kinds.keys().isdisjoint(routine.signature)
+        not set(results).isdisjoint(kinds) and set(routine.signature).isdisjoint(kinds)
         for kinds in (POLYMORPHIC, ANY_RANGES)
     ):
         detail = "A function with a polymorphic result needs at least one polymorphic input."
