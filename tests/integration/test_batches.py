@@ -301,3 +301,16 @@ async def test_a_statement_joins_a_batch_although_its_plan_takes_long(in_functio
         short.clear()
         await crowd.run([crowd.request(session, sql, session) for session in range(3)])
         assert short == [sql] * 3
+
+
+async def test_a_session_with_temporary_tables_shares_all_but_its_commits(short, autojump_clock) -> None:
+    async with crowd_on(3) as crowd:
+        await crowd.run(crowd.inserts(1))
+        assert await crowd.both(COUNT) == [[(1,)]] * 2
+        await crowd.script(0, "CREATE TEMP TABLE t (id INTEGER, n BIGINT) ON COMMIT DELETE ROWS")
+        short.clear()
+        assert await crowd.both(COUNT) == [[(0,)], [(1,)]]
+        fill = "INSERT INTO t VALUES (2), (3)"
+        answers = await crowd.script(0, f"BEGIN; {fill}; {COUNT}; COMMIT; {fill}; {COUNT}; DISCARD TEMP; {COUNT}")
+        assert list(filter(None, answers)) == [[(2,)], [(0,)], [(1,)]]
+        assert (short.count(COUNT), short.count(fill)) == (5, 1)

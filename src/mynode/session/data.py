@@ -239,7 +239,7 @@ class SessionData:
         return usual if limits is None else Allowance(usual.files, usual.total_bytes, *limits)
 
     def variables(self) -> Context:
-        """A context with these variables, for use in any task. The session must not have temporary tables."""
+        """A context with these variables, for use in any task."""
         if self._variables_of is not self.state.settings.effective:
             self._variables.run(self.set_variables)
             self._variables_of = self.state.settings.effective
@@ -281,6 +281,7 @@ class SessionData:
     def begin_temporary(self, random: Random) -> None:
         """Choose a unique name for the schema of the session's temporary tables."""
         self.temporary = f"{TEMPORARY}_{self._others.node_id}_{random.getrandbits(48):012x}"
+        self._variables_of = None
 
     def has_cursor(self, name: str) -> bool:
         """Whether the session has a cursor with this name."""
@@ -309,7 +310,7 @@ class SessionData:
     def discard_temporary(self) -> None:
         """Abandon the temporary tables. The sweeper drops them soon."""
         if self.temporary is not None:
-            self.temporary = None
+            self.temporary = self._variables_of = None
             self._others.left_temporary()
 
     @property

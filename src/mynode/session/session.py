@@ -328,7 +328,7 @@ class Session:
     def if_short(self, request: StatementRequest) -> StatementCounts | None:
         """The statement's counts, if it should be tried in a batch. Never in a failed or lost transaction."""
         data, sql = self.data, request.sql
-        if request.is_retry or request.more or request.following or not request.timeout_ms or data.temporary:
+        if request.is_retry or request.more or request.following or not request.timeout_ms:
             return None
         if request.portal is not None and (request.portal.name or request.portal.goes_on):
             return None

@@ -201,6 +201,8 @@ class ShortStatements:
         general = self._shortcut.generalized(request)
         if counts.word == "with" and not self._is_query(general.sql):
             return (yield from self._write(request, counts))
+        if self._data.temporary and self._shortcut.calls_writer(general):
+            return None
         if tries_reading := counts.writes_in_a_row < _USUALLY_WRITES:
             query = partial(self._query, general, general is not request)
             result, version = yield from _on_fresh_view(self._data, query)
@@ -244,9 +246,9 @@ class ShortStatements:
         return shared
 
     def _write(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
-        if has_long_value((request.parameters,)):
-            return None
         data = self._data
+        if data.temporary or has_long_value((request.parameters,)):  # The batcher knows no temporary schema.
+            return None
         context, settings = data.context(), data.state.settings.effective
         try:
             parameters = pack(request.parameters)
@@ -356,6 +358,8 @@ class ShortStatements:
         if coordinator is not None and coordinator.transaction.writes:
             transaction = coordinator.transaction
             if transaction.writes.size_bytes > SHORT_TRANSACTION_BYTES or changes_catalog(transaction):
+                return None
+            if data.temporary:  # Its tables may have an ON COMMIT.
                 return None
             if needs_staging(transaction.writes) or not coordinator.validates_at_most(SHORT_TRANSACTION_READS):
                 return None
