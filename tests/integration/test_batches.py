@@ -137,6 +137,14 @@ async def test_a_batch_stores_no_result_that_is_too_large(autojump_clock: MockCl
         assert not any(len(value) > 1_000 for _, value in crowd.cluster.nodes[1].newest_view.value.scan(b"", None))
 
 
+@pytest.mark.parametrize("value", ["tableoid::regclass", "ARRAY[pg_typeof(id)]"])
+async def test_a_write_returns_an_object_with_its_oid(value, autojump_clock) -> None:
+    """The binary format needs it."""
+    async with crowd_on(1) as crowd:
+        written, read = await crowd.script(0, f"INSERT INTO t VALUES (1) RETURNING {value}; SELECT {value} FROM t")
+        assert written == read
+
+
 async def test_a_result_that_cannot_be_encoded_does_not_stop_the_node(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:

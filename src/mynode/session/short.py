@@ -30,7 +30,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.values.sizes import estimated_bytes
-from mynode.values.types import python_types
+from mynode.values.types import REGISTERED, python_types
 
 if TYPE_CHECKING:
     from mynode.session.data import SessionData
@@ -85,6 +85,7 @@ class ShortPlan:
         key: everything on which it depends, except the catalog and its `assumptions`.
         catalog: the version of the catalog for which it was prepared.
         records: the keys of the definitions on which it relies.
+        returns_objects: whether its result has values such as `regclass`, of which an outcome stores only the names.
         valid: versions of the data for which it is known to be valid, unless a transaction changes the catalog.
     """
 
@@ -92,6 +93,7 @@ class ShortPlan:
     prepared: PreparedStatement
     catalog: CatalogVersion
     records: tuple[bytes, ...]
+    returns_objects: bool
     valid: range = range(0)
 
 
@@ -202,6 +204,8 @@ class Shortcut:
         if block is not None:
             context.deferral = block.deferral
             block.note_run(prepared)
+        elif may_write and plan.returns_objects:
+            raise NeedsSessionError("a batch answers with the stored outcome")
         if transaction.record_reads:
             transaction.rely_on(plan.records)
         context.attempt = "write" if may_write else "query"
@@ -255,5 +259,6 @@ class Shortcut:
         if len(self._plans) >= PLAN_CACHE_ENTRIES and request.sql not in self._plans:
             del self._plans[next(iter(self._plans))]
         version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)
-        plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records)
+        returns_objects = any((each.element or each) in REGISTERED for each in prepared.column_types)
+        plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, returns_objects)
         return plan
