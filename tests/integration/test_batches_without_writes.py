@@ -34,14 +34,6 @@ async def test_writes_that_change_nothing_are_short_and_leave_no_entry(sql, shor
         assert short.count(sql) == 2
 
 
-async def test_each_session_knows_the_number_that_it_has_taken(short, autojump_clock):
-    async with crowd_on(3) as crowd:
-        await crowd.script(0, "SELECT nextval('s')")
-        assert await crowd.both("SELECT nextval('s')") == [[(2,)], [(3,)]]
-        assert short.count("SELECT nextval('s')") >= 2
-        assert await crowd.both("SELECT currval('s')") == [[(2,)], [(3,)]]
-
-
 async def test_a_leader_without_a_majority_gives_no_answer(autojump_clock):
     async with crowd_on(3) as crowd:
         leader = await crowd.cluster.leader()

@@ -10,7 +10,6 @@ from mynode.actors.plumbing.errand_messages import ErrandRequest, ErrandResponse
 from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationError
 from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
 from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
-from mynode.session.session import Session
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 INSERT = "INSERT INTO t DEFAULT VALUES RETURNING id"
@@ -102,8 +101,7 @@ async def test_without_a_quorum_the_statement_is_not_executed(nursery, autojump_
         await clients[1].execute(INSERT, timeout_s=20)
 
 
-async def test_nodes_draw_their_own_blocks_until_all_are_upgraded(nursery, monkeypatch, autojump_clock):
-    monkeypatch.setattr(Session, "if_short", lambda *_: None)  # A batch would take the leader's numbers.
+async def test_nodes_draw_their_own_blocks_until_all_are_upgraded(nursery, autojump_clock):
     cluster, _, clients = await started(nursery, is_upgraded=False)
     assert [await value(client, NEXTVAL) for client in clients * 2] == [1, 33, 65, 2, 34, 66]
     await clients[1].execute("SELECT setval('t_id_seq', 200)")

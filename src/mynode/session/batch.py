@@ -383,8 +383,7 @@ class Batch:
                 is_generalized=general is not request,
                 may_pause=self._may_pause,
             )
-            is_query = answer.completion.tag.startswith(("SELECT", "CALL"))
-            if is_query and not (numbers.last or transaction.writes.written_since(savepoint)):
+            if answer.completion.tag.startswith(("SELECT", "CALL")) and not transaction.writes.written_since(savepoint):
                 raise _OnlyReadError("its routines have only read, so it needs no batch")
             if any(notice.hint for notice in answer.completion.notices):
                 raise NeedsSessionError("a stored notice has no hint")

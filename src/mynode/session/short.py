@@ -134,9 +134,9 @@ class Shortcut:
         return replace(request, sql=general.text, parameters=parameters, parameter_types=types)
 
     def calls_writer(self, request: StatementRequest) -> bool:
-        """Whether this query could write, take numbers or lock when it was last planned."""
+        """Whether this query called a VOLATILE routine when it was last planned."""
         plan = self._plans.get(request.sql)
-        return plan is not None and not plan.prepared.is_read_only
+        return plan is not None and not plan.prepared.is_read_only and plan.prepared.uses_routines
 
     def run(
         self,
