@@ -55,6 +55,15 @@ async def test_it_runs_again_if_the_fresh_view_differs(monkeypatch, autojump_clo
         assert await crowd.answers(1) == [[(7,)]]
 
 
+async def test_a_copy_of_a_statement_gets_its_outcome(autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.other.execute(INSERT, 7)
+        request = crowd.request(0, TAKE)
+        assert await crowd.run([request]) == [[(7,)]]
+        crowd.other.connection.submit([request])
+        assert [list(reply.rows) for reply in await crowd.other.connection.replies()] == [[(7,)]]
+
+
 async def test_the_locks_for_which_it_has_waited_are_released_at_once(short, autojump_clock):
     async with crowd_on(3) as crowd:
         await crowd.script(1, "INSERT INTO t VALUES (7, 0); BEGIN; DELETE FROM t WHERE id = 7")

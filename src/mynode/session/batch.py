@@ -271,9 +271,11 @@ class Batch:
         return BatchCommand(transaction.version, reads, writes, requests)
 
     def holds(self, view: ReadView) -> bool:
-        """Whether what it has read is the same in a newer view."""
+        """Whether its reads are unchanged in a newer view, and no member has an outcome there."""
         version = self._transaction.version
-        return version >= watermark(view) and conflict(view.tree, version, self._reads) is None
+        if version < watermark(view) or conflict(view.tree, version, self._reads) is not None:
+            return False
+        return not any(self.has_outcome(member, view) for member in self._members.values())
 
     def drop(self) -> None:
         """It will not be proposed, so its members will take their numbers again."""

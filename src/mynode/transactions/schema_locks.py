@@ -75,7 +75,7 @@ class SchemaGuard:
         self._records: ReadView | dict[bytes, bytes] = view
 
     def copy_records(self) -> dict[bytes, bytes]:
-        """The catalog's records, which it keeps instead of the view from now on. This also reads their tombstones."""
+        """The catalog's records, which it keeps instead of the view from now on. Many tombstones make this slow."""
         if isinstance(self._records, ReadView):
             self._records = self._records.records(CATALOG, CATALOG_END)
         return self._records

@@ -217,7 +217,7 @@ class BatcherActor:
             for task, _ in reversed(members):
                 self._put_back(task)
         elif not batch.has_writes and any(task.is_unsure or member.asked for task, member in members):
-            batch.drop()  # Only an entry settles earlier attempts, or passes the gate. Alone, few of them need one.
+            batch.drop()  # A fresh view neither bars an earlier attempt nor checks locks. The sessions can do that.
             for task, member in members:
                 self._answer(task, Returned(task.is_unsure, is_unfit=bool(member.asked)))
         elif members:
@@ -250,10 +250,10 @@ class BatcherActor:
     def _settle(
         self, batch: Batch, members: list[tuple[_Task, Member]], outcome: Outcome | TurnedAway | ReadView | MyNodeError
     ) -> None:
-        has_entry = isinstance(outcome, Committed)
         if isinstance(outcome, Committed) or (isinstance(outcome, ReadView) and batch.holds(outcome)):
+            version, has_released = outcome.version, batch.has_writes
             for task, member in members:
-                self._answer(task, Settled(outcome.version, member.request.result, member.last_numbers, has_entry))
+                self._answer(task, Settled(version, member.request.result, member.last_numbers, has_released))
         elif isinstance(outcome, MyNodeError):
             for task, _ in members:
                 self._answer(task, Returned(task.is_unsure or isinstance(outcome, OutcomeUnknownError)))
