@@ -59,6 +59,15 @@ async def test_cache_gives_each_node_its_block(nursery, autojump_clock):
     assert [await value(client, "SELECT nextval('s')") for client in clients * 2] == [1, 11, 21, 2, 12, 22]
 
 
+async def test_after_setval_a_session_gets_no_older_number_from_the_cache_of_the_leader(nursery, autojump_clock):
+    _, _, (_, client, _) = await started(nursery)
+    await client.execute("ALTER SEQUENCE t_id_seq CACHE 20")
+    for _ in range(4):  # From the second on, they run in the leader's batcher.
+        await client.execute(INSERT)
+    await client.execute("SELECT setval('t_id_seq', 1000)")
+    assert await value(client, INSERT) == 1001
+
+
 async def test_a_planned_change_of_leader_leaves_no_gap(nursery, autojump_clock):
     cluster, leader, clients = await started(nursery)
     assert await value(clients[1], INSERT) == 1

@@ -361,6 +361,7 @@ class Node:
             has_locks=self._has_locks,
             members=lambda: self.raft.membership.members,
             backends=self.registry.backends,
+            pool=self._engine.numbers,
             compact=self._checkpointer.want_compaction,
             now=self.clock.now,
             random=self._surroundings.random,

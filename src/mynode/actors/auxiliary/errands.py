@@ -58,6 +58,7 @@ from mynode.relation.counter_records import (
     TakeNumbers,
     WriteState,
 )
+from mynode.relation.counters import NumberPool
 from mynode.session.backends import Backends, node_of
 from mynode.session.vacuum import Vacuum
 from mynode.sql.functions.backends import BackendRow
@@ -129,6 +130,7 @@ class ErrandsActor:
         has_locks: Callable[[NodeId], bool],
         members: Callable[[], Iterable[NodeId]],
         backends: Backends,
+        pool: NumberPool,
         compact: Callable[[Version], Compaction],
         now: Callable[[], datetime],
         random: Random,
@@ -141,7 +143,7 @@ class ErrandsActor:
         self._inbox: Inbox[_Message] = Inbox(_INBOX)
         self._asked: dict[int, _Ask] = {}
         self._number = 0
-        self.numbers = NumbersActor(access=access, leader=leader, random=random)
+        self.numbers = NumbersActor(access=access, leader=leader, pool=pool, random=random)
         self.is_available = is_available
         self.take = self.numbers.take
         self._locks = locks

@@ -31,9 +31,11 @@ from mynode.relation.counter_records import (
     ReadState,
     ReturnNumbers,
     TakeNumbers,
+    WriteState,
     count_record,
     counter_key,
 )
+from mynode.relation.counters import NumberPool
 from mynode.relation.number_keeper import NumberKeeper, Reservation
 from mynode.transactions.lock_messages import TurnedAway
 
@@ -67,10 +69,13 @@ class NumbersActor:
     Invariant: `_keeper` has only blocks that were reserved since `_change`, when this node became the leader.
     """
 
-    def __init__(self, *, access: StateAccess, leader: AsyncValue[LeaderChange | None], random: Random) -> None:
+    def __init__(
+        self, *, access: StateAccess, leader: AsyncValue[LeaderChange | None], pool: NumberPool, random: Random
+    ) -> None:
         self.inbox: Inbox[NumberMessage] = Inbox(_MOST_WAITING)
         self._access = access
         self._leader = leader
+        self._pool = pool
         self._random = random
         self._change: LeaderChange | None = None
         self._keeper: NumberKeeper | None = None
@@ -131,7 +136,10 @@ class NumbersActor:
         while queue:
             task = queue.popleft()
             try:
-                task.answer(await self._result(task.errand))
+                result = await self._result(task.errand)
+                if isinstance(task.errand, WriteState):  # Batches take cached numbers here, for sessions on all nodes.
+                    self._pool.cached.pop(counter, None)
+                task.answer(result)
             except SerializationFailureError as error:
                 task.answer(Failed.of(error))
             except MyNodeError:  # The cluster is in trouble. The askers find that out themselves, or ask again.
