@@ -285,7 +285,7 @@ class ShortStatements:
         """Wait for the locks that block a job, and let it join later batches. Returns None after a deadlock."""
         locks = self._data.locks
         try:
-            while isinstance(answer, Blocked) and not answer.is_unsure:
+            while isinstance(answer, Blocked):
                 wanted = answer.locks
                 if locks.held and not wanted.keys() <= locks.held.keys():
                     # Waiting with some of its rows, in any order, could deadlock others who keep to one order.
@@ -416,7 +416,9 @@ def _commit_of(submission: Submission, final: Transaction) -> BatchedCommit:
 
 
 def _in_batch(job: Job, submission: Submission) -> Steps[BatchAnswer]:
-    """Hand a job to the batcher. Until it answers, the job may be applied. No earlier attempt may be in doubt."""
+    """Hand a job to the batcher. Until it answers, the job may be applied."""
+    if submission.is_unsure:  # Its batch might need no entry, and so would not bar the earlier one.
+        return Returned(is_unsure=True)
     submission.is_unsure = True
     answer = yield RunInBatch(job)
     if isinstance(answer, (Settled, Lost)):
