@@ -10,14 +10,13 @@ from mynode.base.errors import SnapshotTooOldError
 from mynode.base.ids import Version
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.mvcc.history import HistoricView, historic_view, is_complete, oldest_version, version_at
-from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
-from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
 from mynode.session.effects import OpenView
 from mynode.session.steps import Steps, open_view
 from mynode.session.transaction_block import view_too_old
 from mynode.sql.syntax import ast
+from mynode.transactions.guards import Guard
 from mynode.values.datetime_texts import parse_timestamptz
 
 _INTERVAL: Final = re.compile(r"\s*-\s*([0-9]{1,12})\s*(ms|s|min|m|h|d)\s*")
@@ -49,9 +48,7 @@ def view_again(transaction: Transaction) -> Steps[ReadView]:
     """
     version, reads = transaction.version, transaction.reads
     view = yield from open_view(OpenView(version))
-    if transaction.records_searches and (
-        not reads or (version >= watermark(view) and conflict(view.tree, version, reads) is None)
-    ):
+    if transaction.records_searches and Guard(version, reads).holds(view):
         return view
     if not is_complete(view, version):
         raise view_too_old()

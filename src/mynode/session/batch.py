@@ -73,6 +73,7 @@ from mynode.session.steps import Steps, WriteResult, encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
 from mynode.transactions.gate import implied_locks, keys_for_asked, with_asked
+from mynode.transactions.guards import Guard
 from mynode.values.packing import unpack_value
 from mynode.values.types import Row, python_types
 
@@ -272,8 +273,7 @@ class Batch:
 
     def holds(self, view: ReadView) -> bool:
         """Whether its reads are unchanged in a newer view, and no member has an outcome there."""
-        version = self._transaction.version
-        if version < watermark(view) or conflict(view.tree, version, self._reads) is not None:
+        if not Guard(self._transaction.version, self._reads).holds(view):
             return False
         return not any(self.has_outcome(member, view) for member in self._members.values())
 
