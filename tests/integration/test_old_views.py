@@ -67,7 +67,7 @@ async def test_a_transaction_lets_go_of_an_old_view_and_gets_it_back(autojump_cl
 
 
 @pytest.mark.parametrize("level", ["SERIALIZABLE", "READ COMMITTED"])
-async def test_so_does_a_transaction_that_changes_the_schema(level: str, autojump_clock: MockClock) -> None:
+async def test_a_change_of_the_schema_lets_go_of_its_view(level: str, autojump_clock: MockClock) -> None:
     async with opened() as (cluster, writer):
         migration = SqlClient(cluster.nodes[1])
         epoch = newest_epoch(cluster)

@@ -85,7 +85,7 @@ class ShortPlan:
         key: everything on which it depends, except the catalog and its `assumptions`.
         catalog: the version of the catalog for which it was prepared.
         records: the keys of the definitions on which it relies.
-        returns_objects: whether its result has values such as `regclass`, of which an outcome stores only the names.
+        returns_objects: whether it may write, and returns values such as `regclass`. An outcome has only their names.
         valid: versions of the data for which it is known to be valid, unless a transaction changes the catalog.
     """
 
@@ -259,6 +259,7 @@ class Shortcut:
         if len(self._plans) >= PLAN_CACHE_ENTRIES and request.sql not in self._plans:
             del self._plans[next(iter(self._plans))]
         version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)
-        returns_objects = any((each.element or each) in REGISTERED for each in prepared.column_types)
+        returned = () if prepared.is_read_only else prepared.column_types
+        returns_objects = any((each.element or each) in REGISTERED for each in returned)
         plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, returns_objects)
         return plan
