@@ -137,7 +137,7 @@ async def test_a_batch_stores_no_result_that_is_too_large(autojump_clock: MockCl
         assert not any(len(value) > 1_000 for _, value in crowd.cluster.nodes[1].newest_view.value.scan(b"", None))
 
 
-@pytest.mark.parametrize("value", ["tableoid::regclass", "ARRAY[pg_typeof(id)]"])
+@pytest.mark.parametrize("value", ["tableoid::regclass", "ARRAY[pg_typeof(id)]", "ROW(id, tableoid::regclass)"])
 async def test_a_write_returns_an_object_with_its_oid(value, autojump_clock) -> None:
     """The binary format needs it."""
     async with crowd_on(1) as crowd:

@@ -260,6 +260,6 @@ class Shortcut:
             del self._plans[next(iter(self._plans))]
         version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)
         returned = () if prepared.is_read_only else prepared.column_types
-        returns_objects = any((each.element or each) in REGISTERED for each in returned)
+        returns_objects = any(part in REGISTERED for each in returned for part in each.parts())
         plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, returns_objects)
         return plan

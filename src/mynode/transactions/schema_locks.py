@@ -30,7 +30,7 @@ Validating the whole catalog from the start would be simpler, but then any two c
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Set
+from collections.abc import Hashable, Iterable, Mapping, Set
 from functools import lru_cache
 from typing import Final, TypeAlias
 
@@ -276,7 +276,7 @@ class _Reader:
             self._oid(each.oid)
 
     def _type(self, type_: SqlType) -> None:
-        for each in _parts(type_):
+        for each in type_.parts():
             self._oid(each.oid if each.collation is None else each.collation.oid)
 
     def _oid(self, oid: int) -> None:
@@ -292,11 +292,3 @@ class _Reader:
         if is_temporary(schema):
             self.temporary.add(found)
         return found
-
-
-def _parts(type_: SqlType) -> Iterator[SqlType]:
-    """The type, or that of its elements, and the types of its fields."""
-    single = type_.element or type_
-    yield single
-    for _, field in single.fields:
-        yield from _parts(field)

@@ -52,7 +52,7 @@ from __future__ import annotations
 
 import re
 import uuid
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime, time
 from decimal import Decimal
@@ -221,6 +221,13 @@ class SqlType:
     def base(self) -> SqlType:
         """The type without modifiers. Expressions have this type."""
         return self.unmodified or self
+
+    def parts(self) -> Iterator[SqlType]:
+        """The type, or that of its elements, and the types of its fields."""
+        single = self.element or self
+        yield single
+        for _, entry in single.fields:
+            yield from entry.parts()
 
     @property
     def modifier(self) -> int:
