@@ -8,8 +8,8 @@
 | keep the parts about one table: `t`    | `t.a IN (1, 3)`                               |
 | the same for `u`                       | `u.b = 2 OR u.b > 4`                          |
 
-The rest of the OR is still tested after the join. Only plain comparisons are taken out or copied, because another part
-of the OR may be what keeps a computation such as `1 / u.b` from failing.
+The rest of the OR is still tested after the join. Only plain comparisons and LIKE with a constant are taken out or
+copied, because another part of the OR may be what keeps a computation such as `1 / u.b` from failing.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from collections.abc import Iterator, Set
 
 from mynode.base.pausing import with_pauses
 from mynode.sql.binding.row_values import COMPARISONS
+from mynode.sql.functions.patterns import PATTERNS
 from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.plan.expressions import (
     And,
@@ -40,6 +41,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
 )
+from mynode.values.types import TEXT
 
 
 def compared(condition: Expression) -> Iterator[Expression]:
@@ -55,7 +57,14 @@ def compared(condition: Expression) -> Iterator[Expression]:
 
 
 def _is_plain(condition: Expression) -> bool:
-    return all(isinstance(part, ColumnValue | Constant | ParameterValue | OuterValue) for part in compared(condition))
+    return all(map(_is_harmless, compared(condition)))
+
+
+def _is_harmless(part: Expression) -> bool:
+    match part:
+        case Call(function, (ColumnValue(), Constant(str(pattern)), *escape)) if function in PATTERNS:
+            return escape in ([], [Constant("\\", TEXT)]) and not pattern.endswith("\\")
+    return isinstance(part, ColumnValue | Constant | ParameterValue | OuterValue)
 
 
 def factored(condition: Expression) -> tuple[Expression, ...]:
