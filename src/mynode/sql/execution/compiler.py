@@ -89,7 +89,7 @@ class Compiler:
             f"def f(rows, c):\n p = c.parameters\n return [{row} for r in {self._source.batch(row, test)}{test}]"
         )
 
-    def each(self, value: Expression) -> Callable[[Sequence[Row], Context], list[Value]]:
+    def each(self, value: Expression) -> Callable[[Iterable[Row], Context], list[Value]]:
         """One value for each row."""
         text = self._source.value(value).text
         return self._source.function(

@@ -15,6 +15,7 @@ code computes with them, in tens of nanoseconds for each row.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
 from decimal import Decimal
@@ -32,7 +33,7 @@ from mynode.values.infinite_times import Infinite, extreme, infinite_date, infin
 from mynode.values.intervals import MICROSECONDS_PER_DAY, Interval, of_microseconds
 from mynode.values.numeric import EXACT, scale_of
 from mynode.values.sizes import value_bytes
-from mynode.values.types import SqlType, Value
+from mynode.values.types import SqlType
 
 Array: TypeAlias = NDArray[Any]
 Mask: TypeAlias = NDArray[np.bool_]
@@ -360,10 +361,13 @@ def as_objects(vector: Vector) -> Objects:
     return Objects(np.arange(len(vector)), np.concatenate(parts) if parts else _array([]))
 
 
-def vector_of(values: Sequence[Value], type_: SqlType) -> Vector:
+def vector_of(values: Sequence[Any], type_: SqlType) -> Vector:
     """A vector with these values. They become `Numbers` at once where that is cheap."""
-    objects = Objects.of(values)
     kind = kind_of(type_)
+    if kind is Kind.BOOLEAN:
+        with suppress(TypeError):  # for NULL
+            return Numbers(kind, np.frombuffer(bytearray(values), bool), None, 1)
+    objects = Objects.of(values)
     found = as_numbers(objects, kind) if kind is Kind.INTEGER or kind is Kind.BOOLEAN or kind is Kind.DATE else None
     return objects if found is None else found
 

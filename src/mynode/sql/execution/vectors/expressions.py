@@ -163,7 +163,7 @@ def _by_row(expression: Expression) -> Evaluate:
         values: list[Any] = []
         for ordinals in portions(np.arange(len(batch))):
             lists = [batch[column.id].take(ordinals).to_list() for column in columns]
-            values += compiled()(list(zip(*lists, strict=True)) if lists else [()] * len(ordinals), context)
+            values += compiled()(zip(*lists, strict=True) if lists else [()] * len(ordinals), context)
         return vector_of(values, expression.type)
 
     return run
