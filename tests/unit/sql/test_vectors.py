@@ -230,24 +230,11 @@ def test_lookups_that_were_not_expected_become_a_scan(decodings, monkeypatch, re
     assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
     expected = twin(database).rows(sql)
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 1_000)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice._FEW_LOOKUPS", 300)
     assert database.rows(f"{sql} LIMIT 600") == expected[:600]
     assert database.run(Transaction(database.view), sql).rows == expected
     assert not decodings
     assert database.rows(sql) == expected
-    assert sum(decodings) == 3000
-
-
-def test_a_single_lookup_of_many_rows_becomes_a_scan(decodings, monkeypatch):
-    database = SqlDatabase()
-    database.execute("CREATE TABLE a (id INT PRIMARY KEY, name TEXT UNIQUE)")
-    database.execute("INSERT INTO a VALUES (0, 'even'), (1, 'odd')")
-    database.execute("CREATE TABLE b AS SELECT n, n % 2 a_id FROM generate_series(1, 3000) n")
-    database.execute("CREATE INDEX ON b (a_id)")
-    database.execute("ANALYZE")
-    sql = "SELECT sum(n) FROM a JOIN b ON a_id = a.id WHERE a.id = 1"
-    assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 2_000)
-    assert database.rows(sql) == [(1500**2,)]
     assert sum(decodings) == 3000
 
 

@@ -227,7 +227,8 @@ def until_many(
         batches, count = left(context), 0
         for batch in batches:
             count += len(batch)
-            if by_vectors and count > most_rows() and not context.transaction.for_search().record_reads:
+            are_many = count > _FEW_LOOKUPS and count > most_rows()
+            if are_many and by_vectors and not context.transaction.for_search().record_reads:
                 yield from by_vectors()(chain([batch], batches), context)
                 return
             yield from by_rows([batch], context)
@@ -241,8 +242,7 @@ def _most_lookups(node: plan.LookupJoin) -> float:
         return inf
     if lookup.scan.table_rows <= LARGE_ROWS:
         return LARGE_ROWS
-    are_adjacent = lookup.scan.path is not None and lookup.scan.path.is_primary  # Then the rows need no fetches.
-    return max(_scan_us(lookup.scan) / lookup.cost_us(), _FEW_LOOKUPS if are_adjacent else 0)
+    return _scan_us(lookup.scan) / lookup.cost_us()
 
 
 def is_large(transaction: Transaction, ranges: Sequence[KeyLimits]) -> bool:
