@@ -115,10 +115,10 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
     if node.kind is plan.JoinKind.FULL or is_volatile(condition):
         return None
     right: plan.QueryNode = node.right
-    conditions = conjuncts(condition)
+    own: Sequence[Expression] = ()
     if isinstance(right, plan.Filter):
-        conditions = (*conditions, *conjuncts(right.condition))
-        right = right.input
+        own, right = conjuncts(right.condition), right.input
+    conditions = (*own, *conjuncts(condition))  # The table's filter may keep the join's condition from failing.
     left_columns = frozenset(node.left.columns)
     if isinstance(right, plan.CatalogRows):
         return _catalog_lookup(node, right, conditions)
@@ -129,7 +129,7 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
         found = read(right, outer)
     elif (most := _most_per_lookup(node.left, right)) > RUN:
         # Anything but a comparison of a column could fail for a row that the plan would have rejected.
-        tests = comparisons(outer[: len(conjuncts(condition))])
+        tests = comparisons(outer[len(own) :])
         hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
         inside = narrowing.Narrowing(read, _chosen).of(right, hints)
         if inside is not None and cost_of(inside) < most:
