@@ -64,6 +64,11 @@ def ilike(text: str, pattern: str, escape: str) -> bool:
     return _matches(lower(text), pattern, escape, True)
 
 
+def cannot_fail(pattern: str) -> bool:
+    """Whether no text makes this pattern raise an error, if its escape character is the backslash."""
+    return len(pattern) <= _MOST_PATTERN_CHARS and not pattern.endswith("\\")
+
+
 def _matches(text: str, pattern: str, escape: str, folds: bool) -> bool:
     try:
         if len(text) <= _MOST_TEXT_CHARS and len(pattern) <= _MOST_PATTERN_CHARS:

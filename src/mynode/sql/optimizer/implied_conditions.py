@@ -18,7 +18,7 @@ from collections.abc import Iterator, Set
 
 from mynode.base.pausing import with_pauses
 from mynode.sql.binding.row_values import COMPARISONS
-from mynode.sql.functions.patterns import PATTERNS
+from mynode.sql.functions.patterns import PATTERNS, cannot_fail
 from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.plan.expressions import (
     And,
@@ -63,7 +63,7 @@ def _is_plain(condition: Expression) -> bool:
 def _is_harmless(part: Expression) -> bool:
     match part:
         case Call(function, (ColumnValue(), Constant(str(pattern)), *escape)) if function in PATTERNS:
-            return escape in ([], [Constant("\\", TEXT)]) and not pattern.endswith("\\")
+            return escape in ([], [Constant("\\", TEXT)]) and cannot_fail(pattern)
     return isinstance(part, ColumnValue | Constant | ParameterValue | OuterValue)
 
 
