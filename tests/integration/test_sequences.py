@@ -68,6 +68,23 @@ async def test_after_setval_a_session_gets_no_older_number_from_the_cache_of_the
     assert await value(client, INSERT) == 1001
 
 
+async def test_a_neighbour_does_not_refill_the_cache_with_numbers_from_before_setval(nursery, autojump_clock):
+    cluster, leader, _ = await started(nursery)
+    follower = cluster.nodes[leader % 3 + 1]
+    client = SqlClient(follower)
+    await client.execute("ALTER SEQUENCE t_id_seq CACHE 20")
+
+    async def take(neighbour):
+        while True:
+            await neighbour.execute(NEXTVAL)
+
+    for _ in range(3):
+        nursery.start_soon(take, SqlClient(follower))
+    for least in range(10_000, 500_000, 10_000):
+        await client.execute(f"SELECT setval('t_id_seq', {least})")
+        assert await value(client, NEXTVAL) > least
+
+
 async def test_a_planned_change_of_leader_leaves_no_gap(nursery, autojump_clock):
     cluster, leader, clients = await started(nursery)
     assert await value(clients[1], INSERT) == 1

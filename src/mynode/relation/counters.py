@@ -87,13 +87,20 @@ class NumberPool:
     Attributes:
         source: set by the node.
         cached: the node's numbers of sequences with CACHE, by counter.
+        resets: counts the calls of `forget`. Numbers that were asked for before one must not be kept after it.
     """
 
-    __slots__ = ("cached", "source")
+    __slots__ = ("cached", "resets", "source")
     source: NumberSource
 
     def __init__(self) -> None:
         self.cached: dict[int, _Run] = {}
+        self.resets = 0
+
+    def forget(self, counter: int) -> None:
+        """The counter has been set, so its cached numbers are outdated."""
+        self.cached.pop(counter, None)
+        self.resets += 1
 
     def keep(self, counter: int, run: _Run) -> None:
         """Keep numbers for later statements. Only the counters that took most recently have any."""
@@ -179,7 +186,7 @@ class Numbers:
             if len(self._taken) < LARGEST_COUNTER_BLOCK:
                 self._taken.append((counter, grant))
             return grant.first
-        spare = None
+        spare, resets = None, pool.resets
         if grant is None:
             spare = borrowed(pool.spare)
             used = spare.used[counter] = spare.used.get(counter, -1) + 1
@@ -194,7 +201,7 @@ class Numbers:
         run = _Run(numbering, grant.first, grant.count, grant.block)
         if spare is not None and sequence.cache == 1 and grant.block:
             spare.runs[counter] = run
-        else:
+        elif pool.resets == resets:
             pool.keep(counter, run)
         return run.take()
 
@@ -225,8 +232,10 @@ class Numbers:
 
     def store(self, sequence: Sequence, state: SequenceState | None) -> SequenceState:
         """See `WriteState`. The leader must keep the sequence."""
-        self._pool.cached.pop(sequence.counter, None)
-        return self._ask_state(WriteState(sequence.counter, Numbering.of(sequence), state))
+        try:
+            return self._ask_state(WriteState(sequence.counter, Numbering.of(sequence), state))
+        finally:
+            self._pool.forget(sequence.counter)
 
     def _ask_state(self, errand: ReadState | WriteState) -> SequenceState:
         borrowed(self._pool.spare).give_back()

@@ -138,7 +138,7 @@ class NumbersActor:
             try:
                 result = await self._result(task.errand)
                 if isinstance(task.errand, WriteState):  # Batches take cached numbers here, for sessions on all nodes.
-                    self._pool.cached.pop(counter, None)
+                    self._pool.forget(counter)
                 task.answer(result)
             except SerializationFailureError as error:
                 task.answer(Failed.of(error))
