@@ -459,6 +459,17 @@ async def test_psycopg_adapts_lists(url: str) -> None:
     assert await in_thread(work) == ([(["x", None, "y,z"],), ([],)], ([Decimal("1.5"), Decimal(2)], [1, 2]))
 
 
+async def test_a_record_of_unknown_types_is_refused_in_binary(url: str) -> None:
+    def work() -> object:
+        with psycopg.connect(url, autocommit=True) as connection:
+            connection.execute("CREATE FUNCTION f() RETURNS record LANGUAGE sql AS 'SELECT 1, 2'")
+            with pytest.raises(psycopg.errors.FeatureNotSupported, match="no binary format"):
+                connection.execute("SELECT f()", binary=True)
+            return connection.execute("SELECT f()::text", binary=True).fetchone()
+
+    assert await in_thread(work) == ("(1,2)",)
+
+
 async def test_asyncpg_copies_records_and_queries(url: str) -> None:
     records = [(1, "ada"), (2, None)]
 

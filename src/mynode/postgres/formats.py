@@ -139,6 +139,12 @@ def _refuse_tid(_: object) -> NoReturn:
     raise FeatureNotSupportedError("a ctid has no binary format", hint="Cast it to text.")
 
 
+def _refuse_record(_: object) -> NoReturn:
+    raise FeatureNotSupportedError(
+        "a record of unknown types has no binary format", hint="Give the function OUT parameters, or cast to text."
+    )
+
+
 _VERSION: Final = b"\x01"
 
 
@@ -171,6 +177,7 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
     MACADDR: _Binary(lambda value: bytes.fromhex(value.replace(":", "")), _decode_macaddr),
     **dict.fromkeys((BIT, VARBIT), _Binary(_encode_bits, _decode_bits)),
     TID: _Binary(_refuse_tid, _refuse_tid),
+    RECORD: _Binary(_refuse_record, _refuse_record),
     JSON: _Binary(lambda value: value.text.encode(), _decode_text),
     JSONB: _Binary(lambda value: _VERSION + value.text.encode(), _decode_versioned),
     JSONPATH: _Binary(lambda value: _VERSION + value.encode(), _decode_versioned),
@@ -202,7 +209,7 @@ def _binary(type_: SqlType) -> _Binary:
 
 def _encode_object(value: ObjectId | str) -> bytes:
     if isinstance(value, str):
-        raise FeatureNotSupportedError("a write cannot return names of objects in binary", hint="Cast them to oid.")
+        raise FeatureNotSupportedError("a retried write cannot return objects in binary", hint="Cast them to oid.")
     return binary.encode_oid(value.oid)
 
 
