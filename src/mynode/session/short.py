@@ -85,7 +85,7 @@ class ShortPlan:
         key: everything on which it depends, except the catalog and its `assumptions`.
         catalog: the version of the catalog for which it was prepared.
         records: the keys of the definitions on which it relies.
-        returns_objects: whether it may write, and returns values such as `regclass`. An outcome has only their names.
+        returns_objects: whether it is a write that returns values such as `regclass`. An outcome has only their names.
         valid: versions of the data for which it is known to be valid, unless a transaction changes the catalog.
     """
 

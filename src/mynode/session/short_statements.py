@@ -285,7 +285,7 @@ class ShortStatements:
         """Wait for the locks that block a job, and let it join later batches. Returns None after a deadlock."""
         locks = self._data.locks
         try:
-            while isinstance(answer, Blocked):
+            while isinstance(answer, Blocked) and not answer.is_unsure:
                 wanted = answer.locks
                 if locks.held and not wanted.keys() <= locks.held.keys():
                     # Waiting with some of its rows, in any order, could deadlock others who keep to one order.
@@ -417,7 +417,7 @@ def _commit_of(submission: Submission, final: Transaction) -> BatchedCommit:
 
 def _in_batch(job: Job, submission: Submission) -> Steps[BatchAnswer]:
     """Hand a job to the batcher. Until it answers, the job may be applied."""
-    if submission.is_unsure:  # Its batch might need no entry, and so would not bar the earlier one.
+    if submission.is_unsure:  # A batch without writes stores no outcome, so the earlier entry could still be applied.
         return Returned(is_unsure=True)
     submission.is_unsure = True
     answer = yield RunInBatch(job)

@@ -365,7 +365,7 @@ def vector_of(values: Sequence[Any], type_: SqlType) -> Vector:
     """A vector with these values. They become `Numbers` at once where that is cheap."""
     kind = kind_of(type_)
     if kind is Kind.BOOLEAN:
-        with suppress(TypeError):  # for NULL
+        with suppress(TypeError):  # A bytearray rejects None.
             return Numbers(kind, np.frombuffer(bytearray(values), bool), None, 1)
     objects = Objects.of(values)
     found = as_numbers(objects, kind) if kind is Kind.INTEGER or kind is Kind.BOOLEAN or kind is Kind.DATE else None
