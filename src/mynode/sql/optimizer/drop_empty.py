@@ -10,6 +10,7 @@
 from __future__ import annotations
 
 from mynode.sql import plan
+from mynode.sql.optimizer.fold_constants import never_passes
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn
 
 
@@ -25,6 +26,8 @@ def _never_has_rows(node: plan.QueryNode) -> bool:
     """Whether the node returns no rows. Its inputs are already rewritten, so empty ones are empty `ValueRows`."""
     match node:
         case plan.Limit(limit=Constant(value=0), offset=None):
+            return True
+        case plan.Filter(condition=condition) if never_passes(condition):  # from the ON of a join
             return True
         case plan.Filter() | plan.Project() | plan.Sort() | plan.Limit() | plan.Distinct():
             return _is_empty(node.input)

@@ -56,8 +56,12 @@ def fold_constants(node: plan.QueryNode) -> plan.QueryNode:
         return changed
     if changed.condition == Constant(True, BOOLEAN):
         return changed.input
-    never_passes = any(isinstance(part, Constant) and not part.value for part in conjuncts(changed.condition))
-    return plan.ValueRows((), changed.columns) if never_passes else changed
+    return plan.ValueRows((), changed.columns) if never_passes(changed.condition) else changed
+
+
+def never_passes(condition: Expression) -> bool:
+    """Whether a folded condition has a part that is FALSE or NULL."""
+    return any(isinstance(part, Constant) and not part.value for part in conjuncts(condition))
 
 
 def folded(expression: Expression) -> Expression:
