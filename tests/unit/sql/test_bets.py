@@ -42,6 +42,7 @@ def fetched(database, sql, parameters=()):
         ("SELECT n FROM t WHERE late OR n = 3 ORDER BY n LIMIT 2", [3, 5401]),
         ("SELECT DISTINCT n FROM t WHERE late ORDER BY n LIMIT 2", [5401, 5402]),
         ("SELECT n FROM t JOIN owner AS o ON o.id = owner WHERE is_new ORDER BY n LIMIT 2", [5410, 5411]),
+        ("SELECT n FROM t LEFT JOIN t AS u (m, k) ON k = n + 600 WHERE m IS NULL ORDER BY n LIMIT 1", [5401]),
         ("SELECT n FROM t WHERE tags @> '{a,b}' ORDER BY n LIMIT 2", []),
         ("WITH w AS MATERIALIZED (SELECT n FROM t WHERE late ORDER BY n LIMIT 1) TABLE w UNION TABLE w", [5401]),
     ],

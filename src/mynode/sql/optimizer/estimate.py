@@ -22,6 +22,7 @@ from typing import Final, assert_never
 from mynode.relation.paths import access_paths
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import equated
+from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import implied
 from mynode.sql.optimizer.selectivity import (
     FILTERED,
@@ -33,8 +34,18 @@ from mynode.sql.optimizer.selectivity import (
     origin,
     passing_share,
 )
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn, columns_in, conjuncts
+from mynode.sql.plan.expressions import (
+    Call,
+    ColumnValue,
+    Constant,
+    Expression,
+    PlanColumn,
+    columns_in,
+    conjuncts,
+    substitute,
+)
 from mynode.sql.plan.parts import address_of, below_filter
+from mynode.values.types import BOOLEAN
 
 PAGE_ROWS: Final = 100
 """The guess for a LIMIT or OFFSET that is known only at run time."""
@@ -255,7 +266,20 @@ def _filtered(node: plan.Filter) -> float:
     if isinstance(below, plan.Scan) and has_statistics(below) and not finds_single_rows(below):
         # From the whole table, because the filter may repeat a condition by which the scan has chosen its keys.
         return min(rows, max(1, below.table_rows * passing_share((*below.settled, *conditions), below)))
-    return rows * passing_share(conditions, below)
+    lone = {each: share for each in conditions if (share := _share_without_partner(each, below))}
+    shares = (max(share, passing_share((each,), below)) for each, share in lone.items())
+    return rows * prod(shares) * passing_share([each for each in conditions if each not in lone], below)
+
+
+def _share_without_partner(condition: Expression, node: plan.QueryNode) -> float:
+    """The share of rows that pass because a LEFT JOIN gives them NULLs, as with `coalesce(hidden.level, 0) = 0`."""
+    while isinstance(node := below_filter(node), plan.Join) and node.kind is plan.JoinKind.LEFT:
+        used = columns_in(condition).intersection(node.right.columns)
+        nulls: dict[Expression, Expression] = {ColumnValue(each): Constant(None, each.type) for each in used}
+        if nulls and folded(substitute(condition, nulls.get)) == Constant(True, BOOLEAN):
+            return _one_sided_share(replace(node, kind=plan.JoinKind.ANTI))
+        node = node.left
+    return 0
 
 
 # --- groups and joins -------------------------------------------------------------------------------------------------
@@ -274,20 +298,24 @@ def _groups(keys: Sequence[Expression], source: plan.QueryNode, rows_per_group: 
 
 
 def _joined(node: plan.Join) -> float:
-    left, right = estimated_rows(node.left), estimated_rows(node.right)
-    conditions = () if node.condition is None else conjuncts(node.condition)
-    pairs = [*node.keys, *filter(None, map(equated, conditions))]
+    left = estimated_rows(node.left)
     if node.kind in plan.ONE_SIDED:
-        return left * _one_sided_share(node, pairs, right, is_plain=all(map(equated, conditions)))
-    others = (matching_share(each, node.left, node.right) for each in conditions if not equated(each))
-    rows = left * right * _share_of_equalities(pairs, node.left, node.right) * prod(others)
+        return left * _one_sided_share(node)
+    pairs, rest = _equalities(node)
+    others = (matching_share(each, node.left, node.right) for each in rest)
+    rows = left * estimated_rows(node.right) * _share_of_equalities(pairs, node.left, node.right) * prod(others)
     return max(rows, 1) if node.kind is plan.JoinKind.INNER else max(rows, left)
 
 
-def _one_sided_share(
-    node: plan.Join, pairs: Sequence[tuple[Expression, Expression]], right_rows: float, *, is_plain: bool
-) -> float:
+def _equalities(node: plan.Join) -> tuple[list[tuple[Expression, Expression]], list[Expression]]:
+    """The pairs of values that a join wants to be equal, and its other conditions."""
+    conditions = () if node.condition is None else conjuncts(node.condition)
+    return [*node.keys, *filter(None, map(equated, conditions))], [each for each in conditions if not equated(each)]
+
+
+def _one_sided_share(node: plan.Join) -> float:
     """The share of left rows that a semi or anti join keeps. The left side has all values of the right."""
+    (pairs, rest), right_rows = _equalities(node), estimated_rows(node.right)
     shares = [
         min(1, min(right_rows, different_values(other, node.right)) / different_values(value, node.left))
         for pair in pairs
@@ -296,7 +324,7 @@ def _one_sided_share(
     ]
     if not shares:
         return _MATCHED
-    matched = min(shares) * (1 if is_plain else _MATCHED)
+    matched = min(shares) * (_MATCHED if rest else 1)
     return matched if node.kind is plan.JoinKind.SEMI else max(1 - matched, _UNMATCHED)
 
 

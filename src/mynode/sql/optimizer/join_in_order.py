@@ -122,9 +122,9 @@ def _most_partners(joins: plan.QueryNode, key: Expression) -> float:
 
 
 def _runs_for_each_row(node: plan.QueryNode) -> bool:
-    """Whether it ends with a LATERAL or a sub-query, and the statement can give up a bet on its first rows."""
+    """Whether it ends with a LATERAL, a sub-query or a filter on a join, and the statement can give up a bet on it."""
     top = below_filter(node)
-    return isinstance(top, plan.LookupJoin | plan.Apply) and is_hedged(node)
+    return isinstance(top, plan.Join | plan.LookupJoin | plan.Apply) and is_hedged(node)
 
 
 def _wanted(counts: tuple[Expression, ...], joins: plan.QueryNode) -> float:
