@@ -48,10 +48,10 @@ def fetched(database, sql, parameters=()):
     ],
 )
 def test_a_lost_bet_ends_early(database, sql, found):
-    for _ in range(2):
-        rows, count = fetched(database, sql)
-        assert rows == [(n,) for n in found]
-        assert 100 < count < ROWS // 3
+    results, (first, *careful, last) = zip(*(fetched(database, sql) for _ in range(17)), strict=True)
+    assert all(rows == [(n,) for n in found] for rows in results)
+    assert 100 < first == last < ROWS // 3
+    assert max(careful) < first - 100, "it does not make the same bet again at once"
 
 
 def test_the_same_plan_still_wins_for_other_values(database):

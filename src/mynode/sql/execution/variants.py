@@ -37,6 +37,8 @@ from mynode.values.types import Row, Value
 _STEP: Final = 4
 _LEAST_SHARE: Final = _STEP**-12
 
+_CAREFUL_RUNS: Final = 15
+
 _LENGTHS: Final = (0, 1, 4, 12, 32)
 _MOST_COMBINATIONS: Final = 512
 """An index on several listed columns is searched for each combination of their items."""
@@ -144,11 +146,18 @@ class _BetLostError(Exception):
 def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) -> Execute:
     """Runs a query without effects by the bold plan. If that loses a bet before its first batch, the other one runs.
 
+    The same values would probably lose again. So they get the other plan at once, for the next `_CAREFUL_RUNS` runs.
+
     Args:
         knowledge: that of the bold plan. It is a key of `ExecutionContext.kept` while the plan may give up.
     """
+    loser, careful_runs = 0, 0
 
     def run(context: ExecutionContext) -> Execution:
+        nonlocal loser, careful_runs
+        if careful_runs and hash(context.parameters) == loser:
+            careful_runs -= 1
+            return (yield from careful()(context))
         kept, held = context.kept.copy(), len(context.held)
         execution = bold(context)
         context.kept[knowledge] = True
@@ -162,6 +171,7 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) 
         finally:
             context.kept.pop(knowledge, None)
         if first is None:
+            loser, careful_runs = hash(context.parameters), _CAREFUL_RUNS
             context.kept = kept  # Both plans would find the rows of a WITH under the same key.
             del context.held[held:]
             return (yield from careful()(context))
