@@ -21,13 +21,15 @@ from __future__ import annotations
 from collections.abc import Sequence, Set
 from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Final, TypeGuard
 
 from mynode.sql import plan
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.optimizer import narrowing
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import RUN, cost_of, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.optimizer.implied_conditions import compared
 from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import use_index
@@ -38,12 +40,14 @@ from mynode.sql.plan.expressions import (
     Expression,
     PlanColumn,
     as_outer,
+    children,
     columns_in,
     conjunction,
     conjuncts,
     is_volatile,
 )
 from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
+from mynode.values.types import INTEGERS
 
 FEW_LOOKUPS: Final = 200
 """If the left side has at most this many rows, look-ups are used whatever their estimated cost."""
@@ -115,11 +119,12 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
     if node.kind is plan.JoinKind.FULL or is_volatile(condition):
         return None
     right: plan.QueryNode = node.right
-    own: Sequence[Expression] = ()
-    if isinstance(right, plan.Filter):
-        own, right = conjuncts(right.condition), right.input
-    conditions = (*own, *conjuncts(condition))  # The table's filter may keep the join's condition from failing.
+    conditions: Sequence[Expression] = conjuncts(condition)
     left_columns = frozenset(node.left.columns)
+    if isinstance(right, plan.Filter):
+        # Either kind may guard the other against an error. PostgreSQL also tests the cheap ones first.
+        conditions = sorted((*conjuncts(right.condition), *conditions), key=partial(_computes, given=left_columns))
+        right = right.input
     if isinstance(right, plan.CatalogRows):
         return _catalog_lookup(node, right, conditions)
     outer = [as_outer(part, left_columns) for part in conditions]
@@ -129,12 +134,23 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
         found = read(right, outer)
     elif (most := _most_per_lookup(node.left, right)) > RUN:
         # Anything but a comparison of a column could fail for a row that the plan would have rejected.
-        tests = comparisons(outer[len(own) :])
+        tests = comparisons([as_outer(part, left_columns) for part in conjuncts(condition)])
         hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
         inside = narrowing.Narrowing(read, _chosen).of(right, hints)
         if inside is not None and cost_of(inside) < most:
             found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
     return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
+
+
+def _computes(condition: Expression, given: Set[PlanColumn]) -> bool:
+    """Whether the condition does more than compare the columns that are not `given`."""
+    operands = (each.arguments[0] if _widens(each) else each for each in compared(condition))
+    return not all(isinstance(each, ColumnValue) or columns_in(each) <= given for each in operands)
+
+
+def _widens(value: Expression) -> TypeGuard[Call]:
+    is_cast = isinstance(value, Call) and value.function.name.startswith(CAST_SYMBOL)
+    return is_cast and all(each.type in INTEGERS for each in (value, *children(value)))
 
 
 def _most_per_lookup(left: plan.QueryNode, right: plan.QueryNode) -> float:
