@@ -87,20 +87,23 @@ class NumberPool:
     Attributes:
         source: set by the node.
         cached: the node's numbers of sequences with CACHE, by counter.
-        resets: counts the calls of `forget`. Numbers that were asked for before one must not be kept after it.
     """
 
-    __slots__ = ("cached", "resets", "source")
+    __slots__ = ("_resets", "cached", "source")
     source: NumberSource
 
     def __init__(self) -> None:
         self.cached: dict[int, _Run] = {}
-        self.resets = 0
+        self._resets = [0] * COUNTERS_IN_MEMORY
+
+    def resets(self, counter: int) -> int:
+        """A number that `forget` changes, rarely also for other counters. Numbers asked for meanwhile may be old."""
+        return self._resets[counter % COUNTERS_IN_MEMORY]
 
     def forget(self, counter: int) -> None:
         """The counter has been set, so its cached numbers are outdated."""
         self.cached.pop(counter, None)
-        self.resets += 1
+        self._resets[counter % COUNTERS_IN_MEMORY] += 1
 
     def keep(self, counter: int, run: _Run) -> None:
         """Keep numbers for later statements. Only the counters that took most recently have any."""
@@ -186,7 +189,7 @@ class Numbers:
             if len(self._taken) < LARGEST_COUNTER_BLOCK:
                 self._taken.append((counter, grant))
             return grant.first
-        spare, resets = None, pool.resets
+        spare, resets = None, pool.resets(counter)
         if grant is None:
             spare = borrowed(pool.spare)
             used = spare.used[counter] = spare.used.get(counter, -1) + 1
@@ -201,7 +204,7 @@ class Numbers:
         run = _Run(numbering, grant.first, grant.count, grant.block)
         if spare is not None and sequence.cache == 1 and grant.block:
             spare.runs[counter] = run
-        elif pool.resets == resets:
+        elif pool.resets(counter) == resets:
             pool.keep(counter, run)
         return run.take()
 
