@@ -54,6 +54,16 @@ def test_a_lost_bet_ends_early(database, sql, found):
     assert max(careful) < first - 100, "it does not make the same bet again at once"
 
 
+def test_no_bet_is_made_on_rejecting_the_partners_of_a_skewed_key(database):
+    database.execute("CREATE TABLE skewed AS SELECT n, CASE WHEN n < 3000 THEN 1 ELSE n END k FROM t")
+    database.execute("CREATE INDEX ON skewed (k)")
+    database.execute("ANALYZE skewed")
+    sql = "SELECT t.n FROM t LEFT JOIN skewed AS s ON k = t.id WHERE s.n IS NULL ORDER BY t.n LIMIT 1"
+    rows, count = fetched(database, sql)
+    assert rows == [(2,)]
+    assert count < 100
+
+
 def test_the_same_plan_still_wins_for_other_values(database):
     sql = "SELECT n FROM t WHERE late = $1 ORDER BY n DESC LIMIT 2"
     assert fetched(database, sql, (False,))[0] == [(5400,), (5399,)]

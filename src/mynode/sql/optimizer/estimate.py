@@ -184,7 +184,7 @@ def _scanned(scan: plan.Scan) -> float:
     return max(1, rows * min(1, share))
 
 
-def _key_column(scan: plan.Scan, number: int) -> KnownColumn | None:
+def key_column(scan: plan.Scan, number: int) -> KnownColumn | None:
     """A column of the scan's path, if it has statistics."""
     columns = () if scan.path is None else scan.path.columns[number : number + 1]
     if columns and columns[0].expression is not None:
@@ -193,14 +193,14 @@ def _key_column(scan: plan.Scan, number: int) -> KnownColumn | None:
 
 
 def _share_of_values(scan: plan.Scan, number: int, values: Sequence[Expression]) -> float:
-    column = _key_column(scan, number)
+    column = key_column(scan, number)
     return len(values) * _EQUAL if column is None else column.share(("=",) * len(values), values)
 
 
 def _share_of_points(scan: plan.Scan, points: plan.KeyPoints) -> float:
     share = float(len(points.keys))
     for number, all_values in enumerate(zip(*points.keys, strict=True)):
-        if number in points.null_ordinals and (column := _key_column(scan, number)) is not None:
+        if number in points.null_ordinals and (column := key_column(scan, number)) is not None:
             share *= column.statistics.values.null_share
         else:
             values = tuple(dict.fromkeys(all_values))
@@ -216,7 +216,7 @@ def _share_of_range(scan: plan.Scan, access: plan.KeyRange) -> float:
 
 
 def _share_between(scan: plan.Scan, number: int, low: plan.Bound | None, high: plan.Bound | None) -> float:
-    column = _key_column(scan, number)
+    column = key_column(scan, number)
     bounds = [(symbol, bound) for symbol, bound in ((">", low), ("<", high)) if bound is not None]
     if column is None:
         return RANGE ** max(1, len(bounds))
@@ -229,7 +229,7 @@ def _share_between(scan: plan.Scan, number: int, low: plan.Bound | None, high: p
 def _share_of_test(scan: plan.Scan, number: int, test: plan.KeyTest | None) -> float:
     if test is None:
         return 1
-    if test.is_null and (column := _key_column(scan, number)) is not None:
+    if test.is_null and (column := key_column(scan, number)) is not None:
         return column.statistics.values.null_share
     if test.values:
         return min(1, _share_of_values(scan, number, test.values))
@@ -254,7 +254,7 @@ def keys_in(scan: plan.Scan, grid: plan.KeyGrid, width: int) -> tuple[float, flo
     for number, test in enumerate((*grid.tests, *(None,) * width)[:width]):
         if test is not None and test.values:
             combinations *= len(test.values)
-        elif (column := _key_column(scan, number)) is not None:
+        elif (column := key_column(scan, number)) is not None:
             combinations *= max(1, column.statistics.values.distinct * _share_of_test(scan, number, test))
         else:
             return keys, keys
@@ -276,7 +276,8 @@ def _share_without_partner(condition: Expression, node: plan.QueryNode) -> float
     while isinstance(node := below_filter(node), plan.Join) and node.kind is plan.JoinKind.LEFT:
         used = columns_in(condition).intersection(node.right.columns)
         nulls: dict[Expression, Expression] = {ColumnValue(each): Constant(None, each.type) for each in used}
-        if nulls and folded(substitute(condition, nulls.get)) == Constant(True, BOOLEAN):
+        is_table = isinstance(below_filter(node.right), plan.Scan)  # Estimating nested joins again is exponential.
+        if nulls and is_table and folded(substitute(condition, nulls.get)) == Constant(True, BOOLEAN):
             return _one_sided_share(replace(node, kind=plan.JoinKind.ANTI))
         node = node.left
     return 0

@@ -29,7 +29,7 @@ from mynode.sql.optimizer.bets import bet, is_hedged, rows_worth
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS, hashed_join, lookup_join
 from mynode.sql.optimizer.comparisons import equated
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows, wanted_rows
-from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, key_column
 from mynode.sql.optimizer.order_joins import collect_inner_joins
 from mynode.sql.optimizer.push_down_limits import first_rows
 from mynode.sql.optimizer.rewriting import change_inputs
@@ -48,7 +48,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     substitute,
 )
-from mynode.sql.plan.parts import below_filter, expressions, inputs, is_volatile_plan, nodes
+from mynode.sql.plan.parts import below_filter, expressions, inputs, is_volatile_plan, nodes, outer_columns
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
@@ -73,7 +73,7 @@ def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> p
     match below:
         case plan.Join() if is_hedged(below):
             return _in_any_order(below, node, _wanted(counts, below))
-        case plan.Sort(input=joins) if isinstance(joins, plan.Join) or _runs_for_each_row(joins):
+        case plan.Sort(input=joins) if isinstance(joins, plan.Join) or _tests_each_row(joins):
             wanted = _wanted(counts, joins)
             return _in_order(joins, below.keys, below, wanted) or _by_first_key(below, wanted, node, limit)
         case plan.Sort(input=plan.Distinct(input=plan.Project() as chosen)):
@@ -121,8 +121,8 @@ def _most_partners(joins: plan.QueryNode, key: Expression) -> float:
     return max((share for each in columns for share in each.statistics.values.shares), default=0)
 
 
-def _runs_for_each_row(node: plan.QueryNode) -> bool:
-    """Whether it ends with a LATERAL, a sub-query or a filter on a join, and the statement can give up a bet on it."""
+def _tests_each_row(node: plan.QueryNode) -> bool:
+    """Whether it ends with a LATERAL, a sub-query or a filter on a join, and the statement can give up a bet."""
     top = below_filter(node)
     return isinstance(top, plan.Join | plan.LookupJoin | plan.Apply) and is_hedged(node)
 
@@ -231,7 +231,22 @@ def _above(joined: plan.QueryNode, node: plan.QueryNode) -> plan.QueryNode | Non
     if isinstance(node, plan.Join):
         node = replace(node, left=joined)
         return _joined(node) or _by_small_set(node)
+    if isinstance(node, plan.Filter) and _may_reject_many(node.condition, joined):
+        return None
     return change_inputs(node, lambda below: joined if below is inputs(node)[0] else below)
+
+
+def _may_reject_many(condition: Expression, joined: plan.QueryNode) -> bool:
+    """Whether it tests rows that are looked up by a skewed key. One key can find more than the stake is worth."""
+    used = columns_in(condition)
+    scans = (each for each in nodes(joined) if isinstance(each, plan.Scan) and not used.isdisjoint(each.columns))
+    keys = (
+        key_column(scan, number)
+        for scan in scans
+        if scan.path is not None and outer_columns(scan) and not finds_single_rows(scan)
+        for number in range(len(scan.path.columns))
+    )
+    return any(key is not None and key.statistics.is_skewed for key in keys)
 
 
 def _by_small_set(node: plan.Join) -> plan.Join | None:
