@@ -27,7 +27,7 @@ def _never_has_rows(node: plan.QueryNode) -> bool:
     match node:
         case plan.Limit(limit=Constant(value=0), offset=None):
             return True
-        case plan.Filter(condition=condition) if never_passes(condition):  # from the ON of a join
+        case plan.Filter(condition=condition) if never_passes(condition):  # It has moved down from an ON.
             return True
         case plan.Filter() | plan.Project() | plan.Sort() | plan.Limit() | plan.Distinct():
             return _is_empty(node.input)
