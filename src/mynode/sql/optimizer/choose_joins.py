@@ -27,7 +27,7 @@ from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.optimizer import narrowing
 from mynode.sql.optimizer.comparisons import comparisons
-from mynode.sql.optimizer.costs import RUN, cost_of, seeks
+from mynode.sql.optimizer.costs import RUN, cost_of, routine_calls, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.implied_conditions import compared
 from mynode.sql.optimizer.join_arrays import join_arrays
@@ -122,9 +122,7 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
     conditions: Sequence[Expression] = conjuncts(condition)
     left_columns = frozenset(node.left.columns)
     if isinstance(right, plan.Filter):
-        # Either kind may guard the other against an error. PostgreSQL also tests the cheap ones first.
-        conditions = sorted((*conjuncts(right.condition), *conditions), key=partial(_computes, given=left_columns))
-        right = right.input
+        conditions, right = _cheap_first(right.condition, condition, left_columns), right.input
     if isinstance(right, plan.CatalogRows):
         return _catalog_lookup(node, right, conditions)
     outer = [as_outer(part, left_columns) for part in conditions]
@@ -140,6 +138,12 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
         if inside is not None and cost_of(inside) < most:
             found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
     return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
+
+
+def _cheap_first(own: Expression, joining: Expression, left: Set[PlanColumn]) -> list[Expression]:
+    """The parts of a table's filter and of its join's condition. As in PostgreSQL, cheap ones guard the others."""
+    first, second = (joining, own) if routine_calls(own) else (own, joining)
+    return sorted((*conjuncts(first), *conjuncts(second)), key=partial(_computes, given=left))
 
 
 def _computes(condition: Expression, given: Set[PlanColumn]) -> bool:
