@@ -209,7 +209,9 @@ def _binary(type_: SqlType) -> _Binary:
 
 def _encode_object(value: ObjectId | str) -> bytes:
     if isinstance(value, str):
-        raise FeatureNotSupportedError("a retried write has no binary regclass or the like", hint="Cast it to oid.")
+        raise FeatureNotSupportedError(
+            "a retried write cannot return a regclass or a similar type in binary", hint="Cast it to oid."
+        )
     return binary.encode_oid(value.oid)
 
 

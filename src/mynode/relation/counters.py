@@ -97,7 +97,7 @@ class NumberPool:
         self._resets = [0] * COUNTERS_IN_MEMORY
 
     def resets(self, counter: int) -> int:
-        """A number that `forget` changes, rarely also for other counters. Numbers asked for meanwhile may be old."""
+        """How often `forget` was called for this counter, or for the few that share its slot."""
         return self._resets[counter % COUNTERS_IN_MEMORY]
 
     def forget(self, counter: int) -> None:
@@ -204,7 +204,7 @@ class Numbers:
         run = _Run(numbering, grant.first, grant.count, grant.block)
         if spare is not None and sequence.cache == 1 and grant.block:
             spare.runs[counter] = run
-        elif pool.resets(counter) == resets:
+        elif pool.resets(counter) == resets:  # Otherwise the numbers may be from before a `setval`.
             pool.keep(counter, run)
         return run.take()
 
