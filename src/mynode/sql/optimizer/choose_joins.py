@@ -40,7 +40,6 @@ from mynode.sql.plan.expressions import (
     Expression,
     PlanColumn,
     as_outer,
-    children,
     columns_in,
     conjunction,
     conjuncts,
@@ -153,8 +152,10 @@ def _computes(condition: Expression, given: Set[PlanColumn]) -> bool:
 
 
 def _widens(value: Expression) -> TypeGuard[Call]:
-    is_cast = isinstance(value, Call) and value.function.name.startswith(CAST_SYMBOL)
-    return is_cast and all(each.type in INTEGERS for each in (value, *children(value)))
+    match value:
+        case Call(function, (operand,)) if function.name.startswith(CAST_SYMBOL):
+            return operand.type in INTEGERS and value.type in INTEGERS and operand.type.length <= value.type.length
+    return False
 
 
 def _most_per_lookup(left: plan.QueryNode, right: plan.QueryNode) -> float:
