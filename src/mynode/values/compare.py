@@ -51,8 +51,7 @@ def order_key(value: Value) -> OrderKey:
 
 def has_labels(type_: SqlType) -> bool:
     """Whether values of this type are labels of an enumerated type, or contain some."""
-    single = type_.element or type_
-    return bool(single.labels) or any(has_labels(entry) for _, entry in single.fields)
+    return any(part.labels for part in type_.parts())
 
 
 def order_key_for(type_: SqlType) -> Callable[[Value], OrderKey]:

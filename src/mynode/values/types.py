@@ -410,8 +410,7 @@ WITH_NAN: Final = frozenset((REAL, FLOAT, NUMERIC))
 
 def holds_nan(type_: SqlType) -> bool:
     """Whether a value can be NaN, or have it as an element or a field."""
-    value = type_.element or type_
-    return value in WITH_NAN or any(holds_nan(entry) for _, entry in value.fields)
+    return any(part in WITH_NAN for part in type_.parts())
 
 
 _NAMES: Final = {

@@ -36,16 +36,11 @@ def with_attributes(old: UserType, attributes: Sequence[ViewColumn]) -> UserType
     for each in attributes:
         if names.count(each.name) > 1:
             raise DuplicateColumnError(f'column "{each.name}" of relation "{old.name}" already exists')
-        if _contains(each.type, old.type.oid):
+        if any(part.oid == old.type.oid for part in each.type.parts()):
             raise InvalidTableDefinitionError(f"composite type {old.name} cannot be made a member of itself")
     fields = tuple((each.name, each.type.base) for each in attributes)
     type_ = composite_type(old.name, old.type.oid, old.type.array_oid, fields)
     return replace(old, type=type_, attributes=tuple(attributes))
-
-
-def _contains(type_: SqlType, oid: int) -> bool:
-    single = type_.element or type_
-    return single.oid == oid or any(_contains(entry, oid) for _, entry in single.fields)
 
 
 def changed_attributes(old: UserType, change: ast.ChangeAttributes, tables: TableNames) -> UserType:
