@@ -92,7 +92,7 @@ from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import is_volatile_plan, nodes
+from mynode.sql.plan.parts import calls_volatile, nodes
 from mynode.sql.plan.result import ColumnInfo, Notice
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
@@ -689,7 +689,7 @@ def _variant(
 
 def _can_restart(bound: plan.Plan, tables: TableNames) -> bool:
     query = bound.plan if isinstance(bound, plan.Explain) else bound
-    return isinstance(query, plan.Select) and not tables.locked and not is_volatile_plan(query.input)
+    return isinstance(query, plan.Select) and not tables.locked and not calls_volatile(query.input)
 
 
 def _with_fallback(

@@ -27,7 +27,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_volatile,
 )
-from mynode.sql.plan.parts import is_volatile_plan, outer_columns
+from mynode.sql.plan.parts import calls_volatile, outer_columns
 from mynode.sql.syntax import ast
 from mynode.values.types import BOOLEAN, RECORD, SqlType
 
@@ -82,7 +82,7 @@ class SubqueryResults:
             notes.add_twin(node, next(known[0] for known in self._known if isinstance(known, tuple) and known == key))
         if found is None:
             found = create()
-            if not any(is_volatile_plan(each.subquery) for each in self._pending):
+            if not any(calls_volatile(each.subquery) for each in self._pending):
                 self._known[key] = found
         return found
 

@@ -8,7 +8,8 @@
                     ->  Seq Scan on u                    ->  Aggregate
                                                                ->  Seq Scan on u
 
-These nodes often read many more rows than they return. The rule also applies to LATERAL and to recursive queries.
+These nodes often read many more rows than they return. The rule also applies to LATERAL and to recursive queries,
+and it keeps the rows of a volatile function in FROM, which must not be called again.
 """
 
 from __future__ import annotations
@@ -17,16 +18,22 @@ from dataclasses import replace
 
 from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import change_inputs
-from mynode.sql.plan.parts import is_volatile_plan, outer_columns
+from mynode.sql.plan.parts import is_volatile_plan, outer_columns, runs_once
 
 
 def keep_results(node: plan.QueryNode) -> plan.QueryNode:
     match node:
         case plan.Apply() if outer_columns(node.subquery):
-            return replace(node, subquery=_kept(node.subquery))
+            return replace(node, subquery=_kept(_called_once(node.subquery)))
         case plan.LookupJoin() | plan.Recursion():
-            return replace(node, right=_kept(node.right))
+            return replace(node, right=_kept(_called_once(node.right)))
     return node
+
+
+def _called_once(node: plan.QueryNode) -> plan.QueryNode:
+    if isinstance(node, plan.Shared) and not outer_columns(node):
+        return node
+    return plan.Shared(node, None) if runs_once(node) else change_inputs(node, _called_once)
 
 
 def _kept(node: plan.QueryNode) -> plan.QueryNode:

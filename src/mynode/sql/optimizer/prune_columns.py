@@ -24,10 +24,10 @@ from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.parts import (
     below_filter,
+    calls_volatile,
     expressions,
     filter_conditions,
     is_plain_left_join,
-    is_volatile_plan,
     outer_columns,
 )
 from mynode.values.types import SHORT_TYPES
@@ -199,7 +199,7 @@ def _windowed(node: plan.Windowed, wanted: Wanted) -> plan.QueryNode:
 
 
 def _apply(node: plan.Apply, wanted: Wanted) -> plan.QueryNode:
-    if node.column not in wanted and not is_volatile_plan(node.subquery):
+    if node.column not in wanted and not calls_volatile(node.subquery):
         return _pruned(node.input, wanted)
     needed = wanted | columns_of(expressions(node)) | outer_columns(node.subquery)
     of_subquery = frozenset(() if isinstance(node.question, plan.AnyRow) else node.subquery.columns)

@@ -208,12 +208,15 @@ class FunctionRows(Frozen):
         functions: in the order of their columns.
         arguments: the arguments of each function.
         is_numbered: whether the last column is the number of the row, from 1 (WITH ORDINALITY).
+        runs_once: it is a volatile call in FROM that uses no outer row. As in PostgreSQL, a sub-query that is repeated
+            gets the rows of the first call again (`optimizer.keep_results`).
     """
 
     functions: tuple[Function, ...]
     arguments: tuple[tuple[Expression, ...], ...]
     columns: tuple[PlanColumn, ...]
     is_numbered: bool = False
+    runs_once: bool = False
 
 
 class PartitionScans(Protocol):

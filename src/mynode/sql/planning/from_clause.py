@@ -57,7 +57,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     is_nullable,
 )
-from mynode.sql.plan.parts import outer_columns
+from mynode.sql.plan.parts import calls_volatile, outer_columns
 from mynode.sql.plan.result import ROW_KEY
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
@@ -185,7 +185,8 @@ class FromPlanner:
             columns.append(self._ids.column("ordinality", BIGINT, nullable=False))
         functions = tuple(as_rows(call.function) for call in calls)
         arguments = tuple(tuple(map(_all_outer, call.arguments)) for call in calls)
-        node: plan.QueryNode = plan.FunctionRows(functions, arguments, tuple(columns), reference.with_ordinality)
+        rows = plan.FunctionRows(functions, arguments, tuple(columns), reference.with_ordinality)
+        node: plan.QueryNode = replace(rows, runs_once=calls_volatile(rows) and not outer_columns(rows))
         if pending:  # Sub-queries in the arguments must run first.
             results = with_subqueries(
                 plan.ValueRows(((),), ()), [subquery.with_operands(_all_outer) for subquery in pending]

@@ -53,7 +53,7 @@ from mynode.sql.plan.expressions import (
     rewrite,
     walk,
 )
-from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes
+from mynode.sql.plan.parts import calls_volatile, expressions, nodes
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import need_schemas
@@ -227,7 +227,7 @@ class _Inliner:
         if instance.is_whole([each.type for each in values]) and result.fields:
             values = entries_of(values[0])
         wanted = result.fields or [result]
-        if len(values) != len(wanted) or is_volatile_plan(query) or (result.fields and result.domain):
+        if len(values) != len(wanted) or calls_volatile(query) or (result.fields and result.domain):
             raise _NotInlinedError
         if any(type_.fields and value.type is not type_.type for type_, value in zip(wanted, values, strict=True)):
             raise _NotInlinedError
