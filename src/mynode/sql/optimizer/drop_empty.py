@@ -3,16 +3,20 @@
     SELECT * FROM t JOIN u ON u.id = t.id WHERE false      becomes  no rows
     SELECT a FROM t UNION ALL SELECT b FROM u WHERE false  becomes  SELECT a FROM t
     SELECT a FROM t LIMIT 0                                becomes  no rows
+    SELECT * FROM t FULL JOIN u ON false                   becomes  the rows of t, then those of u
 
 `SELECT count(*) FROM t WHERE false` still returns its one row, 0.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from mynode.sql import plan
 from mynode.sql.optimizer.fold_constants import never_passes
 from mynode.sql.optimizer.push_down_filters import push_down_filters
-from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn
+from mynode.sql.optimizer.rewriting import column_for
+from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn
 
 
 def drop_empty(node: plan.QueryNode) -> plan.QueryNode:
@@ -53,8 +57,11 @@ def _without_empty_input(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Join(kind=plan.JoinKind.ANTI) if _is_empty(node.right):
             return node.left
         case plan.Join(kind=plan.JoinKind.LEFT) if _is_empty(node.right):
-            values: tuple[Expression, ...] = tuple(map(ColumnValue, node.left.columns))
-            return plan.Project(node.left, (*values, *map(_null, node.right.columns)), node.columns)
+            return _alone(node.left, node, node.columns)
+        case plan.Join(plan.JoinKind.FULL, left, right, condition) if condition and never_passes(condition):
+            values = list(map(ColumnValue, node.columns))
+            first, second = (_alone(side, node, map(column_for, values)) for side in (left, right))
+            return plan.SetOperation(plan.SetOperator.UNION, first, second, node.columns)
         case plan.Filter(input=plan.Project(values=(*_, Constant(None)))):  # It stood above such a left join.
             return push_down_filters(node)
         case plan.SetOperation(operator=plan.SetOperator.UNION) if _is_empty(node.left):
@@ -64,5 +71,8 @@ def _without_empty_input(node: plan.QueryNode) -> plan.QueryNode:
     return node
 
 
-def _null(column: PlanColumn) -> Constant:
-    return Constant(None, column.type)
+def _alone(side: plan.QueryNode, join: plan.Join, columns: Iterable[PlanColumn]) -> plan.Project:
+    """The rows of one side, with NULLs for the other."""
+    own = {column: ColumnValue(column) for column in side.columns}
+    values = tuple(own.get(column) or Constant(None, column.type) for column in join.columns)
+    return plan.Project(side, values, tuple(columns))
