@@ -86,6 +86,7 @@ from mynode.sql.execution.variants import by_answers, by_lengths, by_values, hed
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
+from mynode.sql.optimizer.given_values import with_given_values
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
 from mynode.sql.optimizer.rewriting import Rule
@@ -552,7 +553,7 @@ def _plan(
         if any(routine.language == "sql" for routine, _ in calls):
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
         text = " ".join((parsed.text, *(routine.body for routine in inlined)))  # for a quick look at its words
-        bound = with_computed_paths(bound)
+        bound = with_given_values(with_computed_paths(bound))
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
         knowledge.can_restart = bool(knowledge.statistics) and _can_restart(bound, tables)
         node = _optimized(bound, tables, knowledge, without_rule)

@@ -177,3 +177,43 @@ def test_an_expression_that_fails_leaves_the_columns_their_statistics():
     database.execute("ALTER DOMAIN small ADD CHECK (VALUE < 5) NOT VALID")
     assert "fails with 23514" in str(database.execute("ANALYZE job"))
     assert fetched(database, "SELECT * FROM job WHERE tenant = 0 AND state = 'ready'") == (3, 3)
+
+
+def test_a_join_by_one_of_two_keys_is_estimated_like_two_joins():
+    database = jobs()
+    database.execute("ANALYZE job")
+    query = "EXPLAIN (FORMAT JSON) SELECT * FROM job a JOIN job b ON b.id = a.id OR b.id = a.tenant"
+    ((plan,),) = database.execute(query).rows
+    assert json.loads(plan.text)[0]["Plan"]["Plan Rows"] == 3000
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "job, (SELECT $1::int AS id, $2::text AS state) AS given",
+        "(VALUES ($1::int, $2::text)) AS given (id, state) CROSS JOIN job",
+        "(SELECT id + 0 AS id, state FROM (SELECT $1::int AS id, $2::text AS state) AS first) AS given, job",
+    ],
+)
+def test_optional_conditions_on_a_query_of_parameters_use_the_index_that_fits(source):
+    database = jobs()
+    optional = "(given.id IS NULL OR job.id = given.id) AND job.state = coalesce(given.state, job.state)"
+    query = f"SELECT job.* FROM {source} WHERE {optional}"
+    assert fetched(database, query, 7, None) == (1, 1)
+    assert fetched(database, query, None, "ready") == (3, 3)
+    assert fetched(database, query, None, None) == (1500, None)
+
+
+@pytest.mark.parametrize(
+    ("query", "count"),
+    [
+        ("job LEFT JOIN (SELECT 1 AS n) AS given ON id = 5 WHERE n IS NULL OR id = 0", 1499),
+        ("job FULL JOIN (SELECT 1 AS n) AS given ON id = n WHERE n IS NULL OR id = 0", 1499),
+        ("(SELECT 1 AS n) AS given RIGHT JOIN job ON id = n OR id = n + 1 WHERE coalesce(n, 0) = 1", 2),
+        ("job, (SELECT 1 / $1 AS n WHERE $1 <> 0) AS given WHERE id = n OR id = n + 1", 0),
+        ("job, (SELECT 1 AS n UNION ALL SELECT 3) AS given WHERE id = n OR id = n + 1", 4),
+        ("job, (SELECT n FROM (VALUES (1)) AS v (n) GROUP BY ROLLUP (n)) AS given WHERE n IS NULL OR id = 1", 1501),
+    ],
+)
+def test_the_value_of_such_a_query_is_not_used_where_it_may_be_missing(query, count):
+    assert jobs().execute(f"SELECT count(*) FROM {query}", (0,) if "$1" in query else ()).rows == [(count,)]

@@ -39,6 +39,7 @@ from mynode.sql.plan.expressions import (
     ColumnValue,
     Constant,
     Expression,
+    Or,
     PlanColumn,
     columns_in,
     conjuncts,
@@ -359,11 +360,24 @@ def matching_share(condition: Expression, *nodes: plan.QueryNode) -> float:
     pair = equated(condition)
     if pair is not None:
         return 1 / max(different_values(side, *nodes) for side in pair)
+    if isinstance(condition, Or) and (shares := _shares_of_keys(condition, nodes)):
+        return min(1, sum(shares))
     share = passing_share((condition,), *nodes)
     for node in nodes:
         if (below := implied(condition, frozenset(node.columns))) is not None:
             share /= max(passing_share((below,), node), share, 1e-9)
     return share
+
+
+def _shares_of_keys(either: Or, nodes: Sequence[plan.QueryNode]) -> list[float]:
+    """For `ON u.id = m.sender OR u.id = m.receiver`, the share of each operand. Empty unless each equates columns."""
+    shares = []
+    for operand in either.operands:
+        keys = [each for each in conjuncts(operand) if (pair := equated(each)) and all(map(columns_in, pair))]
+        if not keys:
+            return []
+        shares.append(min(matching_share(each, *nodes) for each in keys))
+    return shares
 
 
 def different_values(expression: Expression, *nodes: plan.QueryNode) -> float:

@@ -85,7 +85,7 @@ RULES: Final[tuple[Rule, ...]] = (
 
 
 ALL_RULES: Final = (*FIRST_RULES, init_plans, *RULES, prune_columns)
-"""`init_plans` and `prune_columns` look at whole plans. Leaving out a rule never changes a result."""
+"""`init_plans` and `prune_columns` look at whole plans. Leaving out a rule changes no result, volatile calls aside."""
 
 
 def with_computed_paths(node: plan.Plan) -> plan.Plan:
