@@ -21,6 +21,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from itertools import takewhile
 from typing import Final
 
 from mynode.sql import plan
@@ -82,7 +83,8 @@ def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
             return replace(node, input=_for_windows(node, rows))
         case plan.Sort(input=plan.Windowed() as windowed, first=None):
             is_in_order = node.keys == _order_of(windowed)[: len(node.keys)]
-            return replace(node, input=_with_limits(windowed, rows)) if is_in_order else node
+            first = _with_limits(windowed, rows) if is_in_order else _first_partitions(windowed, node, rows)
+            return replace(node, input=first)
         case plan.Join() | plan.LookupJoin() if is_plain_left_join(node):
             return replace(node, left=_limited(node.left, rows))
         case plan.Join(kind=plan.JoinKind.INNER, condition=None):
@@ -106,6 +108,14 @@ def _order_of(node: plan.QueryNode) -> tuple[plan.SortKey, ...]:
     while isinstance(node, plan.Windowed | plan.Barrier):
         node = node.input
     return node.keys if isinstance(node, plan.Sort) else ()
+
+
+def _first_partitions(node: plan.Windowed, sort: plan.Sort, rows: Expression) -> plan.Windowed:
+    """The node for only those partitions that have the first rows of the sort, if that begins with their keys."""
+    alike = takewhile(lambda pair: pair[0] == pair[1], zip(sort.keys, _order_of(node), strict=False))
+    keys = tuple(takewhile(node.calls[0].window.partition.__contains__, (key.value for key, _ in alike)))
+    is_limited = keys and _has_more(node.input, rows)
+    return replace(node, input=plan.TiedLimit(node.input, rows, None, keys)) if is_limited else node
 
 
 def _for_windows(node: plan.Windowed, rows: Expression) -> plan.QueryNode:
