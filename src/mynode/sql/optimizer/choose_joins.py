@@ -26,11 +26,12 @@ from typing import Final, TypeGuard
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.optimizer import narrowing
-from mynode.sql.optimizer.comparisons import comparisons
+from mynode.sql.optimizer.comparisons import comparisons, equated_sides
 from mynode.sql.optimizer.costs import RUN, cost_of, cost_of_lookup, routine_calls, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.implied_conditions import compared
 from mynode.sql.optimizer.join_arrays import join_arrays
+from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
@@ -124,7 +125,7 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
         conditions, right = _cheap_first(right.condition, condition, left_columns), right.input
     if isinstance(right, plan.CatalogRows):
         return _catalog_lookup(node, right, conditions)
-    outer = [as_outer(part, left_columns) for part in conditions]
+    outer = [with_in_lists(as_outer(part, left_columns)) for part in conditions]
     read = partial(_table_lookup, left=left_columns, has_keys=bool(hashed_join(node, condition).keys))
     found = None
     if isinstance(right, plan.Scan):
@@ -234,21 +235,3 @@ def hashed_join(node: plan.Join, condition: Expression) -> plan.Join:
         else:
             keys.append(pair)
     return replace(node, keys=tuple(keys), condition=conjunction(tuple(rest)), whole_condition=condition)
-
-
-def equated_sides(
-    condition: Expression, left: Set[PlanColumn], right: Set[PlanColumn]
-) -> tuple[Expression, Expression] | None:
-    """The operands of an equality between the two inputs of a join, with the left input's operand first.
-
-    None if the condition is something else, or if an operand does not use the columns of exactly one input.
-    """
-    match condition:
-        case Call(function, (first, second)) if (
-            function.is_operator and function.name == "=" and not is_volatile(condition)
-        ):
-            for of_left, of_right in ((first, second), (second, first)):
-                left_used, right_used = columns_in(of_left), columns_in(of_right)
-                if left_used and right_used and left_used <= left and right_used <= right:
-                    return of_left, of_right
-    return None

@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Set
 from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
-from mynode.sql.plan.expressions import Call, Constant, Expression, InList, IsNull, is_fixed
+from mynode.sql.plan.expressions import (
+    Call,
+    Constant,
+    Expression,
+    InList,
+    IsNull,
+    PlanColumn,
+    columns_in,
+    is_fixed,
+    is_volatile,
+)
 
 _MIRRORED: Final = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 """Operators that mean the same with swapped operands: `5 < a` is `a > 5`."""
@@ -57,4 +67,22 @@ def equated(condition: Expression) -> tuple[Expression, Expression] | None:
     match condition:
         case Call(function, (left, right)) if function.is_operator and function.name == "=":
             return left, right
+    return None
+
+
+def equated_sides(
+    condition: Expression, left: Set[PlanColumn], right: Set[PlanColumn]
+) -> tuple[Expression, Expression] | None:
+    """The operands of an equality between the two inputs of a join, with the left input's operand first.
+
+    None if the condition is something else, or if an operand does not use the columns of exactly one input.
+    """
+    match condition:
+        case Call(function, (first, second)) if (
+            function.is_operator and function.name == "=" and not is_volatile(condition)
+        ):
+            for of_left, of_right in ((first, second), (second, first)):
+                left_used, right_used = columns_in(of_left), columns_in(of_right)
+                if left_used and right_used and left_used <= left and right_used <= right:
+                    return of_left, of_right
     return None

@@ -14,7 +14,7 @@ For example, with 10,000 customers in 40 cities, and 50,000 orders:
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from math import prod
 from typing import Final, assert_never
@@ -39,6 +39,7 @@ from mynode.sql.plan.expressions import (
     ColumnValue,
     Constant,
     Expression,
+    InList,
     Or,
     PlanColumn,
     columns_in,
@@ -360,7 +361,7 @@ def matching_share(condition: Expression, *nodes: plan.QueryNode) -> float:
     pair = equated(condition)
     if pair is not None:
         return 1 / max(different_values(side, *nodes) for side in pair)
-    if isinstance(condition, Or) and (shares := _shares_of_keys(condition, nodes)):
+    if shares := _shares_of_keys(condition, nodes):
         return min(1, sum(shares))
     share = passing_share((condition,), *nodes)
     for node in nodes:
@@ -369,15 +370,15 @@ def matching_share(condition: Expression, *nodes: plan.QueryNode) -> float:
     return share
 
 
-def _shares_of_keys(either: Or, nodes: Sequence[plan.QueryNode]) -> list[float]:
-    """For `ON u.id = m.sender OR u.id = m.receiver`, the share of each operand. Empty unless each equates columns."""
-    shares = []
-    for operand in either.operands:
-        keys = [each for each in conjuncts(operand) if (pair := equated(each)) and all(map(columns_in, pair))]
-        if not keys:
-            return []
-        shares.append(min(matching_share(each, *nodes) for each in keys))
-    return shares
+def _shares_of_keys(condition: Expression, nodes: Sequence[plan.QueryNode]) -> list[float]:
+    """The share of each alternative in `u.id = sender OR u.id = receiver`, or in such an IN. Otherwise it is empty."""
+    alternatives: list[Iterable[tuple[Expression, Expression]]] = []
+    if isinstance(condition, InList):
+        alternatives = [[(condition.operand, item)] for item in condition.items]
+    elif isinstance(condition, Or):
+        alternatives = [filter(None, map(equated, conjuncts(each))) for each in condition.operands]
+    keys = [[side for pair in pairs if all(map(columns_in, pair)) for side in pair] for pairs in alternatives]
+    return [1 / max(different_values(side, *nodes) for side in sides) for sides in keys] if all(keys) else []
 
 
 def different_values(expression: Expression, *nodes: plan.QueryNode) -> float:

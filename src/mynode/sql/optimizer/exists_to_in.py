@@ -18,7 +18,7 @@ from math import inf
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.choose_joins import equated_sides
+from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_aggregates import fails_for_no_row
 from mynode.sql.optimizer.join_subqueries import only_existence

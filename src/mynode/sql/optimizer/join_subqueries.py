@@ -30,7 +30,7 @@ from itertools import takewhile
 from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCK_ROW
-from mynode.sql.optimizer.choose_joins import equated_sides
+from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.rewriting import merged_projections
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated
 from mynode.sql.plan.expressions import (

@@ -3,14 +3,18 @@
     WHERE a = 1 OR a = 2 OR b = 3  becomes  WHERE a IN (1, 2) OR b = 3
 
 An index can look up each value of an IN. Without an index, each row is looked up in a set, instead of compared with
-each value.
+each value. For the same reason, `$1 IN (sender, receiver)` becomes `sender IN ($1) OR receiver IN ($1)`.
 """
 
 from __future__ import annotations
 
+from typing import Final
+
 from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import change_expressions
 from mynode.sql.plan.expressions import Call, Expression, InList, Or, is_fixed, is_volatile, rewrite
+
+_MOST_COLUMNS: Final = 16
 
 
 def or_to_in(node: plan.QueryNode) -> plan.QueryNode:
@@ -23,6 +27,8 @@ def with_in_lists(expression: Expression) -> Expression:
 
 
 def _merged(expression: Expression) -> Expression | None:
+    if isinstance(expression, InList):
+        return _turned_around(expression)
     if not isinstance(expression, Or):
         return None
     # The flag tells `b` from `b = false`: the boolean `b` is the whole test in the first, and an operand in the second.
@@ -36,6 +42,13 @@ def _merged(expression: Expression) -> Expression | None:
         InList(operand, tuple(values)) if len(values) > 1 else test for (operand, _), (test, values) in tests.items()
     )
     return merged[0] if len(merged) == 1 else Or(merged)
+
+
+def _turned_around(test: InList) -> Expression | None:
+    if len(test.items) > _MOST_COLUMNS or not is_fixed(test.operand) or any(map(is_fixed, test.items)):
+        return None
+    tests = tuple(InList(item, (test.operand,)) for item in test.items)
+    return tests[0] if len(tests) == 1 else Or(tests)
 
 
 def _compared(test: Expression) -> tuple[Expression, tuple[Expression, ...]]:

@@ -16,6 +16,7 @@ An outer join limits which conditions may move. For `t LEFT JOIN u`:
     in the WHERE     moves down to `t`              stays: it must see the NULLs of rows without a partner
 
 An OR over both sides stays, but what follows from it for one side moves down (see `implied_conditions`).
+After `FULL JOIN … USING (id)`, a comparison of `id` is copied to both sides.
 
 Two more limits:
 
@@ -30,8 +31,10 @@ from dataclasses import replace
 
 from mynode.sql import plan
 from mynode.sql.optimizer.barriers import admitted, guards_among
+from mynode.sql.optimizer.comparisons import comparison, equated_sides
 from mynode.sql.optimizer.implied_conditions import compared, factored, implied
 from mynode.sql.plan.expressions import (
+    Coalesce,
     ColumnValue,
     Constant,
     Expression,
@@ -165,10 +168,25 @@ def _filtered_join(node: plan.Join, on: Sequence[Expression], where: Sequence[Ex
     for part in where:
         is_left = node.kind in (plan.JoinKind.LEFT, *plan.ONE_SIDED) and columns_in(part) <= left_columns
         (to_left if is_left else above).append(part)
+        if node.kind is plan.JoinKind.FULL and (of_sides := _on_each_side(part, node)):
+            to_left.append(of_sides[0])
+            to_right.append(of_sides[1])
     left = _filtered(node.left, to_left) if to_left else node.left
     right = _filtered(node.right, to_right) if to_right else node.right
     condition = conjunction((*(conjuncts(node.condition) if node.condition is not None else ()), *staying))
     return _filter_above(replace(node, left=left, right=right, condition=condition), above)
+
+
+def _on_each_side(condition: Expression, join: plan.Join) -> list[Expression]:
+    """For a comparison of a USING column of a full join, the same for the key of the left side and of the right."""
+    test = comparison(condition)
+    if test is None or not isinstance(merged := test.operand, Coalesce) or join.condition is None:
+        return []
+    sides = frozenset(join.left.columns), frozenset(join.right.columns)
+    for part in conjuncts(join.condition):
+        if (keys := equated_sides(part, *sides)) and set(keys) == set(merged.operands):
+            return [substitute(condition, dict[Expression, Expression]({merged: key}).get) for key in keys]
+    return []
 
 
 def _filter_above(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:

@@ -21,7 +21,7 @@ from typing import Final, TypeAlias
 
 from mynode.sql import plan
 from mynode.sql.optimizer import copies
-from mynode.sql.optimizer.choose_joins import equated_sides
+from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.estimate import different_values, estimated_rows
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.trial import final_cost

@@ -10,7 +10,8 @@
                                                                            Index Cond: (id = u.t_id)
 
 The semi join must read all of `t`. The inner join may start with the distinct values of `u.t_id`, and then reads only
-the rows of `t` that it returns, so it conflicts with fewer transactions.
+the rows of `t` that it returns, so it conflicts with fewer transactions. If the condition is more than equalities, as
+with an OR, distinct values can find the same row. Then the duplicates are removed after the look-ups.
 
 The rule also applies inside a sub-query that runs for each outer row, if only the right side depends on that row: an
 inner join can swap its sides and build the hash table of the left side once (see `choose_joins`).
@@ -18,17 +19,21 @@ inner join can swap its sides and build the hash table of the left side once (se
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.choose_joins import equated_sides
+from mynode.sql.optimizer.choose_joins import lookup_join
+from mynode.sql.optimizer.comparisons import equated_sides
+from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, table_rows
-from mynode.sql.optimizer.rewriting import column_for
+from mynode.sql.optimizer.rewriting import column_for, new_column
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.optimizer.use_index import first_columns
 from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, substitute
-from mynode.sql.plan.parts import below_filter, computed_keys, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, computed_keys, is_volatile_plan, nodes, outer_columns
+from mynode.values.types import TEXT
 
 _FEW: Final = 0.1
 """The right side counts as small if it has at most this share of the left side's rows."""
@@ -40,13 +45,31 @@ def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:
     sides = frozenset(node.left.columns), frozenset(node.right.columns)
     conditions = conjuncts(node.condition)
     pairs = [pair for part in conditions if (pair := equated_sides(part, *sides)) is not None]
-    if len(pairs) < len(conditions) or not (_is_by_key(node, {left for left, _ in pairs}) or _is_run_again(node)):
+    if len(pairs) < len(conditions):
+        return _each_once(node, node.condition) or node
+    if not (_is_by_key(node, {left for left, _ in pairs}) or _is_run_again(node)):
         return node
     values = {right: column_for(right) for _, right in pairs}
     different = plan.Distinct(plan.Project(node.right, tuple(values), tuple(values.values())))
     condition = substitute(node.condition, lambda part: ColumnValue(values[part]) if part in values else None)
     joined = plan.Join(plan.JoinKind.INNER, node.left, different, condition)
     return plan.Project(joined, tuple(map(ColumnValue, node.left.columns)), node.left.columns)
+
+
+def _each_once(node: plan.Join, condition: Expression) -> plan.QueryNode | None:
+    """Look-ups in the table on the left side, of whose rows each stays once; None if they would not be faster."""
+    left, scan = node.left, below_filter(node.left)
+    if not isinstance(scan, plan.Scan) or is_volatile_plan(left):
+        return None
+    key = scan.key or new_column("(key)", TEXT, nullable=False)
+    keyed = replace(scan, key=key)
+    table = replace(left, input=keyed) if isinstance(left, plan.Filter) else keyed
+    inner = plan.Join(plan.JoinKind.INNER, node.right, table, condition)
+    lookups = lookup_join(replace(inner, rows=estimated_rows(inner)), condition)
+    if lookups is None or cost_of(lookups) - cost_of(node.right) > _FEW * cost_of(left):
+        return None
+    once = plan.FirstOfEach(lookups, (ColumnValue(key),))
+    return plan.Project(once, tuple(map(ColumnValue, left.columns)), left.columns)
 
 
 def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
