@@ -154,6 +154,15 @@ def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
             assert not disk.open_files
 
 
+def test_all_pairs_of_shared_results_are_tested_on_vectors(loaded, monkeypatch):
+    groups = "WITH d AS MATERIALIZED (SELECT k, count(*) AS n FROM t GROUP BY k)"
+    sql = f"{groups} SELECT a.k, sum(b.n) FROM d a JOIN d b ON b.k < a.k GROUP BY 1 ORDER BY 1"
+    expected = answer(twin(loaded), sql)
+    monkeypatch.setattr("mynode.sql.execution.joins._many", None)
+    with vectors_everywhere():
+        assert answer(twin(loaded), sql) == expected
+
+
 def test_nans_inside_arrays_are_equal(decodings):
     database = SqlDatabase()
     database.execute("CREATE TABLE t (id INT PRIMARY KEY, f FLOAT[])")

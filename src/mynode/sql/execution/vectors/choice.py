@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
 from itertools import accumulate, chain, product, starmap
-from math import inf
+from math import inf, prod
 from typing import Final, TypeAlias, TypeGuard
 
 from mynode.base.frozen import Frozen
@@ -73,7 +73,7 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[pla
         node, is_read_whole = waiting.pop()
         if is_read_whole or isinstance(node, plan.Aggregation | plan.Sort):
             part = [node, *_part(node.input)] if _sorts_vectors(node) else list(_part(node))
-            scans = [scan for each in part if (scan := _large_scan(each)) is not None] or _fetching(node)
+            scans = _large_scans(part) or _fetching(node) or _large_scans(_paired(part))
             has_work = not all(isinstance(each, _WITHOUT_WORK) for each in part) or all(map(_uses_few_columns, scans))
             if scans and has_work and not outer_columns(node) and not is_volatile_plan(node):
                 yield node, scans
@@ -171,7 +171,7 @@ def recorder(scan: plan.Scan) -> Callable[[Transaction, Iterable[KeyLimits]], No
 
 def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[plan.Scan]] | None:
     """An aggregation without a vector form, such as `array_agg`, over a part that computes its keys and numbers."""
-    scans = [] if has_vector_form(node) else list(filter(None, map(_large_scan, _part(node.input))))
+    scans = [] if has_vector_form(node) else _large_scans(_part(node.input))
     if not scans or node.more_keys or outer_columns(node) or is_volatile_plan(node) or _is_too_deep(node):
         return None
     unfiltered = (call.argument for call in node.aggregates if call.filter is None)
@@ -200,6 +200,18 @@ def _is_too_deep(top: plan.QueryNode) -> bool:
     for _ in range(_DEEPEST):
         level = [below for each in level for below in inputs(each)]
     return bool(level)
+
+
+def _paired(part: Sequence[plan.QueryNode]) -> Iterator[plan.Scan]:
+    """The whole tables anywhere below a join that tests many pairs. It pays to turn its inputs into vectors again."""
+    for join in part:
+        is_tested = isinstance(join, plan.Join) and not join.keys and join.condition is not None
+        if is_tested and prod(map(estimated_rows, inputs(join))) > _ESTIMATE_ERROR * LARGE_ROWS:
+            yield from (each for each in nodes(join) if isinstance(each, plan.Scan) and each.path is None)
+
+
+def _large_scans(part: Iterable[plan.QueryNode]) -> list[plan.Scan]:
+    return list(filter(None, map(_large_scan, part)))
 
 
 def _large_scan(node: plan.QueryNode) -> plan.Scan | None:
