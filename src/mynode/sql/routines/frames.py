@@ -80,6 +80,7 @@ class Sql:
 
     Attributes:
         wants_keys: it is the query of a cursor that WHERE CURRENT OF may use. Set it before `parsed` is read.
+        most_rows: if it is a query, only so many rows are used. Likewise.
     """
 
     def __init__(
@@ -90,6 +91,7 @@ class Sql:
         self.is_expression = is_expression
         self.on_conflict = on_conflict
         self.wants_keys = False
+        self.most_rows: int | None = None
         self._parameters = parameters
 
     @cached_property
@@ -101,6 +103,8 @@ class Sql:
         tree = parse(text)
         if self.wants_keys and isinstance(tree, ast.Query) and isinstance(tree.body, ast.Select):
             tree = replace(tree, with_keys=True)
+        if self.most_rows and isinstance(tree, ast.Query) and tree.limit is None and not _only_expression(tree):
+            tree = replace(tree, limit=ast.IntegerLiteral(self.most_rows, 0))
         return parsed_from(text, tree)
 
     @cached_property
