@@ -13,7 +13,7 @@ from operator import add, eq, ge, gt, le, lt, ne
 from typing import Any, Final
 
 from mynode.base.interned import interned
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
     FeatureNotSupportedError,
@@ -21,6 +21,7 @@ from mynode.base.sql_errors import (
     NullValueNotAllowedError,
     ProgramLimitExceededError,
 )
+from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.functions.function import Aggregate, Function, Implementation
 from mynode.sql.functions.series import returning
 from mynode.values.arrays import (
@@ -45,6 +46,7 @@ from mynode.values.types import (
     RECORD,
     REGISTERED,
     SAME_AS_TEXT,
+    SHORT_TYPES,
     TEXT,
     TEXT_ARRAY,
     SqlType,
@@ -440,6 +442,9 @@ def slicing(array: SqlType, count: int) -> Function:
     return Function("slice", (array, *(INTEGER,) * count), array, slice_of)
 
 
+_SEARCHED_AT_ONCE: Final = 10_000
+
+
 @interned
 def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool) -> Function:
     """The function for `value operator ANY (array)`, or ALL.
@@ -447,10 +452,14 @@ def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool)
     It returns NULL if a NULL element could change the result.
     """
     test, decisive = compare.implementation, not with_all
+    is_search = decisive and compare.inline == EQUALITY and compare.parameters[0] in SHORT_TYPES
 
     def run(left: Value, right: Array | None) -> bool | None:
         if right is None or (left is None and right):
             return None
+        if is_search and 0 < len(right) <= _SEARCHED_AT_ONCE and not isinstance(right[0], tuple):
+            pause_if_due()
+            return left in right or (None if None in right else False)
         has_null = False
         for element in elements(right):
             if element is None:
