@@ -31,6 +31,13 @@ def filled(index):
         ("(id) WHERE NOT done", "done = $1", (False,), (True,)),
         ("((data -> 'a' ->> 'b'))", "data -> $1 ->> $2 = $3", ("a", "b", "7"), ("c", "b", "7")),
         ("(((data ->> 'c')::VARCHAR))", "(data ->> $1)::VARCHAR = $2", ("c", "7"), ("a", '{"b": 7}')),
+        ("((data ->> 'c'))", "(data ->> $1)::VARCHAR = $2", ("c", "7"), ("a", '{"b": 7}')),
+        (
+            "USING gin (to_tsvector('english', state))",
+            "to_tsvector($1::TEXT::REGCONFIG, state) @@ 'new'",
+            ("english",),
+            ("simple",),
+        ),
     ],
 )
 def test_only_a_fitting_value_uses_the_index(index, condition, fitting, other):
@@ -40,6 +47,11 @@ def test_only_a_fitting_value_uses_the_index(index, condition, fitting, other):
         assert sorted(database.rows(query, values)) == expected, values
         if None not in values:
             assert ("wanted" in str(database.rows(f"EXPLAIN {query}", values))) == (values is fitting), values
+
+
+def test_a_fitting_value_lets_the_index_give_the_order():
+    plan = filled("((data ->> 'c'))").rows("EXPLAIN SELECT id FROM job ORDER BY data ->> $1 LIMIT 2", ("c",))
+    assert "wanted" in str(plan)
 
 
 def test_a_value_that_only_equals_the_constant_keeps_its_form():

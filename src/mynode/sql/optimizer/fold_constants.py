@@ -73,6 +73,8 @@ def _fold(expression: Expression) -> Expression | None:
     match expression:
         case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and is_cast_to_text(function):
             return ColumnValue(replace(column, type=TEXT))
+        case Call(function, (operand,)) if is_cast_to_text(function) and (text := text_in(operand)):
+            return text
         case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if is_truth_test(function):
             return test
         case Coalesce((Constant(value) as first, second), type_) if first.type is second.type is type_:
@@ -95,6 +97,14 @@ def _fold(expression: Expression) -> Expression | None:
 def is_cast_to_text(function: Function) -> bool:
     """Whether it is the built-in cast to a plain TEXT. COLLATE has the same name."""
     return function.name == _TO_TEXT and function.routine is None and function.result is TEXT
+
+
+def text_in(value: Expression) -> Expression | None:
+    """The TEXT that the value is, if it is only cast to a VARCHAR without a length."""
+    match value:
+        case Call(function, (text,)) if function.name == f"{CAST_SYMBOL}{VARCHAR}" and function.routine is None:
+            return text if text.type is TEXT and value.type is VARCHAR else None
+    return None
 
 
 def is_truth_test(function: Function) -> bool:

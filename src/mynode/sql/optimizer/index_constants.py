@@ -30,7 +30,7 @@ def tests_for_indexes(node: plan.Plan) -> tuple[Expression, ...]:
     conditions: list[Expression] = []
 
     def note(query: plan.QueryNode) -> plan.QueryNode:
-        if isinstance(query, plan.Filter | plan.Join):
+        if isinstance(query, plan.Filter | plan.Join | plan.Sort):
             conditions.extend(expressions(query))
         for path in query.computed if isinstance(query, plan.Scan) else ():
             for place, constant in _constants(path):

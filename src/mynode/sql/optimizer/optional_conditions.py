@@ -45,7 +45,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import expressions
 from mynode.values.compare import has_equal_forms
-from mynode.values.types import BOOLEAN
+from mynode.values.types import BOOLEAN, REGCONFIG
 
 Answers: TypeAlias = Mapping[Expression, bool | None]
 
@@ -99,7 +99,9 @@ def tests_rows(value: Expression, array: Expression) -> bool:
 
 def _is_known_at_start(function: Function) -> bool:
     """A cast may depend on the session's time zone, as from DATE to TIMESTAMPTZ."""
-    is_plain_cast = function.name.startswith(CAST_SYMBOL) and not function.takes_context
+    is_plain_cast = function.name.startswith(CAST_SYMBOL) and (
+        not function.takes_context or function.result is REGCONFIG
+    )
     return function.routine is None and (is_plain_cast or is_immutable(function))
 
 

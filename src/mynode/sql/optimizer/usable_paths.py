@@ -17,7 +17,7 @@ from mynode.base.frozen import Frozen
 from mynode.relation.paths import ADDRESS, AccessPath, access_paths, path_of, primary_path
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index
-from mynode.sql.optimizer.fold_constants import folded, is_cast_to_text
+from mynode.sql.optimizer.fold_constants import folded, is_cast_to_text, text_in
 from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.optimizer.prefix_ranges import as_like
 from mynode.sql.optimizer.rewriting import rewrite_plan
@@ -67,7 +67,8 @@ def _as_compared(key: Expression, conditions: Sequence[Expression]) -> Expressio
     for part in chain.from_iterable(map(walk, conditions if key.type is VARCHAR else ())):
         if isinstance(part, Call) and is_cast_to_text(part.function) and part.arguments == (key,):
             return part
-    return key
+    text = text_in(key)
+    return text if text and any(text in walk(condition) for condition in conditions) else key
 
 
 def with_primary_key(scan: plan.Scan, usable: UsablePath) -> UsablePath | None:
