@@ -86,14 +86,13 @@ from mynode.sql.execution.variants import by_answers, by_lengths, by_values, hed
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
-from mynode.sql.optimizer.given_values import with_given_values
-from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
+from mynode.sql.optimizer.optimizer import optimize, with_computed_paths, with_given_values
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
 from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import calls_volatile, nodes
+from mynode.sql.plan.parts import is_volatile_plan, nodes
 from mynode.sql.plan.result import ColumnInfo, Notice
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
@@ -690,7 +689,7 @@ def _variant(
 
 def _can_restart(bound: plan.Plan, tables: TableNames) -> bool:
     query = bound.plan if isinstance(bound, plan.Explain) else bound
-    return isinstance(query, plan.Select) and not tables.locked and not calls_volatile(query.input)
+    return isinstance(query, plan.Select) and not tables.locked and not is_volatile_plan(query.input)
 
 
 def _with_fallback(

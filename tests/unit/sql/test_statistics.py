@@ -12,6 +12,7 @@ from mynode.relation.statistics import sampling
 from mynode.sql.execution import variants
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
+from tests.support.vectors import vectors_everywhere
 
 JOBS = "SELECT g, g % 2, CASE WHEN g % 500 = 0 THEN 'ready' ELSE 'done' END FROM generate_series(1, 1500) g"
 
@@ -217,3 +218,30 @@ def test_optional_conditions_on_a_query_of_parameters_use_the_index_that_fits(so
 )
 def test_the_value_of_such_a_query_is_not_used_where_it_may_be_missing(query, count):
     assert jobs().execute(f"SELECT count(*) FROM {query}", (0,) if "$1" in query else ()).rows == [(count,)]
+
+
+def test_arrays_in_an_or_are_looked_up_unless_they_are_long():
+    database = jobs()
+    database.execute("INSERT INTO job SELECT g, g, 'done' FROM generate_series(1501, 30000) g")
+    database.execute("ANALYZE job")
+    query = "SELECT * FROM job WHERE id = ANY ($1::int[]) OR tenant = ANY ($1::int[])"
+    assert fetched(database, query, (*range(2000, 2033), 2000, None)) == (33, 33)
+    assert fetched(database, query, tuple(range(2000, 9000))) == (7000, None)
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT * FROM job a LEFT JOIN job b ON b.id + 0 = a.tenant WHERE a.id = 0",
+        "SELECT * FROM job a WHERE id = 0 AND NOT EXISTS (SELECT FROM job b WHERE b.id + 0 = a.tenant)",
+    ],
+)
+def test_a_join_without_left_rows_does_not_read_its_right_side(query):
+    assert fetched(jobs(), query) == (0, 1)
+    with vectors_everywhere():
+        assert fetched(jobs(), query) == (0, 1)
+
+
+def test_a_few_runs_of_a_sub_query_that_stops_early_keep_no_rows():
+    query = "SELECT EXISTS (SELECT FROM job WHERE id % 3 = g) FROM generate_series(0, 2) g"
+    assert "rows=16 loops=3" in str(jobs().rows(f"EXPLAIN ANALYZE {query}"))

@@ -98,6 +98,7 @@ from mynode.sql.execution.with_queries import shared
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import RANGE_OFFSETS
 from mynode.sql.optimizer.costs import estimates_of
+from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import (
     AggregateCall,
@@ -113,7 +114,15 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     walk,
 )
-from mynode.sql.plan.parts import expressions, inputs, is_volatile_plan, looked_up, nodes_read_whole, outer_columns
+from mynode.sql.plan.parts import (
+    expressions,
+    inputs,
+    is_volatile_plan,
+    looked_up,
+    nodes_read_whole,
+    outer_columns,
+    volatile_sources,
+)
 from mynode.sql.syntax.ast.windows import FrameMode
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
@@ -647,7 +656,7 @@ class Builder:
             Compiler().join_keys([outer for _, outer in pairs]) if pairs else None,
             None if rest is None else Compiler(columns).rows(rest, None),
         )
-        return kept_filter.kept_filter(self.query(node.input), _computed(node), lookup)
+        return kept_filter.kept_filter(self.query(node.input), _computed(node), lookup, estimated_rows(node.input))
 
     def _project(self, node: plan.Project) -> Batches:
         """A projection, and the filter directly below it, as one operator."""
@@ -699,7 +708,7 @@ class Builder:
         )
         is_same = _stays_the_same(node)
         self._keeps_rows |= is_same
-        return left, replace(right, same=is_same)
+        return replace(left, goes_first=left_goes_first(node)), replace(right, same=is_same)
 
     def _apply(self, node: plan.Apply) -> Batches:
         match node.question:
@@ -729,7 +738,7 @@ class Builder:
         bindings = subqueries.Bindings(
             tuple((column.id, ordinals[column]) for column in sorted(used & ordinals.keys(), key=_id)),
             tuple(column.id for column in sorted(used - ordinals.keys(), key=_id)),
-            repeatable=_is_repeatable(node.subquery, used),
+            repeatable=_is_repeatable(node, used),
             has_equal_forms=any(has_equal_forms(column.type) for column in used),
         )
         source, subquery = self.query(node.input), self.query(node.subquery)
@@ -935,11 +944,17 @@ def _id(column: PlanColumn) -> int:
     return column.id
 
 
-def _is_repeatable(subquery: plan.QueryNode, used: Set[PlanColumn]) -> bool:
+def _is_repeatable(node: plan.Apply, used: Set[PlanColumn]) -> bool:
     """Whether the result of the sub-query can be reused for outer rows with equal values."""
     if not used:
         return True
-    return not any(column.type in _INEXACT for column in used) and not is_volatile_plan(subquery)
+    source = node.input
+    while isinstance(source, plan.Apply):
+        source = source.input
+    has_new_row = not source.columns or not used.isdisjoint(node.input.columns)  # RETURNING has only outer columns.
+    if has_new_row and not all(each.runs_once for each in volatile_sources(node.subquery)):
+        return False
+    return not any(column.type in _INEXACT for column in used) and not is_volatile_plan(node.subquery)
 
 
 def _shown_tables(context: ExecutionContext) -> list[Row]:

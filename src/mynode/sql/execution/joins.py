@@ -14,7 +14,7 @@ If the right side outgrows `work_mem`, the partners are looked up in the tempora
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import islice
+from itertools import chain, islice
 from sys import maxsize
 from typing import Any, Final, TypeAlias
 
@@ -47,6 +47,7 @@ class JoinSide(Frozen):
         key_of: computes the keys of rows; None if all rows have the same key. A row with the key None has no partner.
         same: whether it returns the same rows in each run of an execution. Then the hash table is built only once.
         short_keys: whether a batch of keys can be hashed without a pause.
+        goes_first: for the left side: if it has no rows, the right side is not read.
     """
 
     rows: Batches
@@ -54,6 +55,7 @@ class JoinSide(Frozen):
     key_of: KeysFunction | None
     same: bool = False
     short_keys: bool = False
+    goes_first: bool = False
 
     def keys(self, batch: list[Row], context: ExecutionContext) -> list[Any]:
         """The key of each row."""
@@ -163,7 +165,7 @@ class _ManyPartners(Frozen):
 
 
 def _spilled_partners(
-    table: SpilledTable, left: JoinSide, context: ExecutionContext
+    table: SpilledTable, left: JoinSide, batches: Iterable[list[Row]], context: ExecutionContext
 ) -> Iterator[tuple[list[Row], list[Partners]]]:
     """Each batch of the left side, with the partners of its rows."""
     memory = context.memory
@@ -188,7 +190,7 @@ def _spilled_partners(
         empty(by_key)
 
     with many:
-        questions = ((batch, left.keys(batch, context)) for batch in left.rows(context))
+        questions = ((batch, left.keys(batch, context)) for batch in batches)
         for batch, found in table.answered(questions, Answering(answers, _partners_bytes)):
             yield batch, [_ManyPartners(many, each) if type(each) is tuple else each for each in found]
 
@@ -214,6 +216,11 @@ def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, on
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         kept: _Table | None = context.kept.get(token)
+        batches = left.rows(context) if left.goes_first else None
+        if batches is not None:
+            if (first := next(filter(None, batches), None)) is None:
+                return
+            batches = chain([first], batches)
         table = kept or _Table(context.memory)
         try:
             if kept is None:
@@ -222,10 +229,10 @@ def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, on
                     kept = context.kept[token] = table
                     context.held.append(table)
             if table.spilled is not None:
-                for batch, partners in _spilled_partners(table.spilled, left, context):
+                for batch, partners in _spilled_partners(table.spilled, left, batches or left.rows(context), context):
                     yield from match(zip(batch, partners, strict=True), table, context)
             elif table.by_key or kind not in (JoinKind.INNER, JoinKind.SEMI):
-                for batch in left.rows(context):
+                for batch in batches or left.rows(context):
                     pause_if_due()
                     found = map(table.by_key.get, left.hashed(batch, context))
                     yield from match(zip(batch, found, strict=True), table, context)

@@ -6,7 +6,7 @@ See `optimizer.keep_filtered` for an example.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from enum import Enum
+from math import inf
 from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import QueryMemoryError
@@ -19,6 +19,8 @@ from mynode.values.types import Row
 
 _ONLY_KEY: Final = ()
 """The key that all rows share if the condition has no equality."""
+_ROWS_PER_STEP: Final = 50
+"""Starting a run, or fetching a batch, costs as much as testing so many rows."""
 
 _Table: TypeAlias = dict[Any, list[Row]]
 
@@ -37,40 +39,39 @@ class Lookup(Frozen):
     rest: RowsFunction | None
 
 
-class _NotKept(Enum):
-    RUN_ONCE = "it ran only once so far"
-    TOO_LARGE = "the rows need more memory than the statement has"
-
-
-def kept_filter(source: Batches, test: RowsFunction, lookup: Lookup) -> Batches:
+def kept_filter(source: Batches, test: RowsFunction, lookup: Lookup, source_rows: float) -> Batches:
     """The rows of the source that pass the test. The source must return the same rows in each run of an execution.
 
-    The first run tests every row, because it may be the only one. The second run puts all rows into a hash table, in
-    which this and all later runs look up their rows. If the rows do not fit into the statement's memory, every run
-    tests them.
+    The first runs test the rows one by one, because there may be few runs, and each may stop early. Once they have read
+    the whole source, or as many rows, the next run puts all rows into a hash table, in which this and all later runs
+    look up their rows. If the rows do not fit into the statement's memory, every run tests them.
 
     Args:
         test: the whole condition, as a filter.
+        source_rows: an estimate.
     """
     token = object()
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         wanted = _ONLY_KEY if lookup.wanted is None else lookup.wanted([()], context)[0]
-        kept: _Table | _NotKept | None = context.kept.setdefault(token, None)
-        if kept is None:
-            context.kept[token] = _NotKept.RUN_ONCE
-        elif kept is _NotKept.RUN_ONCE:
-            kept = context.kept[token] = _table(source, lookup, context)
+        kept: _Table | float = context.kept.get(token, max(1, source_rows))
+        if not isinstance(kept, dict) and kept <= 0:
+            table = _table(source, lookup, context)
+            kept = context.kept[token] = inf if table is None else table
         if isinstance(kept, dict):
             found = in_batches(kept.get(wanted, []))
             yield from found if lookup.rest is None else (lookup.rest(batch, context) for batch in found)
-        else:
-            yield from (test(batch, context) for batch in source(context))
+            return
+        for batch in source(context):  # Until the table is built, the number says how many more rows may be read.
+            kept = context.kept[token] = kept - len(batch) - _ROWS_PER_STEP
+            yield test(batch, context)
+        if kept < inf:
+            context.kept[token] = 0
 
     return run
 
 
-def _table(source: Batches, lookup: Lookup, context: ExecutionContext) -> _Table | _NotKept:
+def _table(source: Batches, lookup: Lookup, context: ExecutionContext) -> _Table | None:
     """All rows by key, if they fit into memory. The memory limit is lower if the rows all share one key."""
     table: _Table = {}
     rows: list[Row] = []
@@ -83,7 +84,7 @@ def _table(source: Batches, lookup: Lookup, context: ExecutionContext) -> _Table
             context.memory.release(held_bytes)
             empty(table)
             empty(rows)
-            return _NotKept.TOO_LARGE
+            return None
         rows += batch
         keys = [_ONLY_KEY] * len(batch) if lookup.key_of is None else lookup.key_of(batch, context)
         for key, row in zip(keys, batch, strict=True):

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.implied_conditions import compared
+from mynode.sql.optimizer.implied_conditions import compared, is_plain
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.plan.expressions import (
     Call,
@@ -26,6 +26,7 @@ from mynode.sql.plan.expressions import (
     children,
     columns_in,
     conjuncts,
+    is_fixed,
     is_steady,
     walk,
 )
@@ -75,9 +76,14 @@ def with_guards(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
             left = unguarded(node.left)
             node = replace(node, left=left) if guards else node
-    if isinstance(node, plan.Filter) and not node.kept and (own := guards_among(conjuncts(node.condition))):
+    if isinstance(node, plan.Filter) and not node.kept and (own := _guards_of_keys(node.condition)):
         guards += own if computes_keys(node.input) or (calls_query(*own) and not outer_columns(node)) else ()
     return plan.Barrier(node, guards=tuple(dict.fromkeys(guards))) if guards else node
+
+
+def _guards_of_keys(condition: Expression) -> tuple[Expression, ...]:
+    """Like `guards_among`, but a comparison of the outer row counts, too."""
+    return tuple(each for each in conjuncts(condition) if is_steady(each) or (is_fixed(each) and is_plain(each)))
 
 
 def computes_keys(node: plan.QueryNode) -> bool:

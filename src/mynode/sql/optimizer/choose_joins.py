@@ -21,22 +21,20 @@ from __future__ import annotations
 from collections.abc import Sequence, Set
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeGuard
+from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.optimizer import narrowing
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
 from mynode.sql.optimizer.costs import RUN, cost_of, cost_of_lookup, routine_calls, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
-from mynode.sql.optimizer.implied_conditions import compared
-from mynode.sql.optimizer.join_arrays import join_arrays
+from mynode.sql.optimizer.implied_conditions import compared, is_widening
+from mynode.sql.optimizer.join_arrays import by_elements
 from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.optimizer.unite_indexes import unite_indexes
-from mynode.sql.optimizer.use_index import use_index
+from mynode.sql.optimizer.use_index import is_by_key, use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.expressions import (
-    Call,
     ColumnValue,
     Expression,
     PlanColumn,
@@ -47,7 +45,6 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
-from mynode.values.types import INTEGERS
 
 FEW_LOOKUPS: Final = 200
 """If the left side has at most this many rows, look-ups are used whatever their estimated cost."""
@@ -148,15 +145,8 @@ def _cheap_first(own: Expression, joining: Expression, left: Set[PlanColumn]) ->
 
 def _computes(condition: Expression, given: Set[PlanColumn]) -> bool:
     """Whether the condition does more than compare the columns that are not `given`."""
-    operands = (each.arguments[0] if _widens(each) else each for each in compared(condition))
+    operands = (each.arguments[0] if is_widening(each) else each for each in compared(condition))
     return not all(isinstance(each, ColumnValue) or columns_in(each) <= given for each in operands)
-
-
-def _widens(value: Expression) -> TypeGuard[Call]:
-    match value:
-        case Call(function, (operand,)) if function.name.startswith(CAST_SYMBOL):
-            return operand.type in INTEGERS and value.type in INTEGERS and operand.type.length <= value.type.length
-    return False
 
 
 def _most_per_lookup(left: plan.QueryNode, right: plan.QueryNode) -> float:
@@ -177,27 +167,17 @@ def _table_lookup(
     filtered = plan.Filter(replace(node, path=None, access=plan.FullScan(), settled=(), search=None), condition)
     lookup = use_inverted_index(unite_indexes(use_index(filtered)))
     scans = [below for below in nodes(lookup) if isinstance(below, plan.Scan)]
-    if all(_is_by_key(scan, left) for scan in scans):
+    if all(is_by_key(scan, left) for scan in scans):
         return lookup
     if has_keys:
         return None
-    return lookup if all(_is_between(scan, left) for scan in scans) else _by_elements(filtered)
+    return lookup if all(_is_between(scan, left) for scan in scans) else by_elements(filtered)
 
 
 def _is_between(scan: plan.Scan, left: Set[PlanColumn]) -> bool:
     """Whether the scan reads a range with two ends for each left row: `ON b.at BETWEEN a.since AND a.until`."""
     access = scan.access
     return isinstance(access, plan.KeyRange) and bool(access.low and access.high and outer_columns(scan) & left)
-
-
-def _by_elements(filtered: plan.Filter) -> plan.QueryNode | None:
-    """A look-up for each element of an array, for `ON tag.id = ANY (post.tags)`."""
-    semi = join_arrays(filtered)
-    if not isinstance(semi, plan.Join) or semi.condition is None:
-        return None
-    join = plan.Join(plan.JoinKind.INNER, plan.Distinct(semi.right), semi.left, semi.condition)
-    lookup = lookup_join(replace(join, rows=estimated_rows(semi.right)), semi.condition)
-    return lookup and plan.Project(lookup, tuple(map(ColumnValue, filtered.columns)), filtered.columns)
 
 
 def _catalog_lookup(
@@ -211,16 +191,6 @@ def _catalog_lookup(
     catalog_reads = (below for below in nodes(lookup) if isinstance(below, plan.CatalogRows))
     is_by_key = any(outer_columns(read) & left_columns for read in catalog_reads)
     return plan.LookupJoin(node.kind, node.left, lookup, node.rows) if is_by_key else None
-
-
-def _is_by_key(scan: plan.Scan, left: Set[PlanColumn]) -> bool:
-    """Whether the keys that the scan reads are determined by the current row of the left side."""
-    ranges = scan.access.ranges if isinstance(scan.access, plan.KeyRanges) else (scan.access,)
-    if any(isinstance(each, plan.KeyRange) and not each.prefix for each in ranges):
-        return False
-    if isinstance(scan.access, plan.KeyGrid) and not scan.access.listed:
-        return False
-    return bool(outer_columns(scan) & left)
 
 
 def hashed_join(node: plan.Join, condition: Expression) -> plan.Join:

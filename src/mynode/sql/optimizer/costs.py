@@ -95,6 +95,8 @@ def cost_of(node: plan.QueryNode) -> float:
             return cost_of(node.input) + estimated_rows(node.input) * SORTED
         case plan.Aggregation() | plan.Distinct():
             return cost_of(node.input) + estimated_rows(node.input) * HASHED
+        case plan.FirstOfEach():
+            return 2 * RUN + cost_of(node.input) + estimated_rows(node.input) * HASHED
     return sum(map(cost_of, inputs(node))) + estimated_rows(node) * PAIRED
 
 

@@ -310,6 +310,12 @@ def _joined(node: plan.Join) -> float:
     return max(rows, 1) if node.kind is plan.JoinKind.INNER else max(rows, left)
 
 
+def left_goes_first(node: plan.Join) -> bool:
+    """Whether a hash join should first see if its left side has rows. An inner join hashes its smaller side."""
+    is_one_way = node.kind not in (plan.JoinKind.INNER, plan.JoinKind.FULL)
+    return is_one_way and estimated_rows(node.left) < estimated_rows(node.right)
+
+
 def _equalities(node: plan.Join) -> tuple[list[tuple[Expression, Expression]], list[Expression]]:
     """The pairs of values that a join wants to be equal, and its other conditions."""
     conditions = () if node.condition is None else conjuncts(node.condition)
@@ -361,8 +367,8 @@ def matching_share(condition: Expression, *nodes: plan.QueryNode) -> float:
     pair = equated(condition)
     if pair is not None:
         return 1 / max(different_values(side, *nodes) for side in pair)
-    if shares := _shares_of_keys(condition, nodes):
-        return min(1, sum(shares))
+    if keys := alternative_keys(condition):
+        return min(1, sum(1 / max(different_values(side, *nodes) for side in sides) for sides in keys))
     share = passing_share((condition,), *nodes)
     for node in nodes:
         if (below := implied(condition, frozenset(node.columns))) is not None:
@@ -370,15 +376,15 @@ def matching_share(condition: Expression, *nodes: plan.QueryNode) -> float:
     return share
 
 
-def _shares_of_keys(condition: Expression, nodes: Sequence[plan.QueryNode]) -> list[float]:
-    """The share of each alternative in `u.id = sender OR u.id = receiver`, or in such an IN. Otherwise it is empty."""
+def alternative_keys(condition: Expression) -> list[list[Expression]]:
+    """The equated values of each alternative in `u.id = sender OR u.id = receiver`, or in such an IN; else nothing."""
     alternatives: list[Iterable[tuple[Expression, Expression]]] = []
     if isinstance(condition, InList):
         alternatives = [[(condition.operand, item)] for item in condition.items]
     elif isinstance(condition, Or):
         alternatives = [filter(None, map(equated, conjuncts(each))) for each in condition.operands]
     keys = [[side for pair in pairs if all(map(columns_in, pair)) for side in pair] for pairs in alternatives]
-    return [1 / max(different_values(side, *nodes) for side in sides) for sides in keys] if all(keys) else []
+    return keys if all(keys) else []
 
 
 def different_values(expression: Expression, *nodes: plan.QueryNode) -> float:

@@ -15,7 +15,7 @@ from itertools import islice
 from typing import Final, TypeAlias
 
 from mynode.sql import plan
-from mynode.sql.optimizer.rewriting import change_expressions, change_top, rewrite_query
+from mynode.sql.optimizer.rewriting import change_expressions, rewrite_query
 from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.plan.expressions import (
     And,
@@ -28,7 +28,6 @@ from mynode.sql.plan.expressions import (
     substitute,
     walk,
 )
-from mynode.sql.plan.parts import nodes
 
 _Given: TypeAlias = Mapping[PlanColumn, Expression]
 """The columns that have the same value in all rows of a node."""
@@ -37,15 +36,8 @@ _MOST_PARTS: Final = 32
 """A longer value is not copied."""
 
 
-def with_given_values(node: plan.Plan) -> plan.Plan:
-    """Takes a whole statement, before its variants are chosen."""
-    return change_top(node, _with_given_values)
-
-
-def _with_given_values(top: plan.QueryNode) -> plan.QueryNode:
-    kinds = set(map(type, nodes(top)))
-    if plan.ValueRows not in kinds or plan.Join not in kinds:
-        return top
+def given_values(top: plan.QueryNode) -> plan.QueryNode:
+    """Takes a whole plan."""
     known: dict[int, tuple[plan.QueryNode, _Given]] = {}
     """By `id()`. It holds the node, so that no other node gets that id."""
 

@@ -15,9 +15,11 @@ copied, because another part of the OR may be what keeps a computation such as `
 from __future__ import annotations
 
 from collections.abc import Iterator, Set
+from typing import TypeGuard
 
 from mynode.base.pausing import with_pauses
 from mynode.sql.binding.row_values import COMPARISONS
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.patterns import PATTERNS, cannot_fail
 from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.plan.expressions import (
@@ -41,7 +43,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
 )
-from mynode.values.types import TEXT
+from mynode.values.types import INTEGERS, NUMERIC, TEXT
 
 
 def compared(condition: Expression) -> Iterator[Expression]:
@@ -56,7 +58,8 @@ def compared(condition: Expression) -> Iterator[Expression]:
         yield condition
 
 
-def _is_plain(condition: Expression) -> bool:
+def is_plain(condition: Expression) -> bool:
+    """Whether the condition can neither fail nor have an effect."""
     return all(map(_is_harmless, compared(condition)))
 
 
@@ -64,7 +67,17 @@ def _is_harmless(part: Expression) -> bool:
     match part:
         case Call(function, (ColumnValue(), Constant(str(pattern)), *escape)) if function in PATTERNS:
             return escape in ([], [Constant("\\", TEXT)]) and cannot_fail(pattern)
+    if is_widening(part):
+        return _is_harmless(part.arguments[0])
     return isinstance(part, ColumnValue | Constant | ParameterValue | OuterValue)
+
+
+def is_widening(value: Expression) -> TypeGuard[Call]:
+    """Whether it is the cast of an integer to a type that has all its values."""
+    match value:
+        case Call(function, (operand,)) if function.name == f"{CAST_SYMBOL}{value.type}" and operand.type in INTEGERS:
+            return value.type is NUMERIC or (value.type in INTEGERS and operand.type.length <= value.type.length)
+    return False
 
 
 def factored(condition: Expression) -> tuple[Expression, ...]:
@@ -72,7 +85,7 @@ def factored(condition: Expression) -> tuple[Expression, ...]:
     if not isinstance(condition, Or) or is_volatile(condition):
         return (condition,)
     first, *others = operands = [conjuncts(operand) for operand in condition.operands]
-    common = [part for part in first if _is_plain(part) and all(part in other for other in with_pauses(others))]
+    common = [part for part in first if is_plain(part) and all(part in other for other in with_pauses(others))]
     if not common:
         return (condition,)
     rests = [conjunction(tuple(part for part in parts if part not in common)) for parts in with_pauses(operands)]
@@ -97,4 +110,4 @@ def implied(condition: Expression, columns: Set[PlanColumn]) -> Expression | Non
 
 def _is_about(condition: Expression, columns: Set[PlanColumn]) -> bool:
     used = columns_in(condition)
-    return bool(used) and used <= columns and _is_plain(condition)
+    return bool(used) and used <= columns and is_plain(condition)

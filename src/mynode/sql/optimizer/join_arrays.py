@@ -17,8 +17,18 @@ from __future__ import annotations
 from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_function, resolve_operator
 from mynode.sql.optimizer.rewriting import new_column
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, conjunction, conjuncts, is_fixed, is_volatile
-from mynode.sql.plan.parts import computed_keys
+from mynode.sql.optimizer.use_index import is_by_key, use_index
+from mynode.sql.plan.expressions import (
+    Call,
+    ColumnValue,
+    Expression,
+    as_outer,
+    conjunction,
+    conjuncts,
+    is_fixed,
+    is_volatile,
+)
+from mynode.sql.plan.parts import below_filter, computed_keys, filter_conditions
 
 
 def join_arrays(node: plan.QueryNode) -> plan.QueryNode:
@@ -36,6 +46,20 @@ def join_arrays(node: plan.QueryNode) -> plan.QueryNode:
     equal = resolve_operator("=", [value.type, element.type], 0)
     elements = plan.FunctionRows((unnest,), ((array,),), (element,))
     return plan.Join(plan.JoinKind.SEMI, rows, elements, Call(equal, (value, ColumnValue(element))))
+
+
+def by_elements(filtered: plan.Filter) -> plan.QueryNode | None:
+    """The same rows by a look-up for each element, for a part of a join or of an OR; None if no index fits."""
+    semi = join_arrays(filtered)
+    if not isinstance(semi, plan.Join) or semi.condition is None:
+        return None
+    element = frozenset(semi.right.columns)
+    equal = as_outer(semi.condition, element)
+    lookup = use_index(plan.Filter(filtered.input, conjunction((equal, *filter_conditions(semi.left))) or equal))
+    if not isinstance(scan := below_filter(lookup), plan.Scan) or not is_by_key(scan, element):
+        return None
+    joined = plan.LookupJoin(plan.JoinKind.INNER, plan.Distinct(semi.right), lookup)
+    return plan.Project(joined, tuple(map(ColumnValue, filtered.columns)), filtered.columns)
 
 
 def _is_membership(condition: Expression, scan: plan.Scan) -> bool:

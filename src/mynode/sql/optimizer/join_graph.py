@@ -28,7 +28,14 @@ from mynode.relation.paths import access_paths
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import comparisons, equated
 from mynode.sql.optimizer.costs import PAIRED, RUN, cost_of, matching_cost, row_cost
-from mynode.sql.optimizer.estimate import estimated_rows, least_share, matching_share, rows_with_value, values_in_table
+from mynode.sql.optimizer.estimate import (
+    alternative_keys,
+    estimated_rows,
+    least_share,
+    matching_share,
+    rows_with_value,
+    values_in_table,
+)
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_in, conjuncts, is_volatile
 from mynode.sql.plan.parts import below_filter, partition_columns
 
@@ -45,7 +52,7 @@ class JoinCondition(Frozen):
         share: the share of all pairs of rows that pass it.
         family: the same number for equalities that follow from each other.
         sides: for an equality, the inputs of its left and right operand, if no input is in both; else (0, 0).
-        columns: the operands of such an equality that are plain columns.
+        columns: the operands of such an equality, or of an OR of them, that are plain columns.
         least_share: see `estimate.least_share`.
     """
 
@@ -215,8 +222,11 @@ def _join_condition(
     joined = [each for number, each in enumerate(inputs) if used >> number & 1]
     found = JoinCondition(condition, used, matching_share(condition, *joined), family)
     pair = equated(condition)
-    if pair is None or is_volatile(condition):
+    if is_volatile(condition):
         return found
+    if pair is None:
+        keys = (key for each in alternative_keys(condition) for key in each)
+        return replace(found, columns=tuple(key.column for key in keys if isinstance(key, ColumnValue)))
     of_left, of_right = (_inputs_of(operand, numbers) for operand in pair)
     if not of_left or not of_right or of_left & of_right:
         return found

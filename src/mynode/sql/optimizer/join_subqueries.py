@@ -44,6 +44,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     conjuncts,
     is_nullable,
+    is_volatile,
     walk,
 )
 from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
@@ -148,7 +149,7 @@ def _equalities(question: plan.AnyMatch, values: Sequence[Expression], *, negate
         for operand, value, compare in zip(question.operands, values, question.compare, strict=True)
     )
     is_plain = all(test.function.name == "=" for test in tests) and not (negated and any(map(is_nullable, tests)))
-    return tests if is_plain else None
+    return tests if is_plain and not any(map(is_volatile, question.operands)) else None  # A join tests each pair.
 
 
 def _unsorted(node: plan.Apply) -> plan.Apply:
@@ -161,9 +162,11 @@ def _unsorted(node: plan.Apply) -> plan.Apply:
 
 
 def only_existence(node: plan.QueryNode) -> plan.QueryNode:
-    """The sub-query of an EXISTS without SELECT list, ORDER BY, DISTINCT and LIMIT, which cannot affect the result."""
+    """The sub-query of an EXISTS without its SELECT list, and the clauses that cannot affect the result."""
     match node:
         case plan.Project() | plan.Sort() | plan.Distinct():
+            return only_existence(node.input)
+        case plan.Aggregation(keys=(_, *_), aggregates=(), more_keys=()):
             return only_existence(node.input)
         case plan.Limit(limit=Constant(value=int() as limit), offset=None) if limit > 0:
             return only_existence(node.input)

@@ -18,7 +18,7 @@ from dataclasses import replace
 
 from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import change_inputs
-from mynode.sql.plan.parts import is_volatile_plan, outer_columns, runs_once
+from mynode.sql.plan.parts import is_volatile_plan, outer_columns
 
 
 def keep_results(node: plan.QueryNode) -> plan.QueryNode:
@@ -33,7 +33,8 @@ def keep_results(node: plan.QueryNode) -> plan.QueryNode:
 def _called_once(node: plan.QueryNode) -> plan.QueryNode:
     if isinstance(node, plan.Shared) and not outer_columns(node):
         return node
-    return plan.Shared(node, None) if runs_once(node) else change_inputs(node, _called_once)
+    runs_once = isinstance(node, plan.FunctionRows) and node.runs_once
+    return plan.Shared(node, None) if runs_once else change_inputs(node, _called_once)
 
 
 def _kept(node: plan.QueryNode) -> plan.QueryNode:

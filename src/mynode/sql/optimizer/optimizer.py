@@ -23,6 +23,7 @@ from mynode.sql.optimizer.join_in_order import join_in_order
 from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
+from mynode.sql.optimizer.late import given_values
 from mynode.sql.optimizer.min_max_by_index import min_max_by_index
 from mynode.sql.optimizer.or_to_in import or_to_in
 from mynode.sql.optimizer.order_joins import order_joins
@@ -46,6 +47,7 @@ from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.plan.parts import nodes
 
 FIRST_RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
@@ -91,6 +93,15 @@ ALL_RULES: Final = (*FIRST_RULES, init_plans, *RULES, prune_columns)
 def with_computed_paths(node: plan.Plan) -> plan.Plan:
     """The plan as `optimize` needs it. This step binds the expressions of indexes, so it belongs to planning."""
     return rewrite_plan(node, note_computed_paths)
+
+
+def with_given_values(node: plan.Plan) -> plan.Plan:
+    """See `given_values`. This step comes before the variants of a plan are chosen."""
+
+    def changed(top: plan.QueryNode) -> plan.QueryNode:
+        return given_values.given_values(top) if {plan.Join, plan.ValueRows} <= set(map(type, nodes(top))) else top
+
+    return change_top(node, changed)
 
 
 def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None) -> plan.Plan:

@@ -12,7 +12,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import change_expressions
-from mynode.sql.plan.expressions import Call, Expression, InList, Or, is_fixed, is_volatile, rewrite
+from mynode.sql.plan.expressions import Call, Expression, InList, Or, columns_in, is_fixed, is_volatile, rewrite
 
 _MOST_COLUMNS: Final = 16
 
@@ -33,11 +33,12 @@ def _merged(expression: Expression) -> Expression | None:
         return None
     # The flag tells `b` from `b = false`: the boolean `b` is the whole test in the first, and an operand in the second.
     tests: dict[tuple[Expression, bool], tuple[Expression, list[Expression]]] = {}
-    for test in expression.operands:
+    operands = [each for part in expression.operands for each in (part.operands if isinstance(part, Or) else (part,))]
+    for test in operands:
         operand, values = _compared(test)
         tests.setdefault((operand, bool(values)), (test, []))[1].extend(values)
-    if len(tests) == len(expression.operands):
-        return None
+    if len(tests) == len(operands):
+        return None if len(operands) == len(expression.operands) else Or(tuple(operands))
     merged = tuple(
         InList(operand, tuple(values)) if len(values) > 1 else test for (operand, _), (test, values) in tests.items()
     )
@@ -45,7 +46,7 @@ def _merged(expression: Expression) -> Expression | None:
 
 
 def _turned_around(test: InList) -> Expression | None:
-    if len(test.items) > _MOST_COLUMNS or not is_fixed(test.operand) or any(map(is_fixed, test.items)):
+    if len(test.items) > _MOST_COLUMNS or not is_fixed(test.operand) or not all(map(columns_in, test.items)):
         return None
     tests = tuple(InList(item, (test.operand,)) for item in test.items)
     return tests[0] if len(tests) == 1 else Or(tests)

@@ -32,7 +32,8 @@ from dataclasses import replace
 from mynode.sql import plan
 from mynode.sql.optimizer.barriers import admitted, guards_among
 from mynode.sql.optimizer.comparisons import comparison, equated_sides
-from mynode.sql.optimizer.implied_conditions import compared, factored, implied
+from mynode.sql.optimizer.costs import routine_calls
+from mynode.sql.optimizer.implied_conditions import compared, factored, implied, is_plain, is_widening
 from mynode.sql.plan.expressions import (
     Coalesce,
     ColumnValue,
@@ -45,6 +46,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
     substitute,
+    walk,
 )
 from mynode.sql.plan.parts import partition_columns
 from mynode.values.compare import has_equal_forms
@@ -62,6 +64,7 @@ def push_down_filters(node: plan.QueryNode) -> plan.QueryNode:
 def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
     """The rows of the node that pass the conditions, which are tested as far down as possible."""
     merges_equals = isinstance(node, plan.Distinct | plan.Aggregation | plan.Windowed | plan.FirstOfEach)
+    merges_equals |= isinstance(node, plan.SetOperation) and node.operator is not plan.SetOperator.UNION
     moving: list[Expression] = []
     staying: list[Expression] = []
     for part in conditions:
@@ -87,7 +90,7 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
             below = [part for part in moving if columns_in(part) <= left]
             changed_join = replace(node, left=_filtered(node.left, below)) if below else node
             return _filter_above(changed_join, [part for part in conditions if part not in below])
-        case plan.SetOperation(plan.SetOperator.UNION) if moving:
+        case plan.SetOperation() if moving:
             sides = [_filtered(side, _renamed(moving, node.columns, side.columns)) for side in (node.left, node.right)]
             return _filter_above(replace(node, left=sides[0], right=sides[1]), staying)
         case plan.Project():
@@ -182,6 +185,8 @@ def _on_each_side(condition: Expression, join: plan.Join) -> list[Expression]:
     test = comparison(condition)
     if test is None or not isinstance(merged := test.operand, Coalesce) or join.condition is None:
         return []
+    if not all(isinstance(part, ColumnValue) or is_widening(part) for key in merged.operands for part in walk(key)):
+        return []  # Another key may not be NULL where its side is missing.
     sides = frozenset(join.left.columns), frozenset(join.right.columns)
     for part in conjuncts(join.condition):
         if (keys := equated_sides(part, *sides)) and set(keys) == set(merged.operands):
@@ -190,5 +195,8 @@ def _on_each_side(condition: Expression, join: plan.Join) -> list[Expression]:
 
 
 def _filter_above(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
+    """As in PostgreSQL, `claim(id) AND state = 'new'` calls the routine only for rows that pass the comparison."""
+    if any(map(routine_calls, conditions)):
+        conditions = sorted(conditions, key=is_plain, reverse=True)
     condition = conjunction(tuple(conditions))
     return node if condition is None else plan.Filter(node, condition)

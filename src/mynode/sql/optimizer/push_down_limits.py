@@ -29,6 +29,7 @@ from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -38,6 +39,7 @@ from mynode.sql.plan.expressions import (
     WindowCall,
     conjuncts,
     substitute,
+    walk,
 )
 from mynode.sql.plan.parts import below_filter, is_plain_left_join
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
@@ -134,8 +136,8 @@ def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
     window, names = node.calls[0].window, [call.function.name for call in node.calls]
     numbered: dict[Expression, str] = dict(zip(map(ColumnValue, node.results), names, strict=True))
     for test in () if window.partition else comparisons(conjuncts(condition)):
-        most = test.values[0]  # Anything computed could fail before its guard is tested.
-        if test.operator in ("<", "<=", "=") and isinstance(most, Constant | ParameterValue) and most.type in INTEGERS:
+        most = test.values[0]
+        if test.operator in ("<", "<=", "=") and all(map(_counts_rows, walk(most))):
             name, rows = numbered.get(test.operand), first_rows(most, _ZERO)
             if name == "row_number":
                 return _for_windows(node, rows)
@@ -143,6 +145,12 @@ def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
                 keys = tuple(key.value for key in window.order)
                 return plan.TiedLimit(node.input, rows, None, keys, is_dense=name == "dense_rank")
     return node.input
+
+
+def _counts_rows(part: Expression) -> bool:
+    """Whether it may be a part of a limit such as `$1 * $2`. A division could fail before its guard is tested."""
+    is_arithmetic = isinstance(part, Call) and part.function.name in ("+", "-", "*") and not part.function.routine
+    return part.type in INTEGERS and (is_arithmetic or is_widening(part) or isinstance(part, Constant | ParameterValue))
 
 
 def _rows_ahead(call: WindowCall) -> int | None:

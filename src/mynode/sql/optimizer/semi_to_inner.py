@@ -23,7 +23,7 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.choose_joins import lookup_join
+from mynode.sql.optimizer.choose_joins import choose_joins, lookup_join
 from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, table_rows
@@ -66,10 +66,17 @@ def _each_once(node: plan.Join, condition: Expression) -> plan.QueryNode | None:
     table = replace(left, input=keyed) if isinstance(left, plan.Filter) else keyed
     inner = plan.Join(plan.JoinKind.INNER, node.right, table, condition)
     lookups = lookup_join(replace(inner, rows=estimated_rows(inner)), condition)
-    if lookups is None or cost_of(lookups) - cost_of(node.right) > _FEW * cost_of(left):
+    if lookups is None or any(map(_reads_a_range, nodes(lookups.right))):
+        return None
+    if cost_of(lookups) - cost_of(node.right) > _FEW * cost_of(choose_joins(node)):
         return None
     once = plan.FirstOfEach(lookups, (ColumnValue(key),))
     return plan.Project(once, tuple(map(ColumnValue, left.columns)), left.columns)
+
+
+def _reads_a_range(node: plan.QueryNode) -> bool:
+    """The size of a range between outer values is a mere guess."""
+    return isinstance(node, plan.Scan) and isinstance(node.access, plan.KeyRange) and not node.access.prefix
 
 
 def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:

@@ -33,6 +33,7 @@ from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
 from mynode.sql.binding.late import inverted
 from mynode.sql.optimizer.bets import bet, rows_worth
+from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, cost_of_start, page_rows, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
 from mynode.sql.optimizer.late import key_grids, label_order
@@ -40,7 +41,7 @@ from mynode.sql.optimizer.push_down_limits import first_rows
 from mynode.sql.optimizer.selectivity import are_known_at_start, known, passing_share
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import Use, uses, without_index
-from mynode.sql.plan.expressions import Constant, Expression, conjuncts, is_nullable
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conjuncts, is_nullable
 from mynode.sql.plan.parts import below_filter, filter_conditions
 from mynode.values.compare import has_labels
 from mynode.values.types import BIGINT
@@ -56,8 +57,21 @@ def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
         return _below_join(node, node.input) or node
     if isinstance(barrier := below_filter(node.input), plan.Barrier):
         return _behind(node, barrier) or node
-    ordered = _without_sort(node)
-    return _by_first_key(node) if ordered is node else ordered
+    if (ordered := _without_sort(node)) is not node:
+        return ordered
+    shorter = _without_fixed_keys(node)
+    if shorter is not node and (ordered := sort_by_index(shorter)) is not shorter:
+        return ordered
+    return _by_first_key(node)
+
+
+def _without_fixed_keys(node: plan.Sort) -> plan.Sort:
+    """`WHERE state = 'open' ORDER BY state, created` needs only the order of `created`."""
+    scan = below_filter(node.input)
+    tests = comparisons((*filter_conditions(node.input), *scan.settled) if isinstance(scan, plan.Scan) else ())
+    fixed = [test.operand for test in tests if test.operator == "=" and isinstance(test.operand, ColumnValue)]
+    keys = tuple(key for key in node.keys if key.value not in fixed)
+    return replace(node, keys=keys) if 0 < len(keys) < len(node.keys) else node
 
 
 def _below_join(node: plan.Sort, join: plan.Join) -> plan.QueryNode | None:

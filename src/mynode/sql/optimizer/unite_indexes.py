@@ -21,18 +21,22 @@ from math import inf
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.functions.registry import resolve_function
+from mynode.sql.optimizer.costs import RUN, cost_of, page_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
+from mynode.sql.optimizer.join_arrays import by_elements
 from mynode.sql.optimizer.rewriting import new_column
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.optimizer.use_inverted_index import entries_of, use_inverted_index
-from mynode.sql.plan.expressions import ColumnValue, Expression, Or, conjunction, conjuncts, is_volatile
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, Or, conjunction, conjuncts, is_volatile
 from mynode.sql.plan.parts import below_filter
 from mynode.values.types import TEXT
 
 MOST_PATHS: Final = 16
 """For an OR with more operands than this, the whole table is read."""
 _FEW_ROWS: Final = 400
+_FASTER: Final = 4
+"""Vectors read a whole table so much faster than its cost says."""
 
 
 def unite_indexes(node: plan.QueryNode) -> plan.QueryNode:
@@ -58,6 +62,14 @@ def unite_indexes(node: plan.QueryNode) -> plan.QueryNode:
     return node
 
 
+def _has_few_elements(operand: Expression, scan: plan.Scan) -> bool:
+    """Whether the arrays in `= ANY (…)` are worth look-ups. For parameters, the plan gets variants by their length."""
+    tests = (each for each in conjuncts(operand) if isinstance(each, Call) and each.function.name == "= ANY")
+    arrays = [test.arguments[1] for test in tests]
+    lengths = [Call(resolve_function("cardinality", [each.type], 0), (each,)) for each in arrays]
+    return page_rows(lengths, scan) * RUN < cost_of(scan) / _FASTER
+
+
 def _united(scan: plan.Scan, first: Sequence[Expression], either: Or, most_rows: float) -> plan.QueryNode | None:
     """The rows that pass the conditions; None if an operand has no usable index, or they are too many.
 
@@ -72,7 +84,9 @@ def _united(scan: plan.Scan, first: Sequence[Expression], either: Or, most_rows:
         branch = use_inverted_index(use_index(filtered))
         read = below_filter(branch)
         if not isinstance(read, plan.Scan) or (read.path is None and (entries_of(read) or inf) > _FEW_ROWS):
-            return None
+            if (lookups := by_elements(filtered)) is None or not _has_few_elements(operand, scan):
+                return None
+            read = branch = lookups
         if (most_rows := most_rows - estimated_rows(read)) < 0:
             return None
         united = branch if united is None else plan.SetOperation(plan.SetOperator.UNION, united, branch, keyed.columns)

@@ -13,6 +13,7 @@ An access path is the primary key or an index. With the path (a, b), conditions 
     a = 1 AND b = 2 OR a = 3 AND b = 4  the points (1, 2) and (3, 4)
     a IS NULL                           the point (NULL)
     a = 1 AND b > 5                     the range from (1, 5), exclusive, to the end of (1)
+    a < $1 AND a < now()                the range up to least($1, now())
     (a, b) > (1, 5), written as an OR   the ranges from (1, 5) to the end of (1), and after (1)
     a LIKE 'x%'                         the range from ('x') to ('y'), exclusive; see `loose_bounds`
     b = 2, or a IN (1, 3) AND b > 5     a grid; see `key_grids`
@@ -25,24 +26,29 @@ An index on an expression serves conditions on this expression in the same way. 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from dataclasses import replace
 from itertools import product, takewhile
 from math import prod
 from typing import Final
 
 from mynode.base.frozen import Frozen
+from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.relation.paths import AccessPath, access_paths, address_path
 from mynode.sql import plan
+from mynode.sql.functions.conditional import choice
+from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.costs import cost_of, routine_calls
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
+from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.plan.expressions import (
     And,
+    Call,
     ColumnValue,
     Expression,
     Or,
@@ -53,12 +59,14 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_nullable,
 )
-from mynode.sql.plan.parts import address_of
+from mynode.sql.plan.parts import address_of, outer_columns
+from mynode.values.types import SqlType
 
 MAX_POINTS: Final = 10_000
 """Conditions that would make more points than this stay in the filter."""
 
 _MOST_RANGES: Final = 16
+_MOST_BOUNDS: Final = 8
 
 
 class Use(Frozen):
@@ -161,6 +169,16 @@ def first_columns(scan: plan.Scan) -> set[PlanColumn]:
     return found
 
 
+def is_by_key(scan: plan.Scan, left: Set[PlanColumn]) -> bool:
+    """Whether the keys that the scan reads are determined by the current row of the left side of a join."""
+    ranges = scan.access.ranges if isinstance(scan.access, plan.KeyRanges) else (scan.access,)
+    if any(isinstance(each, plan.KeyRange) and not each.prefix for each in ranges):
+        return False
+    if isinstance(scan.access, plan.KeyGrid) and not scan.access.listed:
+        return False
+    return bool(outer_columns(scan) & left)
+
+
 def compared_columns(condition: Expression) -> set[PlanColumn]:
     """The columns that a condition compares with values that do not depend on the row."""
     return {test.operand.column for test in comparisons((condition,)) if isinstance(test.operand, ColumnValue)}
@@ -221,10 +239,10 @@ def equality_of(key: Expression, conditions: Sequence[Comparison]) -> Comparison
 
 def range_of(key: Expression, conditions: Sequence[Comparison]) -> tuple[plan.KeyTest | None, list[Comparison]]:
     """The bounds of a column of a path, if it has any or is not NULL, and the conditions that give them."""
-    low, high = (_first(conditions, key, operators) for operators in ((">", ">="), ("<", "<=")))
+    (low, above), (high, below) = _bound(key, ">", conditions), _bound(key, "<", conditions)
     if low is None and high is None and _first(conditions, key, (IS_NOT_NULL,)) is None:
         return None, []
-    return plan.KeyTest((), _bound(low), _bound(high)), [test for test in (low, high) if test is not None]
+    return plan.KeyTest((), low, high), above + below
 
 
 def _equalities(keys: Sequence[Expression], conditions: Sequence[Comparison]) -> list[Comparison]:
@@ -268,10 +286,24 @@ def _range(
     return plan.KeyRange(tuple(test.values[0] for test in prefix), last.low, last.high), used
 
 
-def _bound(condition: Comparison | None) -> plan.Bound | None:
-    if condition is None:
-        return None
-    return plan.Bound(condition.values[0], inclusive=condition.operator.endswith("="))
+def _bound(key: Expression, side: str, conditions: Sequence[Comparison]) -> tuple[plan.Bound | None, list[Comparison]]:
+    """The tightest of the bounds on one side, and the conditions that all values within it pass."""
+    tests = [test for test in with_pauses(conditions) if test.operator[0] == side and test.operand == key]
+    if not tests:
+        return None, []
+    tests = [test for test in tests if test.values[0].type is tests[0].values[0].type][:_MOST_BOUNDS]
+    first, *others = values = tuple(dict.fromkeys(test.values[0] for test in tests))
+    value = folded(Call(_tightest(side, first.type), values)) if others else first
+    inclusive = [test for test in tests if test.operator.endswith("=")]
+    if inclusive and (others or len(inclusive) == len(tests)):
+        return plan.Bound(value, inclusive=True), inclusive
+    return plan.Bound(value, inclusive=False), tests
+
+
+@interned
+def _tightest(side: str, type_: SqlType) -> Function:
+    """Unlike in SQL's functions, a NULL wins: no value passes a comparison with it."""
+    return replace(choice("greatest" if side == ">" else "least", type_), strict=True, nullable=False)
 
 
 def _points_of_or(

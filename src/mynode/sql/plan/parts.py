@@ -234,23 +234,22 @@ def calls_query(*values: Expression) -> bool:
 
 
 def is_volatile_plan(node: plan.QueryNode) -> bool:
-    """Whether two runs with the same outer row can return different rows, as with `random()`."""
-    return any(_is_volatile(part) for part in nodes(node) if not runs_once(part))
+    """Whether an expression in it is volatile, as `random()` is.
+
+    Functions in FROM do not count. As in PostgreSQL, the plan decides for which rows they are called.
+    """
+    return any(is_volatile(expression) for part in nodes(node) for expression in expressions(part))
+
+
+def volatile_sources(node: plan.QueryNode) -> list[plan.FunctionRows]:
+    """The nodes that get their rows from volatile functions."""
+    sources = (part for part in nodes(node) if isinstance(part, plan.FunctionRows))
+    return [part for part in sources if any(function.volatile for function in part.functions)]
 
 
 def calls_volatile(node: plan.QueryNode) -> bool:
-    """Whether the plan may have effects, so that it must be neither copied nor dropped."""
-    return any(map(_is_volatile, nodes(node)))
-
-
-def runs_once(node: plan.QueryNode) -> bool:
-    """See `FunctionRows.runs_once`."""
-    return isinstance(node, plan.FunctionRows) and node.runs_once
-
-
-def _is_volatile(node: plan.QueryNode) -> bool:
-    has_volatile_rows = isinstance(node, plan.FunctionRows) and any(each.volatile for each in node.functions)
-    return has_volatile_rows or any(map(is_volatile, expressions(node)))
+    """Whether the plan may have effects, so that it must be neither shared nor dropped."""
+    return bool(volatile_sources(node)) or is_volatile_plan(node)
 
 
 def is_plain_left_join(node: plan.Join | plan.LookupJoin) -> bool:

@@ -186,7 +186,8 @@ class FromPlanner:
         functions = tuple(as_rows(call.function) for call in calls)
         arguments = tuple(tuple(map(_all_outer, call.arguments)) for call in calls)
         rows = plan.FunctionRows(functions, arguments, tuple(columns), reference.with_ordinality)
-        node: plan.QueryNode = replace(rows, runs_once=calls_volatile(rows) and not outer_columns(rows))
+        needed = outer_columns(rows).union(*(each.needs() for each in pending)) - {each.column for each in pending}
+        node: plan.QueryNode = replace(rows, runs_once=calls_volatile(rows) and not needed)
         if pending:  # Sub-queries in the arguments must run first.
             results = with_subqueries(
                 plan.ValueRows(((),), ()), [subquery.with_operands(_all_outer) for subquery in pending]

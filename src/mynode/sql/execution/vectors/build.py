@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from functools import cache
-from itertools import repeat
+from itertools import chain, repeat
 from typing import Any, Final, Protocol
 
 import numpy as np
@@ -41,7 +41,7 @@ from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
 from mynode.sql.execution.vectors.sorting import Key, Sort
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.optimizer.use_index import without_index
 from mynode.sql.plan.expressions import (
@@ -214,6 +214,8 @@ class _Builder:
             case plan.Join():
                 join, needed = _hash_join(node, node.keys, node.condition, node.right.columns, wanted)
                 left, right = self.input(node.left, needed), self.input(node.right, needed)
+                if left_goes_first(node):
+                    return lambda context: _unless_empty(join, left(context), right, context)
                 return lambda context: join.run(_later(left, context), right(context), context)
             case plan.LookupJoin():
                 look_up, needed = self.lookup_join(node, wanted)
@@ -319,6 +321,11 @@ class _Builder:
 def _later(source: Vectors, context: ExecutionContext) -> Iterator[Batch]:
     """The batches of an operator that begins only when the first one is needed."""
     yield from source(context)
+
+
+def _unless_empty(join: HashJoin, left: Iterator[Batch], right: Vectors, context: ExecutionContext) -> Iterator[Batch]:
+    if (first := next(filter(None, left), None)) is not None:
+        yield from join.run(chain([first], left), right(context), context)
 
 
 def _hash_join(
