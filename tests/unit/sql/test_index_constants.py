@@ -31,6 +31,7 @@ def filled(index):
         ("(id) WHERE NOT done", "done = $1", (False,), (True,)),
         ("((data -> 'a' ->> 'b'))", "data -> $1 ->> $2 = $3", ("a", "b", "7"), ("c", "b", "7")),
         ("(((data ->> 'c')::VARCHAR))", "(data ->> $1)::VARCHAR = $2", ("c", "7"), ("a", '{"b": 7}')),
+        ("(((data ->> 'c')::VARCHAR))", "(data ->> $1)::VARCHAR IS NULL", ("c",), ("d",)),
         ("((data ->> 'c'))", "(data ->> $1)::VARCHAR = $2", ("c", "7"), ("a", '{"b": 7}')),
         (
             "USING gin (to_tsvector('english', state))",

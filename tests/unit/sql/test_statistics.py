@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from random import Random
 
 import pytest
@@ -243,5 +244,20 @@ def test_a_join_without_left_rows_does_not_read_its_right_side(query):
 
 
 def test_a_few_runs_of_a_sub_query_that_stops_early_keep_no_rows():
-    query = "SELECT EXISTS (SELECT FROM job WHERE id % 3 = g) FROM generate_series(0, 2) g"
-    assert "rows=16 loops=3" in str(jobs().rows(f"EXPLAIN ANALYZE {query}"))
+    query = "SELECT EXISTS (SELECT FROM job WHERE id % 3 = g) FROM generate_series(0, 1) g"
+    (rows,) = re.findall(r"Seq Scan on job .*? rows=(\d+) loops=2", str(jobs().rows(f"EXPLAIN ANALYZE {query}")))
+    assert int(rows) < 100
+
+
+@pytest.mark.parametrize(
+    ("query", "value"),
+    [
+        ("job WHERE $1::text <> '' AND id = ANY ($1::int[])", ""),
+        ("job WHERE $1::text <> '' AND (id = 5 OR tenant = ANY ($1::int[]))", ""),
+        ("(VALUES ($1::text), ('')) v (x), LATERAL (SELECT FROM job WHERE id > 5 AND x ~ '1' AND id > x::int) j", ""),
+        ("(SELECT $1::text AS s EXCEPT SELECT 'n/a') AS rest WHERE s::int > 1", "n/a"),
+        ("(SELECT row_number() OVER (ORDER BY id) n FROM job) j WHERE $1::int < 9 AND n <= $1 * $1", 100_000),
+    ],
+)
+def test_no_rule_computes_a_value_before_its_guard(query, value):
+    assert jobs().rows(f"SELECT count(*) FROM {query}", (value,)) == [(0,)]

@@ -16,6 +16,7 @@ def database():
     database.execute(f"INSERT INTO big SELECT g, g > {ROWS - 300} FROM generate_series(1, {ROWS}) g")
     database.execute("ANALYZE")
     database.execute("CREATE FUNCTION v(i int) RETURNS int LANGUAGE plpgsql AS $$BEGIN RAISE INFO 'x'; RETURN i; END$$")
+    database.execute("CREATE FUNCTION first_id() RETURNS int LANGUAGE sql AS 'SELECT id FROM big WHERE v(id) > 0'")
     return database
 
 
@@ -27,6 +28,7 @@ def database():
         ("SELECT 1 IN (v(1), v(2))", 2),
         ("SELECT count(*) FROM big WHERE v(id) > 0 AND late", 300),
         ("DO 'DECLARE z int; BEGIN SELECT id INTO z FROM big WHERE v(id) > 0; END'", 1),
+        ("SELECT first_id()", 1),
         ("SELECT id FROM big, v(big.id) ORDER BY id LIMIT 3", 3),
         ("SELECT (SELECT count(*) FROM big WHERE id IN (SELECT * FROM v(small.x))) FROM small", 3),
         ("SELECT (SELECT max(q + x) FROM v((SELECT 1)) q) FROM small", 1),

@@ -44,6 +44,7 @@ from mynode.sql.execution import (
     subqueries,
     windows,
     with_changes,
+    with_queries,
 )
 from mynode.sql.execution.analyze import B, Source, analyzed, measured
 from mynode.sql.execution.compiler import Compiler, RowsFunction
@@ -94,7 +95,6 @@ from mynode.sql.execution.vectors.choice import (
     until_many,
     with_values_below,
 )
-from mynode.sql.execution.with_queries import shared
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import RANGE_OFFSETS
 from mynode.sql.optimizer.costs import estimates_of
@@ -597,7 +597,9 @@ class Builder:
                 return operators.behind(node, self.query(node.input))
             case plan.Shared():
                 self._keeps_rows = True
-                return shared(self.query(node.input), node.key, sorted(map(_id, outer_columns(node.input))))
+                return with_queries.shared(
+                    self.query(node.input), node.key, sorted(map(_id, outer_columns(node.input)))
+                )
             case plan.Distinct():
                 key_of = Compiler(node.columns).keys(tuple(map(ColumnValue, node.columns)))
                 return grouping.distinct(self.query(node.input), key_of)

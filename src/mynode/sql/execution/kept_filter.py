@@ -19,6 +19,8 @@ from mynode.values.types import Row
 
 _ONLY_KEY: Final = ()
 """The key that all rows share if the condition has no equality."""
+_TRIED_SHARE: Final = 1 / 16
+"""It is small, because testing a row can cost much more than keeping it."""
 _ROWS_PER_STEP: Final = 50
 """Starting a run, or fetching a batch, costs as much as testing so many rows."""
 
@@ -43,7 +45,7 @@ def kept_filter(source: Batches, test: RowsFunction, lookup: Lookup, source_rows
     """The rows of the source that pass the test. The source must return the same rows in each run of an execution.
 
     The first runs test the rows one by one, because there may be few runs, and each may stop early. Once they have read
-    the whole source, or as many rows, the next run puts all rows into a hash table, in which this and all later runs
+    a share of the source, the next run puts all rows into a hash table, in which this and all later runs
     look up their rows. If the rows do not fit into the statement's memory, every run tests them.
 
     Args:
@@ -54,7 +56,7 @@ def kept_filter(source: Batches, test: RowsFunction, lookup: Lookup, source_rows
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         wanted = _ONLY_KEY if lookup.wanted is None else lookup.wanted([()], context)[0]
-        kept: _Table | float = context.kept.get(token, max(1, source_rows))
+        kept: _Table | float = context.kept.get(token, max(1, source_rows * _TRIED_SHARE))
         if not isinstance(kept, dict) and kept <= 0:
             table = _table(source, lookup, context)
             kept = context.kept[token] = inf if table is None else table

@@ -76,19 +76,25 @@ def with_guards(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
             left = unguarded(node.left)
             node = replace(node, left=left) if guards else node
-    if isinstance(node, plan.Filter) and not node.kept and (own := _guards_of_keys(node.condition)):
+    if isinstance(node, plan.Filter) and not node.kept and (own := _guards_of_keys(node)):
         guards += own if computes_keys(node.input) or (calls_query(*own) and not outer_columns(node)) else ()
     return plan.Barrier(node, guards=tuple(dict.fromkeys(guards))) if guards else node
 
 
-def _guards_of_keys(condition: Expression) -> tuple[Expression, ...]:
-    """Like `guards_among`, but a comparison of the outer row counts, too."""
-    return tuple(each for each in conjuncts(condition) if is_steady(each) or (is_fixed(each) and is_plain(each)))
+def _guards_of_keys(node: plan.Filter) -> tuple[Expression, ...]:
+    """Like `guards_among`. Tests of the outer row count, too, if they cannot fail or are about the keys' columns."""
+
+    def is_about_keys(test: Expression) -> bool:
+        return any(isinstance(part, OuterValue) and part.column in outer_columns(node.input) for part in walk(test))
+
+    fixed = filter(is_fixed, conjuncts(node.condition))
+    return tuple(each for each in fixed if is_steady(each) or is_plain(each) or is_about_keys(each))
 
 
 def computes_keys(node: plan.QueryNode) -> bool:
-    """Whether a scan in the plan has keys that could fail."""
-    keys = (value for below in nodes(node) if isinstance(below, plan.Scan) for value in expressions(below))
+    """Whether a scan in the plan has keys that could fail, or a function such arguments."""
+    sources = (below for below in nodes(node) if isinstance(below, plan.Scan | plan.FunctionRows))
+    keys = (value for source in sources for value in expressions(source))
     return not all(isinstance(value, _PLAIN) for value in keys)
 
 

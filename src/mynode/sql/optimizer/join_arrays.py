@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_function, resolve_operator
+from mynode.sql.optimizer.barriers import guards_among
 from mynode.sql.optimizer.rewriting import new_column
 from mynode.sql.optimizer.use_index import is_by_key, use_index
 from mynode.sql.plan.expressions import (
@@ -44,7 +45,9 @@ def join_arrays(node: plan.QueryNode) -> plan.QueryNode:
     unnest = resolve_function("unnest", [array.type], 0)
     element = new_column("unnest", unnest.result, nullable=True)
     equal = resolve_operator("=", [value.type, element.type], 0)
-    elements = plan.FunctionRows((unnest,), ((array,),), (element,))
+    elements: plan.QueryNode = plan.FunctionRows((unnest,), ((array,),), (element,))
+    if isinstance(array, Call) and (guards := guards_among(conditions)):
+        elements = plan.Barrier(elements, guards=guards)
     return plan.Join(plan.JoinKind.SEMI, rows, elements, Call(equal, (value, ColumnValue(element))))
 
 

@@ -18,8 +18,9 @@ An outer join limits which conditions may move. For `t LEFT JOIN u`:
 An OR over both sides stays, but what follows from it for one side moves down (see `implied_conditions`).
 After `FULL JOIN … USING (id)`, a comparison of `id` is copied to both sides.
 
-Two more limits:
+More limits:
 
+- Only plain comparisons pass INTERSECT and EXCEPT, which may remove the rows for which a computation would fail.
 - Only leakproof conditions pass a `Barrier` (see `barriers`).
 - DISTINCT, GROUP BY and PARTITION BY put 1.0 and 1.00 together. `n::text = '1.0'` tells them apart, and stays above.
 """
@@ -64,7 +65,6 @@ def push_down_filters(node: plan.QueryNode) -> plan.QueryNode:
 def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
     """The rows of the node that pass the conditions, which are tested as far down as possible."""
     merges_equals = isinstance(node, plan.Distinct | plan.Aggregation | plan.Windowed | plan.FirstOfEach)
-    merges_equals |= isinstance(node, plan.SetOperation) and node.operator is not plan.SetOperator.UNION
     moving: list[Expression] = []
     staying: list[Expression] = []
     for part in conditions:
@@ -90,7 +90,7 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
             below = [part for part in moving if columns_in(part) <= left]
             changed_join = replace(node, left=_filtered(node.left, below)) if below else node
             return _filter_above(changed_join, [part for part in conditions if part not in below])
-        case plan.SetOperation() if moving:
+        case plan.SetOperation(kind) if moving and (kind is plan.SetOperator.UNION or all(map(is_plain, moving))):
             sides = [_filtered(side, _renamed(moving, node.columns, side.columns)) for side in (node.left, node.right)]
             return _filter_above(replace(node, left=sides[0], right=sides[1]), staying)
         case plan.Project():

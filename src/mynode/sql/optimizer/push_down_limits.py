@@ -22,6 +22,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from itertools import takewhile
+from operator import add, mul, sub
 from typing import Final
 
 from mynode.sql import plan
@@ -39,7 +40,6 @@ from mynode.sql.plan.expressions import (
     WindowCall,
     conjuncts,
     substitute,
-    walk,
 )
 from mynode.sql.plan.parts import below_filter, is_plain_left_join
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
@@ -48,6 +48,10 @@ from mynode.values.types import BIGINT, INTEGERS
 
 _NUMBERING: Final = ("row_number", "rank", "dense_rank")
 """The window functions that need no later rows."""
+_UNBOUNDED: Final = {
+    name: Function(name, (BIGINT, BIGINT), BIGINT, compute, is_operator=True)
+    for name, compute in (("+", add), ("-", sub), ("*", mul))
+}
 _ZERO: Final = Constant(0, BIGINT)
 _ONE: Final = Constant(1, BIGINT)
 
@@ -136,8 +140,7 @@ def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
     window, names = node.calls[0].window, [call.function.name for call in node.calls]
     numbered: dict[Expression, str] = dict(zip(map(ColumnValue, node.results), names, strict=True))
     for test in () if window.partition else comparisons(conjuncts(condition)):
-        most = test.values[0]
-        if test.operator in ("<", "<=", "=") and all(map(_counts_rows, walk(most))):
+        if test.operator in ("<", "<=", "=") and (most := _without_errors(test.values[0])):
             name, rows = numbered.get(test.operand), first_rows(most, _ZERO)
             if name == "row_number":
                 return _for_windows(node, rows)
@@ -147,10 +150,17 @@ def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
     return node.input
 
 
-def _counts_rows(part: Expression) -> bool:
-    """Whether it may be a part of a limit such as `$1 * $2`. A division could fail before its guard is tested."""
-    is_arithmetic = isinstance(part, Call) and part.function.name in ("+", "-", "*") and not part.function.routine
-    return part.type in INTEGERS and (is_arithmetic or is_widening(part) or isinstance(part, Constant | ParameterValue))
+def _without_errors(count: Expression) -> Expression | None:
+    """A bound such as `$1 * $2`, in a form that cannot fail before its guard is tested; None if it has none."""
+    match count:
+        case Constant() | ParameterValue() if count.type in INTEGERS:
+            return count
+        case Call(arguments=(operand,)) if is_widening(count):
+            return _without_errors(operand)
+        case Call(function, (left, right)) if function.name in _UNBOUNDED and function.routine is None:
+            first, second = _without_errors(left), _without_errors(right)
+            return first and second and Call(_UNBOUNDED[function.name], (first, second))
+    return None
 
 
 def _rows_ahead(call: WindowCall) -> int | None:

@@ -63,12 +63,13 @@ def usable_paths(scan: plan.Scan, conditions: Sequence[Expression] = ()) -> Iter
 
 
 def _as_compared(key: Expression, conditions: Sequence[Expression]) -> Expression:
-    """A VARCHAR is compared as TEXT. `fold_constants` removes this cast only from columns."""
-    for part in chain.from_iterable(map(walk, conditions if key.type is VARCHAR else ())):
+    """A VARCHAR is compared as TEXT. `fold_constants` removes this cast only from columns and from casts of a TEXT."""
+    parts = list(chain.from_iterable(map(walk, conditions if key.type is VARCHAR else ())))
+    for part in parts:
         if isinstance(part, Call) and is_cast_to_text(part.function) and part.arguments == (key,):
             return part
     text = text_in(key)
-    return text if text and any(text in walk(condition) for condition in conditions) else key
+    return text if text and text in parts and key not in parts else key
 
 
 def with_primary_key(scan: plan.Scan, usable: UsablePath) -> UsablePath | None:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace as changed
 from functools import cached_property
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, TypeGuard, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -80,7 +80,6 @@ class Sql:
 
     Attributes:
         wants_keys: it is the query of a cursor that WHERE CURRENT OF may use. Set it before `parsed` is read.
-        most_rows: if it is a query, only so many rows are used. Likewise.
     """
 
     def __init__(
@@ -91,7 +90,6 @@ class Sql:
         self.is_expression = is_expression
         self.on_conflict = on_conflict
         self.wants_keys = False
-        self.most_rows: int | None = None
         self._parameters = parameters
 
     @cached_property
@@ -103,8 +101,6 @@ class Sql:
         tree = parse(text)
         if self.wants_keys and isinstance(tree, ast.Query) and isinstance(tree.body, ast.Select):
             tree = replace(tree, with_keys=True)
-        if self.most_rows and isinstance(tree, ast.Query) and tree.limit is None and not _only_expression(tree):
-            tree = replace(tree, limit=ast.IntegerLiteral(self.most_rows, 0))
         return parsed_from(text, tree)
 
     @cached_property
@@ -159,6 +155,10 @@ def _only_expression(statement: ast.Statement) -> ast.Expression | None:
             is_bare = isinstance(select, ast.Select) and not (select.distinct_on or select.grouping_sets)
             return value if is_bare and statement.as_of is None else None
     return None
+
+
+def _may_have_many_rows(statement: ast.Statement) -> TypeGuard[ast.Query]:
+    return isinstance(statement, ast.Query) and statement.limit is None and not _only_expression(statement)
 
 
 def bound_expression(sql: Sql, types: Sequence[SqlType], catalog: Catalog) -> tuple[Expression, Needs] | None:
@@ -386,7 +386,7 @@ class Frame:
             if not is_data:
                 settings.prepare_for(parsed, self.context)
             is_lasting = is_data and types is self.types
-            prepared = self._known_plan(sql) if is_lasting else self._allowed_plan(sql, types, tables)
+            prepared = self._known_plan(sql, most) if is_lasting else self._allowed_plan(sql, types, tables, most)
             self._check_may_run(sql, prepared)
             if self.context.attempt == "query" and not prepared.may_only_read:
                 self.context.must_stay_undoable()
@@ -442,29 +442,39 @@ class Frame:
             if table.id in prepared.table_ids:
                 raise in_use(table)
 
-    def _known_plan(self, sql: Sql) -> PreparedStatement:
+    def _known_plan(self, sql: Sql, most: int | None) -> PreparedStatement:
         found, transaction = self._shared().plans.get(sql), self.context.transaction
         if found is None or found.pick(self.types) != found.types or not found.made.assumptions.still_hold(transaction):
-            prepared = self._allowed_plan(sql, self.types, self.tables)
+            prepared = self._allowed_plan(sql, self.types, self.tables, most)
             found = self._shared_now().plans[sql] = _found(prepared, sql, self.types)
         return found.made
 
-    def _allowed_plan(self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]) -> PreparedStatement:
-        prepared = self.plan(sql, types, tables)
+    def _allowed_plan(
+        self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int], most: int | None
+    ) -> PreparedStatement:
+        prepared = self.plan(sql, types, tables, most)
         prepared.needs.check(self.context.unrecorded_catalog())
         return prepared
 
-    def plan(self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]) -> PreparedStatement:
-        """The plan of a statement for variables of these types."""
+    def plan(
+        self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int], most: int | None = None
+    ) -> PreparedStatement:
+        """The plan of a statement for variables of these types.
+
+        A query that locks rows or has other effects gets `most` as its LIMIT. Other queries may read ahead instead.
+        """
         if sql.parsed.general is not None and self.context.engine is not None:
             return self.context.engine.prepare(sql.parsed, self.context.transaction)
         catalog = self.context.unrecorded_catalog()
         plans, who = plans_of(catalog), catalog.has_row_security and viewer()
-        key = self._key(sql, types), who, *[(name, slot, types[slot]) for name, slot in tables.items()]
+        key = self._key(sql, types), who, most, *[(name, slot, types[slot]) for name, slot in tables.items()]
         planned: PreparedStatement | None = plans.get(key)
         if planned is None or not planned.assumptions.still_hold(self.context.transaction):
-            parsed = changed(sql.parsed, ast=with_rows_expanded(sql, types, tables))
-            planned = nested(parsed, parameters_of(sql, types, tuple(tables.values())), self.context)
+            tree, more = with_rows_expanded(sql, types, tables), tuple(tables.values())
+            planned = nested(changed(sql.parsed, ast=tree), parameters_of(sql, types, more), self.context)
+            if most and not planned.is_read_only and _may_have_many_rows(tree):
+                tree = replace(tree, limit=ast.IntegerLiteral(most, 0))
+                planned = nested(changed(sql.parsed, ast=tree), parameters_of(sql, types, more), self.context)
             plans.put(key, len(sql.text), planned)
         return planned
 

@@ -192,13 +192,7 @@ class _Parser:
     # --- SQL ----------------------------------------------------------------------------------------------------------
 
     def _sql(
-        self,
-        tokens: list[Token],
-        text: str | None = None,
-        *,
-        is_expression: bool = False,
-        is_cursor: bool = False,
-        most_rows: int | None = None,
+        self, tokens: list[Token], text: str | None = None, *, is_expression: bool = False, is_cursor: bool = False
     ) -> Sql:
         words = {token.value for token in tokens if _is_name(token)}
         names: dict[tuple[str, ...], int] = {(word,): self._scope[word] for word in words if word in self._scope}
@@ -207,7 +201,7 @@ class _Parser:
                 names.update({(label, word): variables[word] for word in words if word in variables})
         text = text or self._text_of(tokens)
         sql = Sql(text, names, self._parameters, is_expression=is_expression, on_conflict=self._on_conflict)
-        sql.wants_keys, sql.most_rows = is_cursor and self._has_current_of, most_rows
+        sql.wants_keys = is_cursor and self._has_current_of
         sql.check_syntax()
         return sql
 
@@ -583,8 +577,7 @@ class _Parser:
             is_strict, targets = bool(self._accept("strict")), self._targets()
             if rest := self._skip_to((";",)):
                 text, tokens = f"{text} {self._text_of(rest)}", tokens + rest
-        most_rows = 1 + is_strict if targets else None
-        return nodes.Run(self._sql(tokens, text, most_rows=most_rows), targets, is_strict, line=line)
+        return nodes.Run(self._sql(tokens, text), targets, is_strict, line=line)
 
     def _execute(self, line: int) -> nodes.Run:
         text = self._expression("into", "using", ";")
