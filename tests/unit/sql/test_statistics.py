@@ -255,6 +255,7 @@ def test_a_few_runs_of_a_sub_query_that_stops_early_keep_no_rows():
         ("job WHERE $1::text <> '' AND id = ANY ($1::int[])", ""),
         ("job WHERE $1::text <> '' AND (id = 5 OR tenant = ANY ($1::int[]))", ""),
         ("(VALUES ($1::text), ('')) v (x), LATERAL (SELECT FROM job WHERE id > 5 AND x ~ '1' AND id > x::int) j", ""),
+        ("(VALUES (1)) a (n) FULL JOIN (VALUES (2)) b (n) USING (n) WHERE $1::int <> 0 AND n = 1 / $1", 0),
         ("(SELECT $1::text AS s EXCEPT SELECT 'n/a') AS rest WHERE s::int > 1", "n/a"),
         ("(SELECT row_number() OVER (ORDER BY id) n FROM job) j WHERE $1::int < 9 AND n <= $1 * $1", 100_000),
     ],

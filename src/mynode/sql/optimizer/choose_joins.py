@@ -26,7 +26,7 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer import narrowing
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
-from mynode.sql.optimizer.costs import RUN, cost_of, cost_of_lookup, routine_calls, seeks
+from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, cost_of_lookup, routine_calls, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.implied_conditions import compared, is_widening
 from mynode.sql.optimizer.join_arrays import by_elements
@@ -52,8 +52,6 @@ _FEW_SEEKS: Final = 1_000
 """Likewise for all keys that they search for, if each has a list."""
 _FEWEST_ASSUMED: Final = 10
 """An estimate of fewer rows is too often wrong to repeat a costly plan for each."""
-_MUCH_CHEAPER: Final = 4
-"""Vectors make a whole plan cheaper than its cost says, but not a look-up."""
 _MUCH_SMALLER: Final = 0.5
 """Sides are swapped only if that halves the hash table; otherwise rows keep the order of FROM."""
 
@@ -153,7 +151,7 @@ def _most_per_lookup(left: plan.QueryNode, right: plan.QueryNode) -> float:
     """What a look-up in a plan of several nodes may cost. Only a policy's volatile functions may run again."""
     if is_volatile_plan(right) and not isinstance(right, plan.Barrier):
         return 0
-    return cost_of(right) / _MUCH_CHEAPER / max(_FEWEST_ASSUMED, estimated_rows(left))
+    return cost_of(right) / VECTOR_GAIN / max(_FEWEST_ASSUMED, estimated_rows(left))
 
 
 def _table_lookup(

@@ -38,6 +38,8 @@ PAIRED: Final = 0.1
 """Making and testing one pair of rows; also computing a row."""
 SORTED: Final = 0.5
 """Sorting one row among others."""
+VECTOR_GAIN: Final = 4
+"""Vectors make the scan of a whole table so much cheaper than its cost says, but not a look-up."""
 UNEVEN: Final = 2
 """The rows that pass a filter are seldom spread evenly, so the first ones take this much longer to find."""
 
@@ -95,7 +97,7 @@ def cost_of(node: plan.QueryNode) -> float:
             return cost_of(node.input) + estimated_rows(node.input) * SORTED
         case plan.Aggregation() | plan.Distinct():
             return cost_of(node.input) + estimated_rows(node.input) * HASHED
-        case plan.FirstOfEach():
+        case plan.FirstOfEach():  # Starting it, and the union that is usually below it, counts in a look-up.
             return 2 * RUN + cost_of(node.input) + estimated_rows(node.input) * HASHED
     return sum(map(cost_of, inputs(node))) + estimated_rows(node) * PAIRED
 

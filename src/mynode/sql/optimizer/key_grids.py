@@ -17,7 +17,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import IS_NULL, Comparison, comparisons
-from mynode.sql.optimizer.costs import READ, cost_of
+from mynode.sql.optimizer.costs import READ, VECTOR_GAIN, cost_of
 from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
@@ -26,8 +26,6 @@ from mynode.sql.plan.expressions import Expression, is_steady
 from mynode.values.key_parts import is_flat
 
 MOST_RANGES: Final = 2_000
-_MUCH_CHEAPER: Final = 4
-"""Vectors read a whole table faster than its cost says."""
 
 
 def grid_scans(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[plan.Scan]:
@@ -58,7 +56,7 @@ def _may_sift(scan: plan.Scan, grid: plan.KeyGrid) -> bool:
     if _has_outer_values(grid.tests) and not _has_outer_values(grid.tests[: grid.listed]):
         return False  # A join would test the same entries again for each row.
     if grid.tests[0] is None:
-        return has_statistics(scan) and cost_of(scan) < scan.table_rows * READ / _MUCH_CHEAPER
+        return has_statistics(scan) and cost_of(scan) < scan.table_rows * READ / VECTOR_GAIN
     return scan.path is not None and (not scan.path.is_primary or has_statistics(scan))
 
 

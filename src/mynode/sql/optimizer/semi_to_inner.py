@@ -36,7 +36,7 @@ from mynode.sql.plan.parts import below_filter, computed_keys, is_volatile_plan,
 from mynode.values.types import TEXT
 
 _FEW: Final = 0.1
-"""The right side counts as small if it has at most this share of the left side's rows."""
+"""The right side counts as small if it has at most this share of the left side's rows, or of the join's cost."""
 
 
 def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:

@@ -22,7 +22,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_function
-from mynode.sql.optimizer.costs import RUN, cost_of, page_rows
+from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, page_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.join_arrays import by_elements
 from mynode.sql.optimizer.rewriting import new_column
@@ -35,8 +35,6 @@ from mynode.values.types import TEXT
 MOST_PATHS: Final = 16
 """For an OR with more operands than this, the whole table is read."""
 _FEW_ROWS: Final = 400
-_FASTER: Final = 4
-"""Vectors read a whole table so much faster than its cost says."""
 
 
 def unite_indexes(node: plan.QueryNode) -> plan.QueryNode:
@@ -67,7 +65,7 @@ def _has_few_elements(operand: Expression, scan: plan.Scan) -> bool:
     tests = (each for each in conjuncts(operand) if isinstance(each, Call) and each.function.name == "= ANY")
     arrays = [test.arguments[1] for test in tests]
     lengths = [Call(resolve_function("cardinality", [each.type], 0), (each,)) for each in arrays]
-    return page_rows(lengths, scan) * RUN < cost_of(scan) / _FASTER
+    return page_rows(lengths, scan) * RUN < cost_of(scan) / VECTOR_GAIN
 
 
 def _united(scan: plan.Scan, first: Sequence[Expression], either: Or, most_rows: float) -> plan.QueryNode | None:
