@@ -10,11 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import comparisons
-from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.costs import VECTOR_GAIN, cost_of
 from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.sort_by_index import is_reversed
@@ -24,9 +23,6 @@ from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conju
 from mynode.sql.plan.parts import below_filter, filter_conditions
 from mynode.values.compare import has_labels
 from mynode.values.types import BIGINT
-
-_MUCH_CHEAPER: Final = 4
-"""Vectors make groups faster than their cost says."""
 
 
 def skip_duplicates(node: plan.QueryNode) -> plan.QueryNode:
@@ -71,7 +67,7 @@ def _firsts(
     if not any(set(groups) <= set(path.keys) for path in usable_paths(table, conditions)) or not has_statistics(table):
         return None
     best = min(_scans(table, conditions, groups, order), key=cost_of, default=None)
-    return best if best and cost_of(best) < (most or cost_of(rows) / _MUCH_CHEAPER) else None
+    return best if best and cost_of(best) < (most or cost_of(rows) / VECTOR_GAIN) else None
 
 
 def _scans(
