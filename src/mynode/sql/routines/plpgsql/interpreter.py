@@ -463,7 +463,8 @@ class Interpreter:
 
     def _run(self, node: nodes.Run) -> None:
         is_static = isinstance(node.query, Sql)
-        is_query = isinstance(node.query, Sql) and isinstance(node.query.parsed.ast, ast.Query)
+        tree = node.query.parsed.ast if isinstance(node.query, Sql) else None
+        is_query = isinstance(tree.statement if isinstance(tree, ast.WithChanges) else tree, ast.Query)
         most = (2 if node.is_strict else 1) if node.targets else None
         result = self._execute(node.query, most=most, keeps=bool(node.targets))
         self._row_count = min(len(result.rows), 1) if is_query else max(result.completion.rows_affected, 0)
