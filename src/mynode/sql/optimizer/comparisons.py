@@ -77,12 +77,11 @@ def equated_sides(
 
     None if the condition is something else, or if an operand does not use the columns of exactly one input.
     """
-    match condition:
-        case Call(function, (first, second)) if (
-            function.is_operator and function.name == "=" and not is_volatile(condition)
-        ):
-            for of_left, of_right in ((first, second), (second, first)):
-                left_used, right_used = columns_in(of_left), columns_in(of_right)
-                if left_used and right_used and left_used <= left and right_used <= right:
-                    return of_left, of_right
+    pair = equated(condition)
+    if pair is None or is_volatile(condition):
+        return None
+    for of_left, of_right in (pair, pair[::-1]):
+        left_used, right_used = columns_in(of_left), columns_in(of_right)
+        if left_used and right_used and left_used <= left and right_used <= right:
+            return of_left, of_right
     return None

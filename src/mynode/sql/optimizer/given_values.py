@@ -50,8 +50,8 @@ def given_values(top: plan.QueryNode) -> plan.QueryNode:
             case plan.ValueRows((row,)):
                 given = _among(node.columns, row)
             case plan.Project() if id(node.input) in known:
-                # A filter may be what keeps a computation from failing.
-                usable = (each if _has_one_row(node) or isinstance(each, ColumnValue) else None for each in node.values)
+                may_compute = _has_one_row(node)  # A filter may be what keeps a computation from failing.
+                usable = (each if may_compute or isinstance(each, ColumnValue) else None for each in node.values)
                 given = _among(node.columns, [each and _with(of(node.input), each) for each in usable])
             case plan.Filter() | plan.Sort() if given := of(node.input):
                 node = change_expressions(node, partial(_in_alternatives, given))

@@ -172,8 +172,9 @@ def _filtered_join(node: plan.Join, on: Sequence[Expression], where: Sequence[Ex
         is_left = node.kind in (plan.JoinKind.LEFT, *plan.ONE_SIDED) and columns_in(part) <= left_columns
         (to_left if is_left else above).append(part)
         if node.kind is plan.JoinKind.FULL and (of_sides := _on_each_side(part, node)):
-            to_left += (*guards_among(where), of_sides[0])
-            to_right += (*guards_among(where), of_sides[1])
+            guards = guards_among(where)
+            to_left += (*guards, of_sides[0])
+            to_right += (*guards, of_sides[1])
     left = _filtered(node.left, to_left) if to_left else node.left
     right = _filtered(node.right, to_right) if to_right else node.right
     condition = conjunction((*(conjuncts(node.condition) if node.condition is not None else ()), *staying))

@@ -21,7 +21,7 @@ from mynode.sql.plan.expressions import (
     with_children,
 )
 from mynode.sql.plan.parts import nodes
-from mynode.values.types import SqlType
+from mynode.values.types import TEXT, SqlType
 
 Rule: TypeAlias = Callable[[plan.QueryNode], plan.QueryNode]
 """Returns a better node for a node whose inputs are already rewritten, or the same node."""
@@ -40,6 +40,12 @@ def column_for(value: Expression) -> PlanColumn:
     """A new column for the value. If the value is itself a column, its name is reused."""
     column = new_column("?column?", value.type, nullable=is_nullable(value))
     return replace(value.column, id=column.id) if isinstance(value, ColumnValue) else column
+
+
+def with_key(scan: plan.Scan) -> tuple[plan.Scan, PlanColumn]:
+    """The scan with a column for the key of each row, and that column. It tells equal rows apart."""
+    key = scan.key or new_column("(key)", TEXT, nullable=False)
+    return replace(scan, key=key), key
 
 
 def merged_projections(outer: plan.Project) -> plan.Project | None:

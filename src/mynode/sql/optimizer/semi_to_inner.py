@@ -27,13 +27,12 @@ from mynode.sql.optimizer.choose_joins import choose_joins, lookup_join
 from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, table_rows
-from mynode.sql.optimizer.rewriting import column_for, new_column
+from mynode.sql.optimizer.rewriting import column_for, with_key
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.optimizer.use_index import first_columns
 from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, substitute
 from mynode.sql.plan.parts import below_filter, computed_keys, is_volatile_plan, nodes, outer_columns
-from mynode.values.types import TEXT
 
 _FEW: Final = 0.1
 """The right side counts as small if it has at most this share of the left side's rows, or of the join's cost."""
@@ -61,8 +60,7 @@ def _each_once(node: plan.Join, condition: Expression) -> plan.QueryNode | None:
     left, scan = node.left, below_filter(node.left)
     if not isinstance(scan, plan.Scan) or is_volatile_plan(left):
         return None
-    key = scan.key or new_column("(key)", TEXT, nullable=False)
-    keyed = replace(scan, key=key)
+    keyed, key = with_key(scan)
     table = replace(left, input=keyed) if isinstance(left, plan.Filter) else keyed
     inner = plan.Join(plan.JoinKind.INNER, node.right, table, condition)
     lookups = lookup_join(replace(inner, rows=estimated_rows(inner)), condition)

@@ -16,7 +16,6 @@ primary key all stay. The rule does not apply if reading the whole table costs l
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from math import inf
 from typing import Final
 
@@ -25,12 +24,11 @@ from mynode.sql.functions.registry import resolve_function
 from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, page_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.join_arrays import by_elements
-from mynode.sql.optimizer.rewriting import new_column
+from mynode.sql.optimizer.rewriting import with_key
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.optimizer.use_inverted_index import entries_of, use_inverted_index
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, Or, conjunction, conjuncts, is_volatile
 from mynode.sql.plan.parts import below_filter
-from mynode.values.types import TEXT
 
 MOST_PATHS: Final = 16
 """For an OR with more operands than this, the whole table is read."""
@@ -74,8 +72,7 @@ def _united(scan: plan.Scan, first: Sequence[Expression], either: Or, most_rows:
     Args:
         first: they may guard the operands, and may lead their indexes. So each branch tests them.
     """
-    key = scan.key or new_column("(key)", TEXT, nullable=False)
-    keyed = replace(scan, key=key)
+    keyed, key = with_key(scan)
     united: plan.QueryNode | None = None
     for operand in either.operands:
         filtered = plan.Filter(keyed, conjunction((*first, *conjuncts(operand))) or operand)
