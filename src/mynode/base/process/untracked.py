@@ -1,0 +1,12 @@
+"""Hides lists from Python's collector of cycles, which would otherwise visit all their items several times."""
+
+from __future__ import annotations
+
+import ctypes
+from collections.abc import Callable
+from typing import Any, Final
+
+untrack: Final[Callable[[list[Any]], None]] = ctypes.PYFUNCTYPE(None, ctypes.py_object)(
+    ("PyObject_GC_UnTrack", ctypes.pythonapi)
+)
+"""For a list that can never be part of a cycle, or that cycle would leak. Its reference count still frees it."""
