@@ -12,8 +12,8 @@ from mynode.storage.nodes import Leaf, Node, Ref
 from mynode.storage.pages.format import PAGE_BYTES, pages_of
 from mynode.storage.tree import Tree
 
-SAMPLED_LEAVES: Final = 2_048
-"""A range with more leaves, about 100,000 records, is measured by a sample of half as many to this many."""
+SAMPLED_LEAVES: Final = 512
+"""A range with more leaves, about 25,000 records, is measured by a sample of half as many to this many."""
 _RECORD_BYTES: Final = 9
 """What a record takes besides its key and value: their lengths, and its version."""
 _LONG_VALUE_BYTES: Final = 17
