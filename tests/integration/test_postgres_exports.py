@@ -1,11 +1,12 @@
 """Large plain scans go from records to messages. The bytes must be those that decoded rows give."""
 
+from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 
-from mynode.postgres import stored_rows
+from mynode.postgres import stored_rows, stored_values
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, parse, query
 from tests.integration.test_postgres_rounds import answer, bound, connected
 
@@ -21,6 +22,16 @@ VALUES = {
     "d": "date '0001-01-01' + n * 1217",
     "endless": "CASE n % 900 WHEN 1 THEN 'infinity' WHEN 2 THEN '-infinity' ELSE date '2020-01-01' + n END",
     "at": "timestamptz '2020-01-01 00:00+00' + n * interval '1.5 s'",
+    "often": "timestamptz '2021-03-27 12:00+00' + n * interval '77.000010 s'",
+    "rarely": "timestamptz '0200-01-01 00:00+00' + n * interval '1000 days 0.123456 s'",
+    "clock": "timestamp '1969-12-31 23:59:58' + (n * power(10, n % 7)::int) * interval '1 microsecond'",
+    "never": "CASE n % 900 WHEN 1 THEN 'infinity' WHEN 2 THEN '0001-01-01' ELSE timestamp '2020-01-01' END",
+    "price": "round((n % 5 - 2) * power(10::numeric, n % 9) / (n % 3 + 1), n % 6)",
+    "tiny": "round(n % 3 / power(10::numeric, n % 13), n % 13)",
+    "huge": "(n % 2 * 9999999999999999 + 0.5)::numeric",
+    "span": "(n - 9) * interval '1 month -2 days 3.5 s'",
+    "noon": "time '12:00' + n * interval '1.25 s'",
+    "raw": "json_build_array(n)",
     "b": "n % 2 = 0",
     "f": "n / 3::float8",
     "r": "(n / 3.0)::real",
@@ -50,6 +61,9 @@ SET_UP = [
 ]
 WRITTEN = [
     query(f"SELECT {PLAIN} FROM t"),
+    parse(f"SELECT n, {PLAIN} FROM t WHERE n > $1", "all") + bound("all", b"\0\0\0\1", formats=1),
+    query("BEGIN; SET LOCAL timezone = 'UTC'; SELECT at, rarely FROM t; ROLLBACK"),
+    query("BEGIN; SET LOCAL timezone = 'Europe/Lisbon'; SELECT often, rarely FROM t; ROLLBACK"),
     query("SELECT m, n FROM t WHERE n BETWEEN 700 AND 800"),
     query("SELECT n FROM t") + query("SELECT nothing FROM t"),
     parse("SELECT d, t FROM t WHERE n > $1", "after") + execute("1000", statement="after") + SYNC,
@@ -70,7 +84,6 @@ DECODED = [
     query("SELECT n FROM t WHERE n BETWEEN 9 AND 8"),
     query("SELECT n FROM t WHERE n < 5"),
     query("SELECT n FROM t ORDER BY n DESC"),
-    bound("after", b"\0\0\0\1", formats=1),
     parse("SELECT n FROM t") + execute(max_rows=100) + go_on() + SYNC,
 ]
 
@@ -78,6 +91,15 @@ DECODED = [
 async def test_records_give_the_same_messages_as_rows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     written, columns = [], stored_rows._columns
     monkeypatch.setattr(stored_rows, "_columns", lambda *both: written.append(columns(*both)) or written[-1])
+    unused = set(stored_values._WRITERS)
+
+    def noting(key, write, stored):
+        if (column := write(stored)) is not None:
+            unused.discard(key)
+        return column
+
+    for key, write in stored_values._WRITERS.items():
+        monkeypatch.setitem(stored_values._WRITERS, key, partial(noting, key, write))
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", -1)
     # A repeated text could end in a batch, which exports nothing. Whether it does depends on the machine's speed.
     monkeypatch.setattr("mynode.session.session.Session.if_short", lambda *_: None)
@@ -93,3 +115,4 @@ async def test_records_give_the_same_messages_as_rows(tmp_path: Path, monkeypatc
             written.clear()
             assert await answer(client, data) == messages, data
             assert any(written) == (data in WRITTEN), data
+    assert not unused

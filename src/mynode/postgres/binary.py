@@ -34,8 +34,9 @@ from itertools import islice
 from math import prod
 from struct import Struct, error, unpack_from
 from typing import Any, Final
+from uuid import UUID
 
-from mynode.base.limits import MAX_RANGES
+from mynode.base.limits import MAX_RANGES, ROWS_PER_BATCH
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
     InvalidBinaryRepresentationError,
@@ -43,6 +44,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.values.arrays import MAX_DIMENSIONS, Array, dimensions, elements, first_number
 from mynode.values.datetimes import SECOND, ZonedTime, after_midnight, since_midnight, with_offset
+from mynode.values.documents import Json
 from mynode.values.infinite_times import (
     Infinite,
     extreme,
@@ -57,6 +59,8 @@ from mynode.values.records import Record
 from mynode.values.time_zones import MAX_ZONE_HOURS
 from mynode.values.types import SqlType, Value
 
+VERSION: Final = b"\x01"
+"""Comes before the text of a JSONB or a JSON path."""
 _EPOCH: Final = date(2000, 1, 1).toordinal()
 _EPOCH_TIME: Final = datetime(2000, 1, 1)
 _EPOCH_UTC: Final = datetime(2000, 1, 1, tzinfo=UTC)
@@ -64,10 +68,11 @@ _MICROSECOND: Final = timedelta(microseconds=1)
 _INT32: Final = Struct("!i")
 _INT64: Final = Struct("!q")
 _INTERVAL: Final = Struct("!qii")
+_INTEGERS: Final = {2: Struct("!h"), 4: _INT32, 8: _INT64}
 _FLOATS: Final = {4: Struct("!f"), 8: Struct("!d")}
 _NUMERIC_HEAD: Final = Struct("!HhHH")
 _BASE_DIGITS: Final = 4
-_NEGATIVE: Final = 0x4000
+NEGATIVE: Final = 0x4000
 _NAN: Final = 0xC000
 _INFINITY: Final = 0xD000
 _NEGATIVE_INFINITY: Final = 0xF000
@@ -84,7 +89,7 @@ def of_size(data: bytes, size: int) -> bytes:
 
 def encode_int(size: int) -> Callable[[int], bytes]:
     """The encoder for integers of 2, 4 or 8 bytes."""
-    return lambda value: value.to_bytes(size, "big", signed=True)
+    return _INTEGERS[size].pack
 
 
 def decode_int(size: int) -> Callable[[bytes], int]:
@@ -122,6 +127,21 @@ def decode_boolean(data: bytes) -> bool:
     return of_size(data, 1) != b"\0"
 
 
+def encode_uuid(value: UUID) -> bytes:
+    """Its 16 bytes."""
+    return value.int.to_bytes(16)
+
+
+def encode_json(value: Json) -> bytes:
+    """Its text."""
+    return value.text.encode()
+
+
+def encode_jsonb(value: Json) -> bytes:
+    """The `VERSION` and its text."""
+    return VERSION + value.text.encode()
+
+
 # --- numeric ---------------------------------------------------------------------------------------------------------
 
 
@@ -137,7 +157,7 @@ def encode_numeric(value: Decimal) -> bytes:
     text = "0" * (-len(text) % _BASE_DIGITS) + text
     weight = (len(text) - len(fraction)) // _BASE_DIGITS - 1
     digits = [int(text[at : at + _BASE_DIGITS]).to_bytes(2) for at in range(0, len(text.rstrip("0")), _BASE_DIGITS)]
-    sign = _NEGATIVE if whole[0] == "-" else 0
+    sign = NEGATIVE if whole[0] == "-" else 0
     return _NUMERIC_HEAD.pack(len(digits), weight, sign, len(fraction)) + b"".join(digits)
 
 
@@ -151,7 +171,7 @@ def decode_numeric(data: bytes) -> Decimal:
     if sign in _SPECIAL:
         return _SPECIAL[sign]
     text = "%04d" * count % unpack_from(f"!{count}H", data, _NUMERIC_HEAD.size)
-    if sign not in (0, _NEGATIVE) or scale > _MAX_SCALE or len(text) > _BASE_DIGITS * count:
+    if sign not in (0, NEGATIVE) or scale > _MAX_SCALE or len(text) > _BASE_DIGITS * count:
         raise InvalidBinaryRepresentationError('invalid sign, scale or digit in external "numeric" value')
     point = _BASE_DIGITS * (weight + 1)
     text, point = "0" * -point + text, max(point, 0)
@@ -257,7 +277,8 @@ def encode_array(element_oid: int, encode: Callable[[Any], bytes]) -> Callable[[
     """The encoder for arrays of this type. `encode` encodes its elements."""
 
     def encode_all(array: Array) -> bytes:
-        sizes, flat = dimensions(array), list(elements(array))
+        sizes = dimensions(array)
+        flat = array if len(sizes) == 1 and len(array) <= ROWS_PER_BATCH else list(elements(array))
         parts = [_ARRAY_HEAD.pack(len(sizes), None in flat, element_oid)]
         parts += [_DIMENSION.pack(size, first_number(array)) for size in sizes]
         for element in flat:

@@ -27,7 +27,7 @@ from mynode.postgres.formats import Encode, decoder, shape
 from mynode.postgres.long_values import encoded, send_long
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, SynchronizationLostError
-from mynode.postgres.rows import column_texts, copy_data, stored_rows
+from mynode.postgres.rows import by_column, stored_rows
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.relation.records import StoredRows
 from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
@@ -356,5 +356,5 @@ def _plain_rows(writer: CopyWriter, encoders: Sequence[Encode], rows: Sequence[R
     form = writer.text_format
     if form is not None and type(rows) is StoredRows and (data := stored_rows.copy_data(encoders, rows, form)):
         return data
-    lines = writer.plain_rows(list(map(column_texts, encoders, zip(*rows, strict=True))))
-    return None if lines is None else copy_data(lines)
+    lines = writer.plain_rows(list(map(by_column.column_texts, encoders, zip(*rows, strict=True))))
+    return None if lines is None else by_column.copy_data(lines)

@@ -25,7 +25,7 @@ from mynode.values.inet import Inet
 from mynode.values.range_forms import format_range
 from mynode.values.reals import shortest
 from mynode.values.records import Record
-from mynode.values.text import SURE_CHARS, format_text, formatter, late_types, parse_text, text_parser
+from mynode.values.text import SURE_CHARS, format_real, format_text, formatter, late_types, parse_text, text_parser
 from mynode.values.types import (
     BIT,
     BOOLEAN,
@@ -162,11 +162,8 @@ def _type_of_entry(value: Value) -> SqlType:
     return type_of_python(python_types((value,))[0]) or _refuse_record(value)
 
 
-_VERSION: Final = b"\x01"
-
-
 def _decode_versioned(data: bytes) -> str:
-    if not data.startswith(_VERSION):
+    if not data.startswith(binary.VERSION):
         raise InvalidBinaryRepresentationError(f"unsupported jsonb version number {data[0] if data else 0}")
     return _decode_text(data[1:])
 
@@ -188,16 +185,16 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
     TIME: _Binary(binary.encode_time, binary.decode_time),
     TIMETZ: _Binary(binary.encode_timetz, binary.decode_timetz),
     INTERVAL: _Binary(binary.encode_interval, binary.decode_interval),
-    UUID: _Binary(lambda value: value.bytes, _decode_uuid),
+    UUID: _Binary(binary.encode_uuid, _decode_uuid),
     INET: _Binary(_encode_inet, _decode_inet),
     CIDR: _Binary(partial(_encode_inet, is_cidr=True), _decode_cidr),
     MACADDR: _Binary(lambda value: bytes.fromhex(value.replace(":", "")), _decode_macaddr),
     **dict.fromkeys((BIT, VARBIT), _Binary(_encode_bits, _decode_bits)),
     TID: _Binary(_refuse_tid, _refuse_tid),
     RECORD: _Binary(_encode_record, _refuse_record),
-    JSON: _Binary(lambda value: value.text.encode(), _decode_text),
-    JSONB: _Binary(lambda value: _VERSION + value.text.encode(), _decode_versioned),
-    JSONPATH: _Binary(lambda value: _VERSION + value.encode(), _decode_versioned),
+    JSON: _Binary(binary.encode_json, _decode_text),
+    JSONB: _Binary(binary.encode_jsonb, _decode_versioned),
+    JSONPATH: _Binary(lambda value: binary.VERSION + value.encode(), _decode_versioned),
     OID: _Binary(binary.encode_oid, binary.decode_oid),
 }
 
@@ -270,6 +267,11 @@ def text_of(value: Value) -> bytes:
     return format_text(value).encode()
 
 
+def text_of_real(value: float) -> bytes:
+    """The text format of a REAL."""
+    return format_real(value).encode()
+
+
 class Padded(Frozen):
     """The encoder for CHAR(n)."""
 
@@ -283,6 +285,8 @@ class Padded(Frozen):
 def _text_encoder(type_: SqlType) -> Encode:
     if type_.base is BPCHAR and type_.modifiers:
         return Padded(type_.modifiers[0])
+    if type_.base is REAL:
+        return text_of_real
     write = formatter(type_)
     return text_of if write is format_text else lambda value: write(value).encode()
 

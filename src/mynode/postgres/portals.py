@@ -249,7 +249,7 @@ class Portals:
             portal=request,
             types=statement.parameter_types,
             known_columns=portal.known_columns,
-            takes_records=1 not in portal.formats,
+            takes_records=True,
             following=[
                 (each.statement.sql, each.parameters, each.statement.parameter_types, each.known_columns)
                 for each in following

@@ -146,7 +146,7 @@ class Rounds:
     def _run(self, statement: Statement, codec: Codec, values: Row, rest: bytes) -> StatementRequest:
         self.statement, self._codec, self._values, self.rest, self._outcome = statement, codec, values, rest, None
         known = () if codec.tells_columns else statement.known_columns
-        return self._session.request(statement.sql, values, codec.types, known, codec.formats, codec.max_rows)
+        return self._session.request(statement.sql, values, codec.types, known, codec.max_rows)
 
     def _parse(self, data: bytes) -> StatementRequest | None:
         end = 1 + _INT32(data, 1)[0]

@@ -264,7 +264,6 @@ class PostgresSession:
         parameters: Row,
         types: TypeNames,
         known: tuple[ColumnInfo, ...],
-        formats: tuple[int, ...],
         max_rows: int,
     ) -> StatementRequest:
         """Like `start` for the unnamed portal while no statement runs, but the caller submits the request."""
@@ -280,7 +279,7 @@ class PostgresSession:
             portal=Portal("", max_rows, False) if max_rows and self.is_in_transaction else None,
             parameter_types=types,
             known_columns=known,
-            takes_records=1 not in formats,
+            takes_records=True,
         )
 
     def description_request(self, sql: str, declared: TypeNames) -> StatementRequest:
@@ -404,7 +403,7 @@ class PostgresSession:
     def implicit_request(self) -> StatementRequest:
         """Like `request`, for the COMMIT of the implicit transaction, or for its BEGIN if there is none."""
         self._is_implicit = not self._is_implicit
-        return self.request("BEGIN" if self._is_implicit else "COMMIT", (), (), (), (), 0)
+        return self.request("BEGIN" if self._is_implicit else "COMMIT", (), (), (), 0)
 
     async def _leave_implicit(self, sql: str) -> bool:
         control = await in_turns(len(sql), partial(parse, sql))

@@ -130,8 +130,8 @@ _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
 }
 """Patterns of texts that Python's own functions read as SQL does, or reject."""
 _SHORTEST_FIXED_EXPONENT: Final = -4
-_FLOAT_DIGITS: Final = 15
-_REAL_DIGITS: Final = 6
+FLOAT_DIGITS: Final = 15
+REAL_DIGITS: Final = 6
 
 
 def check_text(text: str) -> str:
@@ -293,10 +293,10 @@ def formatter(type_: SqlType) -> Callable[[Any], str]:
 
 def format_real(value: float) -> str:
     """The text form of a REAL."""
-    return format_float(value if styles().float_digits > 0 else exact(value), _REAL_DIGITS)
+    return format_float(value if styles().float_digits > 0 else exact(value), REAL_DIGITS)
 
 
-def format_float(value: float, sure_digits: int = _FLOAT_DIGITS) -> str:
+def format_float(value: float, sure_digits: int = FLOAT_DIGITS) -> str:
     """The shortest text that reads back as the same number, unless the session wants it rounded.
 
     Args:

@@ -3,10 +3,11 @@ from __future__ import annotations
 from contextvars import copy_context
 from datetime import UTC, date, datetime
 from decimal import Decimal
+from math import inf, nan
 
 import pytest
 
-from mynode.postgres.formats import text_of
+from mynode.postgres.formats import text_of, text_of_real
 from mynode.postgres.rows import data_rows
 from mynode.values.documents import Json, Jsonb
 from mynode.values.time_zones import use_session_zone, zone_named
@@ -30,6 +31,12 @@ def test_many_rows_are_encoded_like_single_ones() -> None:
         [date(1, 1, 1), date.max],
         [date(2020, 1, 1), datetime(2020, 1, 1)],
         [(1, None), b"\xff"],
+        [(1, -2), (), (3,)],
+        [((1,), (2,)), (3,)],
+        [("a", "é"), ()],
+        *([("a", odd)] for odd in ("", "b,c", "null", "b c", "{", '"', "\\", None)),
+        [0.0, -0.0, 10.0, 100.5, 1 / 3, 1e-4, 999_999_999_999_999.0],
+        *([1.5, odd] for odd in (1e15, -1e15, 1e-5, -9e-5, 1e-9, 1e300, inf, nan)),
         [Jsonb('{"a": 1}'), None],
         [Json("[ ]"), Json('"é"')],
     ]
@@ -38,7 +45,12 @@ def test_many_rows_are_encoded_like_single_ones() -> None:
     assert data_rows(encoders, rows) == b"".join(data_rows(encoders, [row]) for row in rows)
 
 
-@pytest.mark.parametrize("zone", ["UTC", "Asia/Kolkata"])
+def test_many_reals_are_encoded_like_single_ones() -> None:
+    rows = [(0.1, 1e6), (999_999.0, 2.0)] * 6
+    assert data_rows([text_of_real] * 2, rows) == b"".join(data_rows([text_of_real] * 2, [row]) for row in rows)
+
+
+@pytest.mark.parametrize("zone", ["UTC", "Asia/Kolkata", "America/St_Johns"])
 @pytest.mark.parametrize("of_values", [None, UTC])
 def test_many_timestamps_are_encoded_like_single_ones(zone, of_values) -> None:
     rows = [

@@ -162,7 +162,7 @@ def _vector(buffer: Buffer, starts: Array, ends: Array, kind: Kind | None) -> Ve
     tags = buffer.bytes.take(starts).astype(np.intp)
     found = None
     if kind is not None and _expected(kind).take(tags).all():
-        found = _numerics(buffer, tags, starts, ends) if kind is Kind.NUMERIC else _numbers(buffer, tags, ends, kind)
+        found = numerics_at(buffer, tags, starts, ends) if kind is Kind.NUMERIC else _numbers(buffer, tags, ends, kind)
     return _kept(_objects(buffer, starts, ends), kind) if found is None else found
 
 
@@ -182,7 +182,7 @@ def _numbers(buffer: Buffer, tags: Array, ends: Array, kind: Kind) -> Numbers | 
     return Numbers.of(kind, data, tags == NIL)
 
 
-def _numerics(buffer: Buffer, tags: Array, starts: Array, ends: Array) -> Numbers | None:
+def numerics_at(buffer: Buffer, tags: Array, starts: Array, ends: Array) -> Numbers | None:
     """Reads the texts of NUMERICs, one character of each at a time."""
     nulls = tags == NIL
     firsts = starts + 2 + (tags == _EXT_8)

@@ -17,11 +17,25 @@ from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Export
 from mynode.sql.execution.output import sized
 from mynode.sql.plan.result import Completion
-from mynode.values.types import DATE, INTEGERS, JSON, JSONB, NUMERIC, TEXT, VARCHAR, Row
+from mynode.values.types import (
+    BOOLEAN,
+    DATE,
+    FLOAT,
+    INTEGERS,
+    JSON,
+    JSONB,
+    NUMERIC,
+    REAL,
+    TEXTS,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID,
+    Row,
+)
 
 _VALUES_PER_BATCH: Final = 12_000
 """So many values of the `_QUICK` types take a few milliseconds to encode. Any other counts `_SLOWER` times."""
-_QUICK: Final = (*INTEGERS, TEXT, VARCHAR, NUMERIC, DATE, JSON, JSONB)
+_QUICK: Final = (*INTEGERS, *TEXTS, BOOLEAN, NUMERIC, REAL, FLOAT, DATE, TIMESTAMP, TIMESTAMPTZ, UUID, JSON, JSONB)
 _SLOWER: Final = 8
 _FEWEST_ROWS: Final = 64
 

@@ -67,9 +67,9 @@ def periods(function: Function, times: Numbers, others: Others) -> tuple[Ordinal
     if times.kind is Kind.INTERVAL:
         return None
     zone = zone_named(others[1]) if function.name == "date_trunc" and others[1:] else session_zone()
-    if (length := _length(function, others)) is None or not _are_safe(times.wide):
+    if (length := _length(function, others)) is None or not are_safe(times.wide):
         return None
-    if (local := _local(times.wide, UTC if times.kind is Kind.TIMESTAMP else zone)) is None:
+    if (local := on_the_clock(times.wide, UTC if times.kind is Kind.TIMESTAMP else zone)) is None:
         return None
     offsets = Numbers(Kind.INTEGER, (local - times.wide) // 1_000_000)
     return grouped([Numbers(Kind.INTEGER, local // length, times.nulls), offsets], len(times))
@@ -83,7 +83,8 @@ def _length(function: Function, others: Others) -> int | None:
     return _DAY if function.name == _TO_DATE else None
 
 
-def _local(times: Array, zone: tzinfo) -> Array | None:
+def on_the_clock(times: Array, zone: tzinfo) -> Array | None:
+    """What the clocks in a zone show at these moments; None if it is no faster to convert them all at once."""
     return times if zone is UTC else _converted(times, lambda time: to_local(time.replace(tzinfo=UTC), zone))
 
 
@@ -101,7 +102,7 @@ def _converted(times: Array, convert: Callable[[datetime], datetime]) -> Array |
 
     days = times // _DAY
     groups, firsts = grouped([Numbers(Kind.INTEGER, days)], len(days))
-    if _LEAST_ROWS_PER_DAY * len(firsts) > len(days) or not _are_safe(times):
+    if _LEAST_ROWS_PER_DAY * len(firsts) > len(days) or not are_safe(times):
         return None
     starts = days.take(firsts) * _DAY
     early = distances(starts)
@@ -111,7 +112,8 @@ def _converted(times: Array, convert: Callable[[datetime], datetime]) -> Array |
     return found
 
 
-def _are_safe(times: Array) -> bool:
+def are_safe(times: Array) -> bool:
+    """Whether all are far from the ends of the calendar."""
     return int(times.min()) in _SAFE and int(times.max()) in _SAFE
 
 
@@ -161,8 +163,8 @@ def moved(function: Function, times: Numbers, others: Others) -> Numbers | None:
     """The results of a function that adds something to each time; None if this is none, or it cannot be sure."""
     types = tuple(TIMESTAMP if each is TIMESTAMPTZ else each for each in function.parameters)
     move = _MOVES.get((function.name, types))
-    data = None if move is None or not _are_safe(times.wide) else move(times, *others)
-    if data is None or not _are_safe(data):
+    data = None if move is None or not are_safe(times.wide) else move(times, *others)
+    if data is None or not are_safe(data):
         return None
     return Numbers.of(Kind.TIMESTAMP if function.result is TIMESTAMP else Kind.TIMESTAMPTZ, data, times.nulls)
 
@@ -178,8 +180,8 @@ def _plus(times: Numbers, interval: Any, sign: int = 1) -> Array | None:
         (days, lambda local: local + days * _DAY),
     ]
     for count, move in moves:
-        for step in (partial(_local, zone=zone), move, partial(_moments, zone=zone)) if count else ():
-            if (found := step(data)) is None or not _are_safe(found):
+        for step in (partial(on_the_clock, zone=zone), move, partial(_moments, zone=zone)) if count else ():
+            if (found := step(data)) is None or not are_safe(found):
                 return None
             data = found
     later: Array = data + microseconds
@@ -196,7 +198,7 @@ def _to_bin(times: Numbers, stride: Any, origin: Any) -> Array | None:
 
 def _in_zone(times: Numbers, name: str | None = None) -> Array | None:
     zone = session_zone() if name is None else zone_named(name)
-    return (_local if times.kind is Kind.TIMESTAMPTZ else _moments)(times.wide, zone)
+    return (on_the_clock if times.kind is Kind.TIMESTAMPTZ else _moments)(times.wide, zone)
 
 
 _MOVES: Final[dict[object, Callable[..., Array | None]]] = {

@@ -1,0 +1,170 @@
+"""Encodes many rows column by column, so that most loops run in C. The bytes are those of single rows.
+
+The pieces are strings with one character for each byte (Latin-1), because numbers, dates and ASCII texts need no
+conversion to become such a string.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Sequence
+from datetime import UTC, date, datetime
+from decimal import Decimal
+from functools import partial
+from itertools import chain, repeat
+from operator import add, attrgetter
+from struct import Struct
+from types import NoneType
+from typing import Any, Final
+from uuid import UUID
+
+from msgspec import json
+
+from mynode.postgres.formats import Encode, Padded, text_of, text_of_real
+from mynode.session.api import Row
+from mynode.values.datetimes import format_offset
+from mynode.values.documents import Json, Jsonb
+from mynode.values.styles import styles
+from mynode.values.text import FLOAT_DIGITS, REAL_DIGITS
+from mynode.values.time_zones import session_zone
+
+_LENGTHS_KEPT: Final = 1_024
+_HEAD: Final = Struct("!ciH").pack
+_LENGTH: Final = Struct("!i").pack
+_NEEDS_QUOTES: Final = re.compile(r'[\s{}"\\]')
+
+
+class _Lengths(dict[int, str]):
+    """The four bytes of a length."""
+
+    def __missing__(self, length: int) -> str:
+        found = _LENGTH(length).decode("latin-1")
+        if length < _LENGTHS_KEPT:
+            self[length] = found
+        return found
+
+
+_length: Final = _Lengths().__getitem__
+_text_of_json: Final = attrgetter("text")
+_zone_of: Final = attrgetter("tzinfo")
+
+
+def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
+    """See `postgres.rows.data_rows`. There must be a row and a column."""
+    count, step = len(encoders), 1 + 2 * len(encoders)
+    pieces = [""] * (step * len(rows))
+    fixed = 4 * count + 6
+    totals: Iterable[int] = repeat(0, len(rows))
+    for at, encode, values in zip(range(1, step, 2), encoders, zip(*rows, strict=True), strict=True):
+        if NoneType not in (kinds := set(map(type, values))):
+            texts = _texts(encode, values, kinds)
+            sizes = lengths = list(map(len, texts))
+        else:
+            found = column_texts(encode, values)
+            texts = [text or "" for text in found]
+            sizes, lengths = list(map(len, texts)), [-1 if text is None else len(text) for text in found]
+        if lengths.count(lengths[0]) == len(lengths):
+            pieces[at::step] = [_length(lengths[0])] * len(rows)
+            fixed += sizes[0]
+        else:
+            pieces[at::step] = map(_length, lengths)
+            totals = map(add, totals, sizes)
+        pieces[at + 1 :: step] = texts
+    totals = list(totals)
+    heads = {total: _HEAD(b"D", fixed + total, count).decode("latin-1") for total in set(totals)}
+    pieces[::step] = map(heads.__getitem__, totals)
+    return "".join(pieces).encode("latin-1")
+
+
+def copy_data(pieces: Sequence[str]) -> bytes:
+    """A `d` message for each piece, whose characters are bytes."""
+    return "".join([f"d{_length(len(piece) + 4)}{piece}" for piece in pieces]).encode("latin-1")
+
+
+def column_texts(encode: Encode, values: Sequence[Any]) -> Sequence[str | None]:
+    """The encoded values, with a character for each byte. None stays None."""
+    present = [value for value in values if value is not None]
+    texts = _texts(encode, present, set(map(type, present)))
+    if len(present) == len(values):
+        return texts
+    each = iter(texts)
+    return [None if value is None else next(each) for value in values]
+
+
+def _texts(encode: Encode, values: Sequence[Any], kinds: set[type]) -> Sequence[str]:
+    texts = None
+    if type(encode) is Padded and kinds == {str}:
+        texts = _strings(list(map(str.ljust, values, repeat(encode.width))))
+    elif len(kinds) == 1 and (write := _AT_ONCE.get((encode, *kinds))) is not None:
+        texts = write(values)
+    return texts or list(map(bytes.decode, map(encode, values), repeat("latin-1")))
+
+
+def _strings(values: Sequence[str]) -> Sequence[str] | None:
+    if (joined := "\0".join(values)).isascii():
+        return values
+    texts = joined.encode().decode("latin-1").split("\0")
+    return texts if len(texts) == len(values) else None
+
+
+def _as_in_json(values: Sequence[object]) -> list[str]:
+    return json.encode(values)[2:-2].decode().split('","')
+
+
+def _numerics(values: Sequence[Decimal]) -> list[str] | None:
+    texts = list(map(str, values))
+    return None if "E" in "".join(texts) else texts  # SQL writes no exponents.
+
+
+def _floats(sure_digits: int, values: Sequence[float]) -> list[str] | None:
+    """None if any is rounded, is not finite, or needs an exponent."""
+    text = f",{json.encode(values)[1:-1].decode()},"
+    is_usual = not any(part in text for part in ("e", "null", ",0.0000", "-0.0000"))
+    if is_usual and styles().float_digits > 0 and max(map(abs, values)) < 10.0**sure_digits:
+        return text.replace(".0,", ",")[1:-1].split(",")
+    return None
+
+
+def _timestamps(values: Sequence[datetime]) -> list[str] | None:
+    zones, zone = set(map(_zone_of, values)), session_zone()
+    offsets: Iterable[str] = repeat("+00" if UTC in zones else "")
+    if zones not in ({None}, {UTC}):
+        return None
+    if UTC in zones and zone is not UTC:
+        try:
+            shifts: list[Any] = list(map(datetime.utcoffset, map(datetime.astimezone, values, repeat(zone))))
+        except OverflowError:
+            return None
+        values, offsets = list(map(add, values, shifts)), map(format_offset, shifts)
+    texts = json.encode(values)[2:-2].decode().replace("T", " ").replace("Z", "").split('","')
+    return [(text.rstrip("0") if "." in text else text) + offset for text, offset in zip(texts, offsets, strict=False)]
+
+
+def _arrays(values: Sequence[tuple[Any, ...]]) -> Sequence[str] | None:
+    """None unless all elements are integers, or texts that need no quotes."""
+    elements = list(chain.from_iterable(values))
+    kinds = set(map(type, elements))
+    if kinds == {int}:
+        return ["{" + text + "}" for text in json.encode(values)[2:-2].decode().split("],[")]
+    if kinds != {str} or not all(elements) or _NEEDS_QUOTES.search(joined := ",".join(elements)):
+        return None
+    if joined.count(",") >= len(elements) or "NULL" in joined.upper():
+        return None
+    return _strings(["{" + text + "}" for text in map(",".join, values)])
+
+
+_AT_ONCE: Final[dict[tuple[object, ...], Callable[[Sequence[Any]], Sequence[str] | None]]] = {
+    (text_of, str): _strings,
+    (str.encode, str): _strings,
+    **{(text_of, kind): lambda values: _strings(list(map(_text_of_json, values))) for kind in (Json, Jsonb)},
+    (text_of, int): lambda values: json.encode(values)[1:-1].decode().split(","),
+    (text_of, bool): lambda values: list(map("ft".__getitem__, values)),
+    (text_of, Decimal): _numerics,
+    (text_of, float): partial(_floats, FLOAT_DIGITS),
+    (text_of_real, float): partial(_floats, REAL_DIGITS),
+    (text_of, date): _as_in_json,
+    (text_of, UUID): _as_in_json,
+    (text_of, datetime): _timestamps,
+    (text_of, tuple): _arrays,
+}
+"""By the encoder and the type of all values: a quicker way to their `column_texts`, which may decline with None."""
