@@ -151,7 +151,11 @@ def _most_per_lookup(left: plan.QueryNode, right: plan.QueryNode) -> float:
     """What a look-up in a plan of several nodes may cost. Only a policy's volatile functions may run again."""
     if is_volatile_plan(right) and not isinstance(right, plan.Barrier):
         return 0
-    return cost_of(right) / VECTOR_GAIN / max(_FEWEST_ASSUMED, estimated_rows(left))
+    cost = cost_of(right)
+    kinds = set(map(type, nodes(left)))
+    if plan.Join in kinds and plan.Limit not in kinds and cost <= cost_of(left):
+        return 0  # A join can have a hundred times the estimated rows, and look-ups could save only half of the time.
+    return cost / VECTOR_GAIN / max(_FEWEST_ASSUMED, estimated_rows(left))
 
 
 def _table_lookup(

@@ -4,22 +4,26 @@
       AND (author = 7) = $5
     ORDER BY CASE $4 WHEN 'name' THEN name END, id
 
-No index serves these. So the statement gets a plan for each combination of answers (`execution.variants`).
+No index serves these, and an EXISTS with `LIMIT $6` cannot become a join unless the limit is positive.
+So the statement gets a plan for each combination of answers (`execution.variants`).
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from typing import Final, TypeAlias
 
 from mynode.base.limits import PORTION
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.optimizer.fold_constants import is_truth_test
-from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan
+from mynode.sql.optimizer.join_subqueries import only_existence
+from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
 from mynode.sql.plan.expressions import (
     And,
     Call,
@@ -45,11 +49,11 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import expressions
 from mynode.values.compare import has_equal_forms
-from mynode.values.types import BOOLEAN, REGCONFIG
+from mynode.values.types import BIGINT, BOOLEAN, REGCONFIG
 
 Answers: TypeAlias = Mapping[Expression, bool | None]
 
-_WORDS: Final = re.compile(r"\b(?:or|case|coalesce)\b|\) *= *\$", re.IGNORECASE)
+_WORDS: Final = re.compile(r"\b(?:or|case|coalesce|exists)\b|\) *= *\$", re.IGNORECASE)
 _CHOOSING: Final = (plan.Filter, plan.Join, plan.Sort)
 _SIMPLE: Final = (ParameterValue, Constant, And, Or, Not, IsNull, IsTruth, IsDistinct, InList, Coalesce)
 _MOST_TESTS: Final = 64
@@ -63,11 +67,25 @@ def tests_of_parameters(node: plan.Plan, text: str) -> tuple[Expression, ...]:
     def note(query: plan.QueryNode) -> plan.QueryNode:
         for expression in expressions(query) if isinstance(query, _CHOOSING) else ():
             found.update(dict.fromkeys(_tests_in(rewrite(expression, _as_case))))
+        if (limit := _limit_of_exists(query)) is not None:
+            found[limit[0]] = None
         return query
 
     if len(text) > PORTION or _WORDS.search(text):
         rewrite_plan(node, note)
     return tuple(found) if len(found) <= _MOST_TESTS else ()
+
+
+def _limit_of_exists(node: plan.QueryNode) -> tuple[Expression, plan.Apply] | None:
+    """The test whether its limit is positive, and the EXISTS with a limit of 1 instead."""
+    if not isinstance(node, plan.Apply) or not isinstance(node.question, plan.AnyRow):
+        return None
+    page = only_existence(node.subquery)
+    if not isinstance(page, plan.Limit) or page.offset or not page.limit or not is_of_parameters(page.limit):
+        return None
+    test = Call(resolve_operator(">", [BIGINT, BIGINT], 0), (page.limit, Constant(0, BIGINT)))
+    first = replace(page, limit=Constant(1, BIGINT))
+    return test, replace(node, subquery=rewrite_query(node.subquery, lambda each: first if each is page else each))
 
 
 def _tests_in(expression: Expression) -> Iterator[Expression]:
@@ -133,6 +151,8 @@ def with_answers(node: plan.Plan, answers: Answers) -> plan.Plan:
         return known.get(part) if part.type in types and is_of_parameters(part) else None
 
     def answered(query: plan.QueryNode) -> plan.QueryNode:
+        if (limit := _limit_of_exists(query)) is not None and answers.get(limit[0]):
+            return limit[1]
         if not isinstance(query, _CHOOSING):
             return query
         return change_expressions(query, lambda each: substitute(rewrite(each, _as_case), answer))
