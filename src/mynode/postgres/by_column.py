@@ -12,7 +12,7 @@ from datetime import UTC, date, datetime
 from decimal import Decimal
 from functools import partial
 from itertools import chain, repeat
-from operator import add, attrgetter
+from operator import add, attrgetter, countOf
 from struct import Struct
 from types import NoneType
 from typing import Any, Final
@@ -56,8 +56,8 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
     fixed = 4 * count + 6
     totals: Iterable[int] = repeat(0, len(rows))
     for at, encode, values in zip(range(1, step, 2), encoders, zip(*rows, strict=True), strict=True):
-        if NoneType not in (kinds := set(map(type, values))):
-            texts = _texts(encode, values, kinds)
+        if (kind := _only_type(values)) is not NoneType:
+            texts = _texts(encode, values, kind)
             sizes = lengths = list(map(len, texts))
         else:
             found = column_texts(encode, values)
@@ -84,26 +84,32 @@ def copy_data(pieces: Sequence[str]) -> bytes:
 def column_texts(encode: Encode, values: Sequence[Any]) -> Sequence[str | None]:
     """The encoded values, with a character for each byte. None stays None."""
     present = [value for value in values if value is not None]
-    texts = _texts(encode, present, set(map(type, present)))
+    texts = _texts(encode, present, _only_type(present))
     if len(present) == len(values):
         return texts
     each = iter(texts)
     return [None if value is None else next(each) for value in values]
 
 
-def _texts(encode: Encode, values: Sequence[Any], kinds: set[type]) -> Sequence[str]:
+def _only_type(values: Sequence[object]) -> type:
+    """The type of all values; that of None if there are none, or they have several."""
+    kind = type(values[0]) if values else NoneType
+    return kind if countOf(map(type, values), kind) == len(values) else NoneType
+
+
+def _texts(encode: Encode, values: Sequence[Any], kind: type) -> Sequence[str]:
     texts = None
-    if type(encode) is Padded and kinds == {str}:
+    if type(encode) is Padded and kind is str:
         texts = _strings(list(map(str.ljust, values, repeat(encode.width))))
-    elif len(kinds) == 1 and (write := _AT_ONCE.get((encode, *kinds))) is not None:
+    elif (write := _AT_ONCE.get((encode, kind))) is not None:
         texts = write(values)
     return texts or list(map(bytes.decode, map(encode, values), repeat("latin-1")))
 
 
 def _strings(values: Sequence[str]) -> Sequence[str] | None:
-    if (joined := "\0".join(values)).isascii():
+    if "".join(values).isascii():
         return values
-    texts = joined.encode().decode("latin-1").split("\0")
+    texts = "\0".join(values).encode().decode("latin-1").split("\0")
     return texts if len(texts) == len(values) else None
 
 
@@ -143,17 +149,16 @@ def _timestamps(values: Sequence[datetime]) -> list[str] | None:
 def _arrays(values: Sequence[tuple[Any, ...]]) -> Sequence[str] | None:
     """None unless all elements are integers, or texts that need no quotes."""
     elements = list(chain.from_iterable(values))
-    kinds = set(map(type, elements))
-    if kinds == {int}:
+    if (kind := _only_type(elements)) is int:
         return ["{" + text + "}" for text in json.encode(values)[2:-2].decode().split("],[")]
-    if kinds != {str} or not all(elements) or _NEEDS_QUOTES.search(joined := ",".join(elements)):
+    if kind is not str or not all(elements) or _NEEDS_QUOTES.search(joined := ",".join(elements)):
         return None
     if joined.count(",") >= len(elements) or "NULL" in joined.upper():
         return None
     return _strings(["{" + text + "}" for text in map(",".join, values)])
 
 
-_AT_ONCE: Final[dict[tuple[object, ...], Callable[[Sequence[Any]], Sequence[str] | None]]] = {
+_AT_ONCE: Final[dict[tuple[object, type], Callable[[Sequence[Any]], Sequence[str] | None]]] = {
     (text_of, str): _strings,
     (str.encode, str): _strings,
     **{(text_of, kind): lambda values: _strings(list(map(_text_of_json, values))) for kind in (Json, Jsonb)},
