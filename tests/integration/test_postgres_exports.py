@@ -69,6 +69,9 @@ WRITTEN = [
     parse("SELECT d, t FROM t WHERE n > $1", "after") + execute("1000", statement="after") + SYNC,
     query(f"COPY t ({PLAIN}) TO STDOUT"),
     query("COPY t (escapes, i) TO STDOUT (DELIMITER '|', NULL '', HEADER)"),
+    query(f"COPY t ({PLAIN}) TO STDOUT (FORMAT binary)"),
+    query(f"COPY t ({PLAIN}) TO STDOUT (FORMAT csv)"),
+    query("COPY t (t) TO STDOUT (FORMAT csv, NULL 'aaaaa')"),
     query("COPY t (nothing, t) TO STDOUT (NULL 'é')"),
     query("BEGIN; DELETE FROM t WHERE n % 3 = 0; UPDATE t SET s = 1 WHERE n = 1; SELECT n, s FROM t; ROLLBACK"),
 ]
@@ -79,7 +82,7 @@ DECODED = [
     query("TABLE grown"),
     query("TABLE shrunk"),
     query("COPY shrunk TO STDOUT"),
-    query("COPY t (escapes, t) TO STDOUT (FORMAT csv)"),
+    query("COPY t (escapes, t) TO STDOUT (FORMAT csv, FORCE_QUOTE (t))"),
     query("COPY t (n, c) TO STDOUT (ENCODING 'latin1')"),
     query("SELECT n FROM t WHERE n BETWEEN 9 AND 8"),
     query("SELECT n FROM t WHERE n < 5"),

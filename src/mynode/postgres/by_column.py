@@ -20,6 +20,7 @@ from uuid import UUID
 
 from msgspec import json
 
+from mynode.postgres.copy_data import TextFormat
 from mynode.postgres.formats import Encode, Padded, text_of, text_of_real
 from mynode.session.api import Row
 from mynode.values.datetimes import format_offset
@@ -49,15 +50,15 @@ _text_of_json: Final = attrgetter("text")
 _zone_of: Final = attrgetter("tzinfo")
 
 
-def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
+def data_rows(encoders: Sequence[Encode], rows: Sequence[Row], kind: bytes) -> bytes:
     """See `postgres.rows.data_rows`. There must be a row and a column."""
     count, step = len(encoders), 1 + 2 * len(encoders)
     pieces = [""] * (step * len(rows))
     fixed = 4 * count + 6
     totals: Iterable[int] = repeat(0, len(rows))
     for at, encode, values in zip(range(1, step, 2), encoders, zip(*rows, strict=True), strict=True):
-        if (kind := _only_type(values)) is not NoneType:
-            texts = _texts(encode, values, kind)
+        if (type_ := _only_type(values)) is not NoneType:
+            texts = _texts(encode, values, type_)
             sizes = lengths = list(map(len, texts))
         else:
             found = column_texts(encode, values)
@@ -71,14 +72,23 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
             totals = map(add, totals, sizes)
         pieces[at + 1 :: step] = texts
     totals = list(totals)
-    heads = {total: _HEAD(b"D", fixed + total, count).decode("latin-1") for total in set(totals)}
+    heads = {total: _HEAD(kind, fixed + total, count).decode("latin-1") for total in set(totals)}
     pieces[::step] = map(heads.__getitem__, totals)
     return "".join(pieces).encode("latin-1")
 
 
-def copy_data(pieces: Sequence[str]) -> bytes:
-    """A `d` message for each piece, whose characters are bytes."""
-    return "".join([f"d{_length(len(piece) + 4)}{piece}" for piece in pieces]).encode("latin-1")
+def copy_data(encoders: Sequence[Encode], rows: Sequence[Row], form: TextFormat) -> bytes:
+    """A `d` message with a line for each row."""
+    columns = [_fields(texts, form) for texts in map(column_texts, encoders, zip(*rows, strict=True))]
+    lines = map(form.delimiter.decode("latin-1").join, zip(*columns, strict=True))
+    return "".join([f"d{_length(len(line) + 5)}{line}\n" for line in lines]).encode("latin-1")
+
+
+def _fields(texts: Sequence[str | None], form: TextFormat) -> list[str]:
+    null, data = form.null.decode("latin-1"), "".join(filter(None, texts)).encode("latin-1")
+    if len(data.translate(None, form.special)) == len(data) and (null or "" not in texts):
+        return [null if text is None else text for text in texts]
+    return [null if text is None else form.field(text.encode("latin-1")).decode("latin-1") for text in texts]
 
 
 def column_texts(encode: Encode, values: Sequence[Any]) -> Sequence[str | None]:

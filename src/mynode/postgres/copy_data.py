@@ -141,30 +141,50 @@ class TextReader:
         self._is_at_end = True
 
     def plain_rows(self) -> list[Fields]:
-        """All complete rows at once, if each is a valid line without quotes and escapes. Otherwise `rows` has them."""
+        """All complete rows at once, if each is one valid line without escapes. Otherwise `rows` has them."""
         options, count = self._options, len(self._columns)
         is_simple = not (self._header_rows or self._begun or self._numbers or self._skips_blank or self._not_null)
-        end = self._data.rfind(b"\n", self._searched) if self._line_end == "\n" and is_simple else -1
+        end = self._data.rfind(b"\n", self._searched) if self._line_end.endswith("\n") and is_simple else -1
         if not 0 <= end <= LONG_BYTES:
             return []
         try:
-            text = self._data[:end].decode(options.encoding)
+            text = self._data[: end + 1].decode(options.encoding)
         except UnicodeDecodeError:
             return []
-        if "\r" in text or "\\.\n" in text or text.endswith("\\."):
+        delimiter, lines = options.delimiter, text.count("\n")
+        if self._line_end == "\r\n":
+            if text.count("\r\n") < lines:
+                return []
+            text = text.replace("\r\n", "\n")
+        if "\r" in text or "\\.\n" in text:
             return []
-        delimiter, lines = options.delimiter, text.count("\n") + 1
+        has_quotes = self._is_csv and options.quote in text
+        if has_quotes and not (text := self._without_quoted_delimiters(text)):
+            return []
         texts = text.replace("\n", f"{delimiter}\n{delimiter}").split(delimiter)  # Line ends become fields.
-        if len(texts) != lines * (count + 1) - 1 or texts[count :: count + 1] != ["\n"] * (lines - 1):
+        if len(texts) != lines * (count + 1) + 1 or texts[count :: count + 1] != ["\n"] * lines:
             return []
-        del texts[count :: count + 1]
+        del texts[-1], texts[count :: count + 1]
         nulls = texts.count(options.null) if options.null in text else 0
-        if options.quote in text if self._is_csv else text.count("\\") > (nulls if options.null == "\\N" else 0):
+        if not self._is_csv and text.count("\\") > (nulls if options.null == "\\N" else 0):
             return []
         fields: Sequence[str | None] = [None if each == options.null else each for each in texts] if nulls else texts
+        if has_quotes:
+            quote = options.quote
+            fields = [_unquoted(each, quote, delimiter) if each and quote in each else each for each in fields]
         del self._data[: end + 1]
         self.line, self._searched = self.line + lines, 0
         return list(zip(*[iter(fields)] * count, strict=True))
+
+    def _without_quoted_delimiters(self, text: str) -> str:
+        """The lines with NUL for each delimiter between quotes; empty unless their quotes are of the usual kind."""
+        quote = self._options.quote
+        pieces = text.split(quote)
+        quoted = quote.join(pieces[1::2])
+        if quote != self._options.escape or self._quoted_null or "\n" in quoted or "\0" in text:
+            return ""
+        pieces[1::2] = quoted.replace(self._options.delimiter, "\0").split(quote)
+        return quote.join(pieces)
 
     def rows(self) -> Iterator[Fields]:
         """The complete rows. Raises `BadCopyFileFormatError` or `CharacterNotInRepertoireError`."""
@@ -452,20 +472,18 @@ class BinaryReader:
             raise BadCopyFileFormatError(f"row field count is {count}, expected {self._column_count}")
         at += _COUNT.size
         fields: list[bytes | None] = []
+        end, length_at = len(data), _LENGTH.unpack_from
         for _ in range(count):
-            if len(data) < at + _LENGTH.size:
+            if (start := at + 4) > end:
                 break
-            (length,) = _LENGTH.unpack_from(data, at)
-            at += _LENGTH.size
-            if length < -1 or length > MAX_MESSAGE_BYTES:
-                raise BadCopyFileFormatError("invalid field size")
+            (length,) = length_at(data, at)
             if length == -1:
                 fields.append(None)
-                continue
-            if len(data) < at + length:
-                break
-            fields.append(bytes((data if length <= PORTION else memoryview(data))[at : at + length]))
-            at += length
+                at = start
+            elif not 0 <= length <= MAX_MESSAGE_BYTES:
+                raise BadCopyFileFormatError("invalid field size")
+            elif (at := start + length) <= end:
+                fields.append(bytes((data if length <= PORTION else memoryview(data))[start:at]))
         if len(fields) == count:
             return tuple(fields), at
         self.line -= 1
@@ -490,6 +508,14 @@ def _decoded(line: bytes | bytearray, encoding: str = "utf-8") -> str:
             f'invalid byte sequence for encoding "{encoding.upper().replace("-", "")}": 0x{line[error.start]:02x}',
             hint="Name the encoding of the data, for example with the option ENCODING 'WIN1252'.",
         ) from None
+
+
+def _unquoted(field: str, quote: str, delimiter: str) -> str:
+    """The value of a field from `_without_quoted_delimiters`. Two quotes in a row stand for one, inside quotes."""
+    pieces = field.split(quote)
+    if len(pieces) > 3:
+        pieces[2:-1:2] = [piece or quote for piece in pieces[2:-1:2]]
+    return "".join(pieces).replace("\0", delimiter)
 
 
 def _ends_escaped(line: str) -> bool:
@@ -529,12 +555,16 @@ _NEED_ESCAPES: Final = b"\\\b\f\n\r\t\v"
 
 
 class TextFormat(NamedTuple):
-    """How COPY writes a line. `escape` replaces each of the `special` bytes by two."""
+    """How COPY writes a line of text or CSV.
+
+    Attributes:
+        field: writes a value. That changes it only if it has one of the `special` bytes, or it and `null` are empty.
+    """
 
     delimiter: bytes
     null: bytes
     special: bytes
-    escape: Callable[[bytes], bytes]
+    field: Callable[[bytes], bytes]
 
 
 class CopyWriter:
@@ -616,22 +646,13 @@ class CopyWriter:
 
     @property
     def text_format(self) -> TextFormat | None:
-        """None unless the options ask for the text format in UTF-8."""
-        if self._options.format is not ast.CopyFormat.TEXT or self._options.encoding != "utf-8":
+        """None unless the options ask for lines in UTF-8, and treat all columns alike."""
+        if self._is_binary or self._always_quoted or self._options.encoding != "utf-8":
             return None
-        return TextFormat(self._delimiter, self._null, _NEED_ESCAPES + self._delimiter, partial(self._in_text, 0))
-
-    def plain_rows(self, columns: Sequence[Sequence[str | None]]) -> list[str] | None:
-        """The data of many rows, unless a value needs quotes or escapes. Each character stands for a byte."""
-        if self._is_binary or self._always_quoted or self._options.encoding != "utf-8" or not columns:
-            return None
-        null, filled = self._null.decode("latin-1"), []
-        for texts in columns:
-            if self._special.search("".join(filter(None, texts)).encode("latin-1")) or null in texts or "\\." in texts:
-                return None
-            filled.append([null if text is None else text for text in texts])
-        delimiter = self._delimiter.decode("latin-1")
-        return [f"{delimiter.join(row)}\n" for row in zip(*filled, strict=True)]
+        if self._options.format is ast.CopyFormat.TEXT:
+            return TextFormat(self._delimiter, self._null, _NEED_ESCAPES + self._delimiter, partial(self._in_text, 0))
+        special = b"\r\n" + self._quote + self._delimiter + self._null[:1] + b"\\" * self._is_alone
+        return TextFormat(self._delimiter, self._null, special, partial(self._in_csv, 0))
 
     def _in_text(self, _: int, value: bytes | None) -> bytes:
         if value is None:

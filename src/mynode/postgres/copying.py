@@ -27,7 +27,7 @@ from mynode.postgres.formats import Encode, decoder, shape
 from mynode.postgres.long_values import encoded, send_long
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, SynchronizationLostError
-from mynode.postgres.rows import by_column, stored_rows
+from mynode.postgres.rows import by_column, data_rows, stored_rows
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.relation.records import StoredRows
 from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
@@ -90,7 +90,7 @@ class Copying:
     async def _give(self, copy: ast.Copy, *, is_last: bool) -> int:
         query = copy.query or await self._select(copy)
         await self._session.enter(query, is_last=is_last)
-        self._session.start(query, takes_records=copy.options.format is ast.CopyFormat.TEXT)
+        self._session.start(query, takes_records=True)
         out, is_binary = self._exchange, copy.options.format is ast.CopyFormat.BINARY
         writer: CopyWriter | None = None
         count, first = 0, b""
@@ -114,7 +114,7 @@ class Copying:
                 await send_long(out, b"d", partial(writer.long_row, first, encoded(encoders, rows[0])))
                 first, rows = b"", ()
             start = len(out.replies)
-            if plain := None if is_binary else _plain_rows(writer, encoders, rows):
+            if plain := None if first else _at_once(writer, encoders, rows, is_binary=is_binary):
                 out.replies += plain
             for row in () if plain else rows:
                 values = [None if value is None else encode(value) for encode, value in zip(encoders, row, strict=True)]
@@ -351,10 +351,11 @@ def _table(copy: ast.Copy) -> str:
     return ".".join(always_quoted(part) for part in (table.database, table.schema, table.name) if part is not None)
 
 
-def _plain_rows(writer: CopyWriter, encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes | None:
+def _at_once(writer: CopyWriter, encoders: Sequence[Encode], rows: Sequence[Row], *, is_binary: bool) -> bytes | None:
     """The messages for these rows; None if they must be written one by one."""
-    form = writer.text_format
-    if form is not None and type(rows) is StoredRows and (data := stored_rows.copy_data(encoders, rows, form)):
-        return data
-    lines = writer.plain_rows(list(map(by_column.column_texts, encoders, zip(*rows, strict=True))))
-    return None if lines is None else by_column.copy_data(lines)
+    if is_binary:
+        return data_rows(encoders, rows, b"d")
+    if (form := writer.text_format) is None or not (rows and encoders):
+        return None
+    from_records = stored_rows.copy_data(encoders, rows, form) if type(rows) is StoredRows else None
+    return from_records or by_column.copy_data(encoders, rows, form)

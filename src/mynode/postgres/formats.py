@@ -8,6 +8,8 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
 from typing import Any, Final, NoReturn, TypeAlias
 
+import msgspec
+
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import PLAN_CACHE_ENTRIES
@@ -94,7 +96,7 @@ def _decode_text(data: bytes) -> str:
 
 
 def _decode_uuid(data: bytes) -> uuid.UUID:
-    return uuid.UUID(bytes=binary.of_size(data, 16))
+    return msgspec.convert(binary.of_size(data, 16), uuid.UUID)
 
 
 _FAMILIES: Final = {4: 2, 16: 3}

@@ -24,12 +24,15 @@ _LENGTH: Final = Struct("!i").pack
 _NULL: Final = _LENGTH(-1)
 
 
-def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
-    """The messages for these rows, each of which has a value for each encoder. Raises what the encoders raise."""
+def data_rows(encoders: Sequence[Encode], rows: Sequence[Row], kind: bytes = b"D") -> bytes:
+    """The messages for these rows, each of which has a value for each encoder. Raises what the encoders raise.
+
+    A binary COPY has the same messages, but of the kind `d`.
+    """
     count = len(encoders)
     if len(rows) > _FEW_ROWS and count:
-        from_records = stored_rows.data_rows(encoders, rows) if type(rows) is StoredRows else None
-        return from_records or by_column.data_rows(encoders, rows)
+        from_records = stored_rows.data_rows(encoders, rows, kind) if type(rows) is StoredRows else None
+        return from_records or by_column.data_rows(encoders, rows, kind)
     messages: list[bytes] = []
     for row in rows:
         parts: list[bytes] = []
@@ -40,5 +43,5 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row]) -> bytes:
                 data = encode(value)
                 parts += _LENGTH(len(data)), data
         body = b"".join(parts)
-        messages += _HEAD(b"D", len(body) + 6, count), body
+        messages += _HEAD(kind, len(body) + 6, count), body
     return b"".join(messages)

@@ -30,12 +30,12 @@ _COPY_DATA: Final = np.dtype([("kind", "S1"), ("length", ">i4")])
 _LENGTH: Final = np.dtype(">i4")
 
 
-def data_rows(encoders: Sequence[Encode], rows: StoredRows) -> bytes | None:
+def data_rows(encoders: Sequence[Encode], rows: StoredRows, kind: bytes) -> bytes | None:
     """See `postgres.rows.data_rows`; None if declined."""
     if (columns := _columns(encoders, rows)) is None:
         return None
     sizes = sum([column.lengths for column in columns], np.array(_DATA_ROW.itemsize + 4 * len(columns)))
-    out, places, ends = _messages(sizes, _DATA_ROW, kind=b"D", count=len(columns))
+    out, places, ends = _messages(sizes, _DATA_ROW, kind=kind, count=len(columns))
     for column in columns:
         put(out, places, (column.lengths - column.nulls).astype(_LENGTH))
         copy(column, out, places + 4, ends)
@@ -44,7 +44,7 @@ def data_rows(encoders: Sequence[Encode], rows: StoredRows) -> bytes | None:
 
 
 def copy_data(encoders: Sequence[Encode], rows: StoredRows, form: TextFormat) -> bytes | None:
-    """A `d` message with a line for each row; None if declined."""
+    """See `postgres.by_column.copy_data`; None if declined."""
     if (columns := _columns(encoders, rows)) is None:
         return None
     columns = [_escaped(column, form) for column in columns]
@@ -60,14 +60,20 @@ def copy_data(encoders: Sequence[Encode], rows: StoredRows, form: TextFormat) ->
 
 
 def _escaped(column: Column, form: TextFormat) -> Column:
-    data = joined(column)
-    if len(data.translate(None, form.special)) == len(data):
+    """The few values that may need escapes or quotes are written again, after all others."""
+    data, lengths = joined(column), column.lengths.copy()
+    ends, is_odd = np.cumsum(lengths), (lengths == 0) & ~column.nulls & (not form.null)
+    if len(data.translate(None, form.special)) < len(data):
+        found = np.flatnonzero(np.isin(np.frombuffer(data, np.uint8), list(form.special)))
+        is_odd[np.searchsorted(ends, found, "right")] = True
+    if not is_odd.any():
         return column
-    found = np.flatnonzero(np.isin(np.frombuffer(data, np.uint8), list(form.special)))
-    ends = np.cumsum(column.lengths)
-    ends += np.searchsorted(found, ends)
-    lengths = np.diff(ends, prepend=0)
-    return Column(form.escape(data), ends - lengths, lengths, column.nulls)
+    starts = ends - lengths
+    places = zip(starts[is_odd].tolist(), ends[is_odd].tolist(), strict=True)
+    fields = [form.field(data[start:end]) for start, end in places]
+    lengths[is_odd] = sizes = np.fromiter(map(len, fields), np.intp, len(fields))
+    starts[is_odd] = len(data) + np.cumsum(sizes) - sizes
+    return Column(b"".join([data, *fields]), starts, lengths, column.nulls)
 
 
 def _messages(sizes: Array, head: np.dtype[Any], **fields: object) -> tuple[bytearray, Array, Array]:

@@ -121,6 +121,8 @@ _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     **dict.fromkeys(_MOST_INTEGERS, ("-?[0-9]{1,19}+", int)),
     NUMERIC: (_FIXED_POINT, Decimal),
     FLOAT: (_FIXED_POINT, float),
+    BOOLEAN: ("(?:t(?:rue)?|f(?:alse)?)", {"t", "true"}.__contains__),
+    UUID: ("[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", partial(msgspec.convert, type=uuid.UUID)),
     DATE: (_DAY, date.fromisoformat),
     TIMESTAMP: (_MOMENT, datetime.fromisoformat),
     TIMESTAMPTZ: (

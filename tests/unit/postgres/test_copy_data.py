@@ -5,13 +5,17 @@ from __future__ import annotations
 import csv
 import io
 from collections.abc import Sequence
+from random import Random
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.base.sql_errors import BadCopyFileFormatError, CharacterNotInRepertoireError
+from mynode.postgres import by_column
 from mynode.postgres.copy_data import BinaryReader, CopyWriter, Fields, TextReader, reader_for
+from mynode.postgres.formats import text_of
+from mynode.postgres.replies import copy_data
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
 
@@ -154,9 +158,37 @@ def test_plain_rows_are_read_like_other_rows(text: str) -> None:
         assert outcome(first, rest) == outcome(first + rest)
 
 
-@pytest.mark.parametrize("text", ["", "CSV", "CSV NULL 'N'"])
-def test_plain_rows_are_written_like_other_rows(text: str) -> None:
-    writer = CopyWriter(options(text), COLUMNS)
-    assert writer.plain_rows([["a"], [None]]) == [writer.row([b"a", None]).decode()]
-    for value in ("", "N", "a,b", "a\tb", '"', "\\N", "\n"):
-        assert writer.plain_rows([[value], ["b"]]) in (None, [writer.row([value.encode(), b"b"]).decode()])
+@pytest.mark.parametrize("text", ["", "CSV", "CSV NULL 'N'", "CSV ESCAPE 'N'", "(FORMAT csv, FORCE_NULL (a))"])
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+def test_random_lines_are_read_alike_at_once_and_one_by_one(text: str, end: str) -> None:
+    def outcome(*pieces: bytes) -> object:
+        reader = reader_for(options(text), COLUMNS)
+        try:
+            return read(reader, *pieces), reader.line
+        except BadCopyFileFormatError as error:
+            return error.message, reader.line
+
+    random, delimiter = Random(1), options(text).delimiter
+    parts = [*'""""""aN,', '""', '"a,b"', '"N"', "\\.", "\n", "\r", "\0", "é"]
+    for _ in range(1_000):
+        line = ",".join("".join(random.choices(parts, k=random.randrange(4))) for _ in COLUMNS)
+        first, rest = (each.replace(",", delimiter).encode() for each in (f"x,y{end}", f"{line}{end}v,w{end}"))
+        assert outcome(first, rest) == outcome(first + rest), line
+
+
+def test_quotes_and_windows_line_ends_are_read_at_once() -> None:
+    reader = reader_for(options("CSV"), COLUMNS)
+    reader.feed(b"x,y\r\n")
+    assert list(reader.rows()) == [("x", "y")]
+    reader.feed(b'"a,""b""",\r\n"",c\r\nd')
+    assert reader.plain_rows() == [('a,"b"', None), ("", "c")]
+
+
+@pytest.mark.parametrize("text", ["", "NULL ''", "CSV", "CSV NULL 'N'"])
+@pytest.mark.parametrize("width", [1, 2])
+def test_many_rows_are_written_like_single_ones(text: str, width: int) -> None:
+    writer = CopyWriter(options(text), COLUMNS[:width])
+    for value in ("", "N", "a,b", "a\tb", '"', "\\N", "\\.", "\n", "é", None):
+        rows = [(value, "b")[:width], ("a", None)[:width]]
+        lines = [writer.row([None if each is None else each.encode() for each in row]) for row in rows]
+        assert by_column.copy_data([text_of] * width, rows, writer.text_format) == b"".join(map(copy_data, lines))

@@ -130,6 +130,8 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
         "-0.50",
         "007.10",
         "1_0",
+        *("t", "true", "false", "f", "tru", "T", "tf"),
+        *("a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "A0EEBC999C0B4EF8BB6D6BB9BD380A11", "a0eebc99-9c0b"),
         "32768",
         "9" * 19,
         "1\x002",
