@@ -698,7 +698,7 @@ def _with_fallback(
     """With a second plan, if a query makes a bet (`optimizer.bets`) and can start again."""
     if not isinstance(node, plan.Select) or not knowledge.is_used or not knowledge.can_restart:
         return execute
-    if not any(isinstance(part, plan.Scan) and part.stake for part in nodes(node.input)):
+    if not any(isinstance(part, plan.Scan | plan.LookupJoin) and part.stake for part in nodes(node.input)):
         return execute
     return hedged(execute, knowledge, cache(lambda: again(knowledge.without_bets())))
 

@@ -54,6 +54,20 @@ def test_a_lost_bet_ends_early(database, sql, found):
     assert max(careful) < first - 100, "it does not make the same bet again at once"
 
 
+def test_look_ups_in_groups_end_early_if_a_join_has_far_more_rows_than_estimated():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE day AS SELECT n AS id, n / 10 AS year FROM generate_series(1, 9900) AS n")
+    database.execute("CREATE TABLE sale AS SELECT n % 10 AS day, n AS item FROM generate_series(1, 9000) AS n")
+    database.execute("CREATE TABLE back AS SELECT n AS item, 1 AS count FROM generate_series(1, 6000) AS n")
+    database.execute("CREATE INDEX ON back (item)")
+    database.execute("ANALYZE")
+    groups = "LEFT JOIN (SELECT item, sum(count) AS count FROM back GROUP BY item) AS b USING (item)"
+    query = f"SELECT count(*), sum(count) FROM sale JOIN day ON id = day AND year = 0 AND id < 20 {groups}"
+    rows, looked_up = fetched(database, query)
+    assert rows == [(8100, 5400)]
+    assert 100 < looked_up < 1000
+
+
 def test_no_bet_is_made_on_rejecting_the_partners_of_a_skewed_key(database):
     database.execute("CREATE TABLE skewed AS SELECT n, CASE WHEN n < 3000 THEN 1 ELSE n END k FROM t")
     database.execute("CREATE INDEX ON skewed (k)")

@@ -232,28 +232,6 @@ def test_an_exists_with_a_limit_in_a_parameter_becomes_a_join():
         database.execute(query, (-1,))
 
 
-def test_few_aggregates_by_a_column_with_few_values_read_the_table_once():
-    database = jobs()
-    database.execute("INSERT INTO job SELECT g, g, 'done' FROM generate_series(1501, 12000) g")
-    database.execute("ANALYZE job")
-    query = "SELECT (SELECT max(tenant) FROM job WHERE state = s) FROM (VALUES ('done'), ('ready'), ('no')) AS v (s)"
-    assert "Index Cond" not in str(database.execute(f"EXPLAIN {query}").rows)
-    assert database.execute(query).rows[::2] == [(12000,), (None,)]
-
-
-def test_a_costly_join_is_not_trusted_to_have_few_rows():
-    database = SqlDatabase()
-    database.execute("CREATE TABLE day AS SELECT n AS id, n / 10 AS year FROM generate_series(1, 20000) AS n")
-    database.execute("CREATE TABLE sale AS SELECT n % 10 AS day, n AS item FROM generate_series(1, 3000) AS n")
-    database.execute("CREATE TABLE back AS SELECT n AS item, 1 AS count FROM generate_series(1, 6000) AS n")
-    database.execute("CREATE INDEX ON back (item)")
-    database.execute("ANALYZE")
-    groups = "LEFT JOIN (SELECT item, sum(count) FROM back GROUP BY item) AS b USING (item)"
-    query = f"SELECT * FROM sale JOIN day ON id = day AND year = 0 AND id % 7 <> 9 AND id < 20 {groups}"
-    assert database.execute(f"EXPLAIN {query}").rows[0][0].startswith("Hash Left Join")
-    assert len(database.execute(query).rows) == 2700
-
-
 def test_arrays_in_an_or_are_looked_up_unless_they_are_long():
     database = jobs()
     database.execute("INSERT INTO job SELECT g, g, 'done' FROM generate_series(1501, 30000) g")

@@ -97,6 +97,7 @@ from mynode.sql.execution.vectors.choice import (
 )
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import RANGE_OFFSETS
+from mynode.sql.optimizer.bets import knowledge_in
 from mynode.sql.optimizer.costs import estimates_of
 from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
 from mynode.sql.plan import explain
@@ -675,6 +676,7 @@ class Builder:
 
     def _lookup_join(self, node: plan.LookupJoin) -> Batches:
         left, used = self.query(node.left), outer_columns(node.right)
+        left = left if node.stake is None else staked(left, node.stake, knowledge_in(node))
         bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
         by_rows = lookup_joined(self.query(node.right), bindings, len(node.right.columns), node.kind)
         by_vectors = cache(lambda: vectors.joining_rows(node, self._fresh()))

@@ -140,7 +140,7 @@ def _padded(array: Value) -> Row | None:
 
 
 class _BetLostError(Exception):
-    """A scan has read more rows than its stake."""
+    """An operator has returned more rows than its stake."""
 
 
 def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) -> Execute:
@@ -183,7 +183,7 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) 
 
 
 def staked(scan: Batches, stake: int, knowledge: Knowledge | None) -> Batches:
-    """A scan that makes its plan give up after so many rows, if it is `hedged`."""
+    """An operator that makes its plan give up after so many rows, if it is `hedged`."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         left = stake

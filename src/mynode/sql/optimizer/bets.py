@@ -1,4 +1,4 @@
-"""Limits what a plan can lose by hoping for an early end.
+"""Limits what a plan can lose by hoping for an early end, or for few rows.
 
     SELECT * FROM job WHERE state = 'failed' ORDER BY created LIMIT 10
 
@@ -6,6 +6,8 @@ If one job in a hundred has failed, the index on `created` should find ten among
 failures are recent, it reads the whole table row by row, which takes many times as long as a sort. No statistics of
 single columns can tell. So such a scan gets a *stake*, a number of rows. Once it has read more, the query starts again
 with a plan that makes no bets (`execution.variants.hedged`).
+
+Likewise, a join can have a hundred times the estimated rows. Looking each of them up in a view is then a bet, too.
 """
 
 from __future__ import annotations
@@ -14,10 +16,11 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.costs import cost_of
+from mynode.sql.optimizer.costs import cost_of, cost_of_lookup
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import change_inputs
-from mynode.sql.plan.parts import inputs, outer_columns
+from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.plan.parts import inputs, nodes, outer_columns
 
 _PATIENCE: Final = 2
 """The stake is so many times the cost of the other plan. That cost assumes rows in the cache, and is often too low."""
@@ -45,6 +48,21 @@ def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
         return replace(scan, stake=stake if is_risky else None) if node is scan else change_inputs(node, staked)
 
     return staked(ordered)
+
+
+def bet_on_few(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin | None:
+    """Like `bet`, for look-ups in a plan that has this cost as a whole. Only a costly join on the left is in doubt."""
+    kinds, knowledge = set(map(type, nodes(lookups.left))), knowledge_in(lookups)
+    is_in_doubt = plan.Join in kinds and plan.Limit not in kinds and other_cost <= cost_of(lookups.left)
+    if knowledge is None or not is_in_doubt or outer_columns(lookups):
+        return lookups
+    stake = max(_LEAST_ROWS, round(_PATIENCE * other_cost / cost_of_lookup(lookups.kind, lookups.right)))
+    return replace(lookups, stake=stake) if knowledge.may_bet else None
+
+
+def knowledge_in(node: plan.QueryNode) -> Knowledge | None:
+    """That of the plan to which the node belongs; None if it scans no table."""
+    return next((each.knowledge for each in nodes(node) if isinstance(each, plan.Scan)), None)
 
 
 def is_hedged(ordered: plan.QueryNode) -> bool:

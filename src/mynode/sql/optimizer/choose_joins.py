@@ -25,6 +25,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer import narrowing
+from mynode.sql.optimizer.bets import bet_on_few
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
 from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, cost_of_lookup, routine_calls, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
@@ -132,6 +133,7 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
         inside = narrowing.Narrowing(read, _chosen).of(right, hints)
         if inside is not None and cost_of_lookup(node.kind, inside) < most:
             found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
+            return bet_on_few(plan.LookupJoin(node.kind, node.left, found, node.rows), cost_of(right))
     return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
 
 
@@ -151,11 +153,7 @@ def _most_per_lookup(left: plan.QueryNode, right: plan.QueryNode) -> float:
     """What a look-up in a plan of several nodes may cost. Only a policy's volatile functions may run again."""
     if is_volatile_plan(right) and not isinstance(right, plan.Barrier):
         return 0
-    cost = cost_of(right)
-    kinds = set(map(type, nodes(left)))
-    if plan.Join in kinds and plan.Limit not in kinds and cost <= cost_of(left):
-        return 0  # A join can have a hundred times the estimated rows, and look-ups could save only half of the time.
-    return cost / VECTOR_GAIN / max(_FEWEST_ASSUMED, estimated_rows(left))
+    return cost_of(right) / VECTOR_GAIN / max(_FEWEST_ASSUMED, estimated_rows(left))
 
 
 def _table_lookup(

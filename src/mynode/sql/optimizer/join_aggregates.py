@@ -83,10 +83,7 @@ def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregat
     It computes groups that nobody asked for, so nothing in the sub-query may fail for some values.
     """
     scans = [each for each in nodes(source) if isinstance(each, plan.Scan)]
-    if not all(map(has_statistics, scans)):
-        return None
-    runs = estimated_rows(node.input)
-    if runs <= FEW_LOOKUPS and not any(_reads_most(scan, runs) for scan in scans):
+    if not all(map(has_statistics, scans)) or estimated_rows(node.input) <= FEW_LOOKUPS:
         return None
     whole = replace(source, input=_without_lookups(source.input))
     if not fails_for_no_row(whole):
@@ -98,11 +95,6 @@ def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregat
     joined = replace(joined, input=replace(joined.input, right=groups))
     cost = final_cost(replace(joined, input=reduce_groups(joined.input)))
     return joined if cost < _CHEAPER * final_cost(node) else None
-
-
-def _reads_most(scan: plan.Scan, runs: float) -> bool:
-    """Whether few look-ups fetch as many rows as a large table has, because its column has few values."""
-    return bool(outer_columns(scan)) and runs * estimated_rows(scan) >= max(scan.table_rows / 4, plan.UNKNOWN_ROWS)
 
 
 def _without_lookups(node: plan.QueryNode) -> plan.QueryNode:

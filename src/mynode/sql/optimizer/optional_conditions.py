@@ -67,8 +67,9 @@ def tests_of_parameters(node: plan.Plan, text: str) -> tuple[Expression, ...]:
     def note(query: plan.QueryNode) -> plan.QueryNode:
         for expression in expressions(query) if isinstance(query, _CHOOSING) else ():
             found.update(dict.fromkeys(_tests_in(rewrite(expression, _as_case))))
-        if (limit := _limit_of_exists(query)) is not None:
-            found[limit[0]] = None
+        match _page_of_exists(query):
+            case (_, is_positive):
+                found[is_positive] = None
         return query
 
     if len(text) > PORTION or _WORDS.search(text):
@@ -76,16 +77,14 @@ def tests_of_parameters(node: plan.Plan, text: str) -> tuple[Expression, ...]:
     return tuple(found) if len(found) <= _MOST_TESTS else ()
 
 
-def _limit_of_exists(node: plan.QueryNode) -> tuple[Expression, plan.Apply] | None:
-    """The test whether its limit is positive, and the EXISTS with a limit of 1 instead."""
+def _page_of_exists(node: plan.QueryNode) -> tuple[plan.Limit, Expression] | None:
+    """For an EXISTS with a LIMIT of parameters: that LIMIT, and the test whether it is positive."""
     if not isinstance(node, plan.Apply) or not isinstance(node.question, plan.AnyRow):
         return None
     page = only_existence(node.subquery)
     if not isinstance(page, plan.Limit) or page.offset or not page.limit or not is_of_parameters(page.limit):
         return None
-    test = Call(resolve_operator(">", [BIGINT, BIGINT], 0), (page.limit, Constant(0, BIGINT)))
-    first = replace(page, limit=Constant(1, BIGINT))
-    return test, replace(node, subquery=rewrite_query(node.subquery, lambda each: first if each is page else each))
+    return page, Call(resolve_operator(">", [BIGINT, BIGINT], 0), (page.limit, Constant(0, BIGINT)))
 
 
 def _tests_in(expression: Expression) -> Iterator[Expression]:
@@ -151,8 +150,10 @@ def with_answers(node: plan.Plan, answers: Answers) -> plan.Plan:
         return known.get(part) if part.type in types and is_of_parameters(part) else None
 
     def answered(query: plan.QueryNode) -> plan.QueryNode:
-        if (limit := _limit_of_exists(query)) is not None and answers.get(limit[0]):
-            return limit[1]
+        match _page_of_exists(query):
+            case (page, is_positive) if answers.get(is_positive):
+                first = replace(page, limit=Constant(1, BIGINT))
+                return rewrite_query(query, lambda each: first if each is page else each)
         if not isinstance(query, _CHOOSING):
             return query
         return change_expressions(query, lambda each: substitute(rewrite(each, _as_case), answer))

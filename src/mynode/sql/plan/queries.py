@@ -471,13 +471,15 @@ class Join:
 class LookupJoin:
     """A join that runs its right side for each row of the left side. It sees the left columns as `OuterValue`s.
 
-    The right side contains the whole condition. `rows` has the same meaning as in `Join`.
+    The right side contains the whole condition. `rows` has the same meaning as in `Join`. `stake` is like that of a
+    `Scan`, and counts the left rows.
     """
 
     kind: JoinKind
     left: QueryNode
     right: QueryNode
     rows: float | None = field(default=None, compare=False)
+    stake: int | None = field(default=None, compare=False)
     columns: tuple[PlanColumn, ...] = field(init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
