@@ -62,7 +62,7 @@ from mynode.values.types import SqlType, Value
 VERSION: Final = b"\x01"
 """Comes before the text of a JSONB or a JSON path."""
 _EPOCH: Final = date(2000, 1, 1).toordinal()
-_EPOCH_TIME: Final = datetime(2000, 1, 1)
+EPOCH_TIME: Final = datetime(2000, 1, 1)
 _EPOCH_UTC: Final = datetime(2000, 1, 1, tzinfo=UTC)
 _MICROSECOND: Final = timedelta(microseconds=1)
 _INT32: Final = Struct("!i")
@@ -88,7 +88,7 @@ def of_size(data: bytes, size: int) -> bytes:
 
 
 def encode_int(size: int) -> Callable[[int], bytes]:
-    """The encoder for integers of 2, 4 or 8 bytes."""
+    """The encoder for integers of 2, 4 or 8 bytes. Those for one size are equal, so they can be looked up."""
     return _INTEGERS[size].pack
 
 
@@ -200,7 +200,7 @@ def decode_date(data: bytes) -> date:
 
 def encode_timestamp(value: datetime) -> bytes:
     """The microseconds since 2000."""
-    return _INT64.pack(extreme(value, 64) if isinstance(value, Infinite) else (value - _EPOCH_TIME) // _MICROSECOND)
+    return _INT64.pack(extreme(value, 64) if isinstance(value, Infinite) else (value - EPOCH_TIME) // _MICROSECOND)
 
 
 def encode_timestamptz(value: datetime) -> bytes:
@@ -210,7 +210,7 @@ def encode_timestamptz(value: datetime) -> bytes:
 
 def decode_timestamp(data: bytes) -> datetime:
     """The inverse of `encode_timestamp`."""
-    return _time_after(_EPOCH_TIME, data)
+    return _time_after(EPOCH_TIME, data)
 
 
 def decode_timestamptz(data: bytes) -> datetime:

@@ -13,7 +13,6 @@ from decimal import Decimal
 from functools import partial
 from itertools import chain, repeat
 from operator import add, attrgetter, countOf
-from struct import Struct
 from types import NoneType
 from typing import Any, Final
 from uuid import UUID
@@ -22,6 +21,7 @@ from msgspec import json
 
 from mynode.postgres.copy_data import TextFormat
 from mynode.postgres.formats import Encode, Padded, text_of, text_of_real
+from mynode.postgres.rows import pack_head, pack_length
 from mynode.session.api import Row
 from mynode.values.datetimes import format_offset
 from mynode.values.documents import Json, Jsonb
@@ -30,8 +30,6 @@ from mynode.values.text import FLOAT_DIGITS, REAL_DIGITS
 from mynode.values.time_zones import session_zone
 
 _LENGTHS_KEPT: Final = 1_024
-_HEAD: Final = Struct("!ciH").pack
-_LENGTH: Final = Struct("!i").pack
 _NEEDS_QUOTES: Final = re.compile(r'[\s{}"\\]')
 
 
@@ -39,7 +37,7 @@ class _Lengths(dict[int, str]):
     """The four bytes of a length."""
 
     def __missing__(self, length: int) -> str:
-        found = _LENGTH(length).decode("latin-1")
+        found = pack_length(length).decode("latin-1")
         if length < _LENGTHS_KEPT:
             self[length] = found
         return found
@@ -72,7 +70,7 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row], kind: bytes) -> b
             totals = map(add, totals, sizes)
         pieces[at + 1 :: step] = texts
     totals = list(totals)
-    heads = {total: _HEAD(kind, fixed + total, count).decode("latin-1") for total in set(totals)}
+    heads = {total: pack_head(kind, fixed + total, count).decode("latin-1") for total in set(totals)}
     pieces[::step] = map(heads.__getitem__, totals)
     return "".join(pieces).encode("latin-1")
 

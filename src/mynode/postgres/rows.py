@@ -19,9 +19,9 @@ else:
     stored_rows = LateModule("mynode.postgres.stored_rows", "large results")
 
 _FEW_ROWS: Final = 8
-_HEAD: Final = Struct("!ciH").pack
-_LENGTH: Final = Struct("!i").pack
-_NULL: Final = _LENGTH(-1)
+pack_head: Final = Struct("!ciH").pack
+pack_length: Final = Struct("!i").pack
+_NULL: Final = pack_length(-1)
 
 
 def data_rows(encoders: Sequence[Encode], rows: Sequence[Row], kind: bytes = b"D") -> bytes:
@@ -41,7 +41,7 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row], kind: bytes = b"D
                 parts.append(_NULL)
             else:
                 data = encode(value)
-                parts += _LENGTH(len(data)), data
+                parts += pack_length(len(data)), data
         body = b"".join(parts)
-        messages += _HEAD(kind, len(body) + 6, count), body
+        messages += pack_head(kind, len(body) + 6, count), body
     return b"".join(messages)

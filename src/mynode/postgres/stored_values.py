@@ -7,7 +7,7 @@ time. Such columns, and all others, are decoded and encoded as usual.
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import date, datetime, timedelta
+from datetime import date, timedelta
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -18,7 +18,7 @@ from mynode.postgres.by_column import column_texts
 from mynode.postgres.byte_columns import Column, joined, put, windows
 from mynode.postgres.formats import Encode, text_of
 from mynode.relation.records import array_of, decode_record
-from mynode.sql.execution.vectors.columns import LIMIT, Array
+from mynode.sql.execution.vectors.columns import EPOCH_DAY, LIMIT, Array
 from mynode.sql.execution.vectors.decoding import INTEGER_TAGS, NIL, Buffer, integers_at, numerics_at
 from mynode.sql.execution.vectors.times import are_safe, on_the_clock
 from mynode.values import packing
@@ -41,8 +41,6 @@ _HEADS: Final = np.ones(256, np.intp)
 for _form, _heads in _TAGS.items():
     _FORMS[list(_heads)], _HEADS[list(_heads)] = _form, list(_heads.values())
 
-_EPOCH: Final = date(1970, 1, 1).toordinal()
-_BINARY_EPOCH: Final = datetime(2000, 1, 1)
 _MILLION: Final = 1_000_000
 _BASE: Final = 10_000
 _BASE_POWERS: Final = _BASE ** np.arange(4, -1, -1)
@@ -104,8 +102,8 @@ def _copied(stored: _Stored) -> Column:
 
 def _days(stored: _Stored) -> Array | None:
     """The days since 1970; None if one is infinite."""
-    days = stored.integers(_EPOCH)
-    return days - _EPOCH if days.min() > 0 and days.max() <= date.max.toordinal() else None
+    days = stored.integers(EPOCH_DAY)
+    return days - EPOCH_DAY if days.min() > 0 and days.max() <= date.max.toordinal() else None
 
 
 # --- the text format --------------------------------------------------------------------------------------------------
@@ -173,12 +171,12 @@ def _binary_integers(size: int, stored: _Stored) -> Column:
 
 def _binary_dates(stored: _Stored) -> Column | None:
     days = _days(stored)
-    return None if days is None else stored.fields((days + _EPOCH - _BINARY_EPOCH.toordinal()).astype(">i4"))
+    return None if days is None else stored.fields((days + EPOCH_DAY - binary.EPOCH_TIME.toordinal()).astype(">i4"))
 
 
 def _binary_timestamps(stored: _Stored) -> Column | None:
     times = stored.integers()
-    return stored.fields((times - microseconds_of(_BINARY_EPOCH)).astype(">i8")) if are_safe(times) else None
+    return stored.fields((times - microseconds_of(binary.EPOCH_TIME)).astype(">i8")) if are_safe(times) else None
 
 
 def _binary_intervals(stored: _Stored) -> Column:

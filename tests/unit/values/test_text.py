@@ -111,7 +111,20 @@ def test_floats_look_as_in_postgresql(value: float, text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "name", ["smallint", "integer", "bigint", "numeric", "float8", "date", "timestamp", "timestamptz", "text"]
+    "name",
+    [
+        "smallint",
+        "integer",
+        "bigint",
+        "numeric",
+        "float8",
+        "date",
+        "timestamp",
+        "timestamptz",
+        "text",
+        "boolean",
+        "uuid",
+    ],
 )
 def test_many_texts_are_read_like_single_ones(name: str) -> None:
     def outcome(parse: Callable[[], object]) -> str:

@@ -9,4 +9,4 @@ from typing import Any, Final
 untrack: Final[Callable[[list[Any]], None]] = ctypes.PYFUNCTYPE(None, ctypes.py_object)(
     ("PyObject_GC_UnTrack", ctypes.pythonapi)
 )
-"""For a list that can never be part of a cycle, or that cycle would leak. Its reference count still frees it."""
+"""Use it only for a list that is never part of a cycle: such a cycle would leak. Its reference count still frees it."""

@@ -26,17 +26,22 @@ from mynode.values.types import (
     JSONB,
     NUMERIC,
     REAL,
-    TEXTS,
+    TEXT,
     TIMESTAMP,
     TIMESTAMPTZ,
     UUID,
+    VARCHAR,
     Row,
 )
 
 _VALUES_PER_BATCH: Final = 12_000
-"""So many values of the `_QUICK` types take a few milliseconds to encode. Any other counts `_SLOWER` times."""
-_QUICK: Final = (*INTEGERS, *TEXTS, BOOLEAN, NUMERIC, REAL, FLOAT, DATE, TIMESTAMP, TIMESTAMPTZ, UUID, JSON, JSONB)
-_SLOWER: Final = 8
+"""So many integers take a few milliseconds to encode."""
+_WEIGHTS: Final = {
+    **dict.fromkeys((*INTEGERS, TEXT, VARCHAR, BOOLEAN, DATE, TIMESTAMP, UUID, JSON, JSONB), 1),
+    **dict.fromkeys((NUMERIC, REAL, FLOAT, TIMESTAMPTZ), 3),
+}
+"""How often a value of a type counts. Of the second group, unusual values are encoded one by one."""
+_OTHER_WEIGHT: Final = 8
 _FEWEST_ROWS: Final = 64
 
 
@@ -46,7 +51,7 @@ def exported(
     """Like `output.select`, for these columns of the rows between two keys."""
     columns = [table.table.columns[ordinal] for ordinal in ordinals]
     slots = [column.slot for column in columns]
-    most_rows = _VALUES_PER_BATCH // sum([1 if column.type.base in _QUICK else _SLOWER for column in columns])
+    most_rows = _VALUES_PER_BATCH // sum([_WEIGHTS.get(column.type.base, _OTHER_WEIGHT) for column in columns])
     every = range(len(table.table.columns))
     decode_all, is_whole = table.decoder(set(every).difference(ordinals)), list(ordinals) == list(every)
 
