@@ -13,7 +13,7 @@ Subscripts begin at 1, or at 0 in a `Vector`. Arrays with other lower bounds, su
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from datetime import date, datetime
 from decimal import Decimal
 from math import prod
@@ -47,8 +47,9 @@ _TOKEN: Final = re.compile(
     r'\s*(?:([{},])|"((?:[^"\\]|\\.)*+)"|((?:[^\s{},"\\]|\\.)(?:[^{},"\\]|\\.)*+))', re.ASCII | re.DOTALL
 )
 _ESCAPED: Final = re.compile(r"\\(.)", re.DOTALL)
-_SIMPLE: Final = re.compile(r"\{[-\w.]++(?>(?:,[-\w.]++)*)\}")
-"""Such as a list of ids."""
+_SIMPLE_ELEMENT: Final = re.compile(r'[-\w.]++|"[^"\\]*+"')
+_SIMPLE: Final = re.compile(rf"\{{(?:{_SIMPLE_ELEMENT.pattern})(?>(?:,(?:{_SIMPLE_ELEMENT.pattern}))*)\}}")
+"""Such as a list of ids. Many drivers quote every element."""
 _AT_ONCE: Final = 100_000
 """So many characters or elements can be checked without a pause."""
 _BOUNDS: Final = re.compile(r"\s*((?:\[[+-]?\d+(?::[+-]?\d+)?\])+)\s*=\s*", re.ASCII)
@@ -196,13 +197,23 @@ def _quoted(text: str) -> str:
     return f'"{escaped}"'
 
 
+def simple_texts(text: str) -> Sequence[str | None] | None:
+    """The texts of the elements; None unless it is a short array with one dimension and without escapes."""
+    if len(text) > _AT_ONCE or not _SIMPLE.fullmatch(text):
+        return None
+    if '"' not in text and "NULL" not in text.upper():
+        return text[1:-1].split(",")
+    parts = _SIMPLE_ELEMENT.findall(text)
+    return [part[1:-1] if part[0] == '"' else None if part.upper() == "NULL" else part for part in parts]
+
+
 def parse_array(text: str, parse_element: Callable[[str], Value]) -> Array:
     """The array with this text form.
 
     Raises `InvalidTextRepresentationError`, `FeatureNotSupportedError` and the errors of `parse_element`.
     """
-    if len(text) <= _AT_ONCE and _SIMPLE.fullmatch(text) and "NULL" not in text.upper():
-        return tuple(map(parse_element, with_pauses(text[1:-1].split(","))))
+    if (texts := simple_texts(text)) is not None:
+        return tuple([None if each is None else parse_element(each) for each in with_pauses(texts)])
     bounds = _BOUNDS.match(text)
     if bounds and any(int(lower) != 1 for lower in _LOWER_BOUNDS.findall(bounds.group(1))):
         raise FeatureNotSupportedError("array lower bounds other than 1 are not supported")

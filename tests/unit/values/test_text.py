@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import UTC
 from functools import partial
+from itertools import product
 
 import pytest
 from hypothesis import given
@@ -168,3 +169,16 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
 def test_timestamps_are_written_as_iso_without_trailing_zeros(value) -> None:
     expected = value.isoformat(" ").rstrip("0") if value.microsecond else value.isoformat(" ")
     assert (format_text(value), format_text(value.replace(tzinfo=UTC))) == (expected, expected + "+00")
+
+
+@pytest.mark.parametrize("name", ["text", "integer", "boolean", "numeric", "date", "bytea"])
+def test_simple_arrays_are_read_like_others(name: str) -> None:
+    def outcome(text: str) -> str:
+        try:
+            return repr(parse_text(text, type_from_text(f"{name}[]")))
+        except SqlError as error:
+            return error.message
+
+    parts = ["1", '"1"', '"1,2"', '" 1"', '""', "null", '"NULL"', "t", '"{a}"', "-0.50", '"2020-01-01"', "é"]
+    for first, second in product(parts, repeat=2):
+        assert outcome(f"{{{first},{second}}}") == outcome(f"{{ {first},{second}}}")
