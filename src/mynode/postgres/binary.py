@@ -88,7 +88,7 @@ def of_size(data: bytes, size: int) -> bytes:
 
 
 def encode_int(size: int) -> Callable[[int], bytes]:
-    """The encoder for integers of 2, 4 or 8 bytes. Those for one size are equal, so they can be looked up."""
+    """The encoder for integers of 2, 4 or 8 bytes. `postgres.stored_values` recognizes it by comparison."""
     return _INTEGERS[size].pack
 
 

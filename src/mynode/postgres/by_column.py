@@ -86,7 +86,8 @@ def _fields(texts: Sequence[str | None], form: TextFormat) -> list[str]:
     null, data = form.null.decode("latin-1"), "".join(filter(None, texts)).encode("latin-1")
     if len(data.translate(None, form.special)) == len(data) and (null or "" not in texts):
         return [null if text is None else text for text in texts]
-    return [null if text is None else form.field(text.encode("latin-1")).decode("latin-1") for text in texts]
+    fields = iter(form.fields([text.encode("latin-1") for text in texts if text is not None]))
+    return [null if text is None else next(fields).decode("latin-1") for text in texts]
 
 
 def column_texts(encode: Encode, values: Sequence[Any]) -> Sequence[str | None]:

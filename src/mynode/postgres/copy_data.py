@@ -16,7 +16,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
-from itertools import accumulate, chain
+from itertools import accumulate, chain, repeat
 from struct import Struct
 from typing import Final, NamedTuple, NoReturn, TypeAlias
 
@@ -159,8 +159,10 @@ class TextReader:
         if "\r" in text or "\\.\n" in text:
             return []
         has_quotes = self._is_csv and options.quote in text
-        if has_quotes and not (text := self._without_quoted_delimiters(text)):
-            return []
+        if has_quotes:
+            if (protected := self._without_quoted_delimiters(text)) is None:
+                return []
+            text = protected
         texts = text.replace("\n", f"{delimiter}\n{delimiter}").split(delimiter)  # Line ends become fields.
         if len(texts) != lines * (count + 1) + 1 or texts[count :: count + 1] != ["\n"] * lines:
             return []
@@ -176,13 +178,14 @@ class TextReader:
         self.line, self._searched = self.line + lines, 0
         return list(zip(*[iter(fields)] * count, strict=True))
 
-    def _without_quoted_delimiters(self, text: str) -> str:
-        """The lines with NUL for each delimiter between quotes; empty unless their quotes are of the usual kind."""
+    def _without_quoted_delimiters(self, text: str) -> str | None:
+        """The lines with NUL for each delimiter between quotes. None with ESCAPE, FORCE_NULL or a quoted line end."""
         quote = self._options.quote
+        if quote != self._options.escape or self._quoted_null or "\0" in text:
+            return None
         pieces = text.split(quote)
-        quoted = quote.join(pieces[1::2])
-        if quote != self._options.escape or self._quoted_null or "\n" in quoted or "\0" in text:
-            return ""
+        if "\n" in (quoted := quote.join(pieces[1::2])):
+            return None
         pieces[1::2] = quoted.replace(self._options.delimiter, "\0").split(quote)
         return quote.join(pieces)
 
@@ -472,9 +475,9 @@ class BinaryReader:
             raise BadCopyFileFormatError(f"row field count is {count}, expected {self._column_count}")
         at += _COUNT.size
         fields: list[bytes | None] = []
-        end, length_at = len(data), _LENGTH.unpack_from
+        end, length_at, length_bytes = len(data), _LENGTH.unpack_from, _LENGTH.size
         for _ in range(count):
-            if (start := at + 4) > end:
+            if (start := at + length_bytes) > end:
                 break
             (length,) = length_at(data, at)
             if length == -1:
@@ -482,7 +485,9 @@ class BinaryReader:
                 at = start
             elif not 0 <= length <= MAX_MESSAGE_BYTES:
                 raise BadCopyFileFormatError("invalid field size")
-            elif (at := start + length) <= end:
+            elif (at := start + length) > end:
+                break
+            else:
                 fields.append(bytes((data if length <= PORTION else memoryview(data))[start:at]))
         if len(fields) == count:
             return tuple(fields), at
@@ -558,13 +563,14 @@ class TextFormat(NamedTuple):
     """How COPY writes a line of text or CSV.
 
     Attributes:
-        field: writes a value. That changes it only if it has one of the `special` bytes, or it and `null` are empty.
+        special: a value without these bytes is written as it is. So is an empty one, unless `null` is empty too.
+        fields: writes values that are not NULL, with their escapes or quotes.
     """
 
     delimiter: bytes
     null: bytes
     special: bytes
-    field: Callable[[bytes], bytes]
+    fields: Callable[[list[bytes]], list[bytes]]
 
 
 class CopyWriter:
@@ -650,9 +656,15 @@ class CopyWriter:
         if self._is_binary or self._always_quoted or self._options.encoding != "utf-8":
             return None
         if self._options.format is ast.CopyFormat.TEXT:
-            return TextFormat(self._delimiter, self._null, _NEED_ESCAPES + self._delimiter, partial(self._in_text, 0))
-        special = b"\r\n" + self._quote + self._delimiter + self._null[:1] + b"\\" * self._is_alone
-        return TextFormat(self._delimiter, self._null, special, partial(self._in_csv, 0))
+            return TextFormat(self._delimiter, self._null, _NEED_ESCAPES + self._delimiter, self._all_in_text)
+        ambiguous = self._null[:1] + b"\\" * self._is_alone  # A value may look like NULL, or like the end of the data.
+        special = b"\r\n" + self._quote + self._delimiter + ambiguous
+        return TextFormat(
+            self._delimiter, self._null, special, lambda values: list(map(self._in_csv, repeat(0), values))
+        )
+
+    def _all_in_text(self, values: list[bytes]) -> list[bytes]:
+        return self._in_text(0, b"\0".join(values)).split(b"\0")  # No text contains NUL.
 
     def _in_text(self, _: int, value: bytes | None) -> bytes:
         if value is None:

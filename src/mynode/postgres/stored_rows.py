@@ -60,7 +60,7 @@ def copy_data(encoders: Sequence[Encode], rows: StoredRows, form: TextFormat) ->
 
 
 def _escaped(column: Column, form: TextFormat) -> Column:
-    """The few values that may need escapes or quotes are written again, after all others."""
+    """Values that may need escapes or quotes are written again, at the end of the column's data."""
     data, lengths = joined(column), column.lengths.copy()
     ends, is_odd = np.cumsum(lengths), (lengths == 0) & ~column.nulls & (not form.null)
     if len(data.translate(None, form.special)) < len(data):
@@ -70,7 +70,7 @@ def _escaped(column: Column, form: TextFormat) -> Column:
         return column
     starts = ends - lengths
     places = zip(starts[is_odd].tolist(), ends[is_odd].tolist(), strict=True)
-    fields = [form.field(data[start:end]) for start, end in places]
+    fields = form.fields([data[start:end] for start, end in places])
     lengths[is_odd] = sizes = np.fromiter(map(len, fields), np.intp, len(fields))
     starts[is_odd] = len(data) + np.cumsum(sizes) - sizes
     return Column(b"".join([data, *fields]), starts, lengths, column.nulls)

@@ -197,7 +197,7 @@ def _quoted(text: str) -> str:
     return f'"{escaped}"'
 
 
-def simple_texts(text: str) -> Sequence[str | None] | None:
+def _simple_texts(text: str) -> Sequence[str | None] | None:
     """The texts of the elements; None unless it is a short array with one dimension and without escapes."""
     if len(text) > _AT_ONCE or not _SIMPLE.fullmatch(text):
         return None
@@ -207,12 +207,18 @@ def simple_texts(text: str) -> Sequence[str | None] | None:
     return [part[1:-1] if part[0] == '"' else None if part.upper() == "NULL" else part for part in parts]
 
 
-def parse_array(text: str, parse_element: Callable[[str], Value]) -> Array:
-    """The array with this text form.
+def parse_array(
+    text: str,
+    parse_element: Callable[[str], Value],
+    parse_all: Callable[[Sequence[str | None]], list[Value]] | None = None,
+) -> Array:
+    """The array with this text form. `parse_all` is a quicker way to parse many elements, and keeps None.
 
     Raises `InvalidTextRepresentationError`, `FeatureNotSupportedError` and the errors of `parse_element`.
     """
-    if (texts := simple_texts(text)) is not None:
+    if (texts := _simple_texts(text)) is not None:
+        if parse_all is not None:
+            return tuple(parse_all(texts))
         return tuple([None if each is None else parse_element(each) for each in with_pauses(texts)])
     bounds = _BOUNDS.match(text)
     if bounds and any(int(lower) != 1 for lower in _LOWER_BOUNDS.findall(bounds.group(1))):

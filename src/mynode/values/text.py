@@ -27,7 +27,7 @@ from mynode.base.sql_errors import (
     SqlError,
 )
 from mynode.values import json_paths
-from mynode.values.arrays import Vector, format_array, parse_array, short_array_text, simple_texts
+from mynode.values.arrays import Vector, format_array, parse_array, short_array_text
 from mynode.values.binary import format_bytes, parse_bytes
 from mynode.values.bit_strings import parse_bits
 from mynode.values.citext import Citext
@@ -336,9 +336,8 @@ def _parse_array(text: str, target: SqlType, now: datetime | None) -> Value:
     element = (target.element or TEXT).base
     if target in VECTORS:
         return Vector([parse_text(part, element) for part in text.split()])
-    if now is None and (texts := simple_texts(text)) is not None:
-        return tuple(parse_texts(texts, element))
-    return parse_array(text, lambda part: parse_text(part, element, now))
+    parse_all = partial(parse_texts, target=element) if now is None else None
+    return parse_array(text, lambda part: parse_text(part, element, now), parse_all)
 
 
 def _parse_boolean(text: str) -> bool | None:

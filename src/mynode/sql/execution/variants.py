@@ -182,12 +182,12 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) 
     return run
 
 
-def staked(scan: Batches, stake: int, knowledge: Knowledge | None) -> Batches:
+def staked(source: Batches, stake: int, knowledge: Knowledge | None) -> Batches:
     """An operator that makes its plan give up after so many rows, if it is `hedged`."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         left = stake
-        for batch in scan(context):
+        for batch in source(context):
             yield batch
             left -= len(batch)
             if left < 0 and knowledge in context.kept:

@@ -7,7 +7,7 @@ failures are recent, it reads the whole table row by row, which takes many times
 single columns can tell. So such a scan gets a *stake*, a number of rows. Once it has read more, the query starts again
 with a plan that makes no bets (`execution.variants.hedged`).
 
-Likewise, a join can have a hundred times the estimated rows. Looking each of them up in a view is then a bet, too.
+Likewise, a join can have a hundred times the estimated rows. Looking each of them up in a sub-query is then a bet, too.
 """
 
 from __future__ import annotations
@@ -51,7 +51,11 @@ def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
 
 
 def bet_on_few(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin | None:
-    """Like `bet`, for look-ups in a plan that has this cost as a whole. Only a costly join on the left is in doubt."""
+    """The join with a stake, if its left side is a costly join. None if it needs one and bets are not wanted.
+
+    Args:
+        other_cost: the cost of running the right side once, for all left rows.
+    """
     kinds, knowledge = set(map(type, nodes(lookups.left))), knowledge_in(lookups)
     is_in_doubt = plan.Join in kinds and plan.Limit not in kinds and other_cost <= cost_of(lookups.left)
     if knowledge is None or not is_in_doubt or outer_columns(lookups):

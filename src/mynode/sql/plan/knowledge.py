@@ -93,7 +93,7 @@ class Knowledge:
         asked: the tests of that kind whose share an estimate has needed.
         is_used: whether any estimate was made.
         computed: a cache for shares that take long to compute.
-        may_bet: whether the plan may hope for an early end; see `optimizer.bets`.
+        may_bet: whether the plan may hope for an early end, or for few rows; see `optimizer.bets`.
         can_restart: whether the statement has no effects, so that it can start again after a lost bet.
     """
 
