@@ -591,6 +591,8 @@ class CopyWriter:
         quote, escape = options.quote.encode(), options.escape.encode()
         special = re.escape(_NEED_ESCAPES) if options.format is ast.CopyFormat.TEXT else b"\r\n" + re.escape(quote)
         self._special = re.compile(b"[" + special + re.escape(self._delimiter) + b"]")
+        self._special_bytes = [bytes((byte,)) for byte in _NEED_ESCAPES + self._delimiter]
+        """Those of the text format, with the backslash first."""
         self._quote, self._escape = quote, escape
         self.first = self._first([name.encode() for name in columns])
         """The data before the rows.
@@ -669,7 +671,9 @@ class CopyWriter:
     def _in_text(self, _: int, value: bytes | None) -> bytes:
         if value is None:
             return self._null
-        return self._special.sub(_escaped, value) if self._special.search(value) else value
+        for byte in self._special_bytes if self._special.search(value) else ():
+            value = value.replace(byte, _WRITTEN.get(byte, b"\\" + byte))
+        return value
 
     def _in_csv(self, index: int, value: bytes | None) -> bytes:
         if value is None:
@@ -688,7 +692,3 @@ class CopyWriter:
         if escape != quote:
             value = value.replace(escape, escape + escape)
         return value.replace(quote, escape + quote)
-
-
-def _escaped(found: re.Match[bytes]) -> bytes:
-    return _WRITTEN.get(found[0], b"\\" + found[0])
