@@ -6,7 +6,6 @@ conversion to become such a string.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, date, datetime
 from decimal import Decimal
@@ -23,6 +22,7 @@ from mynode.postgres.copy_data import TextFormat
 from mynode.postgres.formats import Encode, Padded, text_of, text_of_real
 from mynode.postgres.rows import pack_head, pack_length
 from mynode.session.api import Row
+from mynode.values.arrays import may_need_quotes
 from mynode.values.datetimes import format_offset
 from mynode.values.documents import Json, Jsonb
 from mynode.values.styles import styles
@@ -30,7 +30,6 @@ from mynode.values.text import FLOAT_DIGITS, REAL_DIGITS
 from mynode.values.time_zones import session_zone
 
 _LENGTHS_KEPT: Final = 1_024
-_NEEDS_QUOTES: Final = re.compile(r'[\s{}"\\]')
 
 
 class _Lengths(dict[int, str]):
@@ -160,9 +159,7 @@ def _arrays(values: Sequence[tuple[Any, ...]]) -> Sequence[str] | None:
     elements = list(chain.from_iterable(values))
     if (kind := _only_type(elements)) is int:
         return ["{" + text + "}" for text in json.encode(values)[2:-2].decode().split("],[")]
-    if kind is not str or not all(elements) or _NEEDS_QUOTES.search(joined := ",".join(elements)):
-        return None
-    if joined.count(",") >= len(elements) or "NULL" in joined.upper():
+    if kind is not str or may_need_quotes(elements):
         return None
     return _strings(["{" + text + "}" for text in map(",".join, values)])
 

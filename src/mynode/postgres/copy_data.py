@@ -16,7 +16,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
-from itertools import accumulate, chain, repeat
+from itertools import accumulate, chain
 from struct import Struct
 from typing import Final, NamedTuple, NoReturn, TypeAlias
 
@@ -589,10 +589,9 @@ class CopyWriter:
         self._always_quoted = _chosen(options.force_quote, columns)
         self._is_alone = len(columns) == 1
         quote, escape = options.quote.encode(), options.escape.encode()
-        special = re.escape(_NEED_ESCAPES) if options.format is ast.CopyFormat.TEXT else b"\r\n" + re.escape(quote)
-        self._special = re.compile(b"[" + special + re.escape(self._delimiter) + b"]")
-        self._special_bytes = [bytes((byte,)) for byte in _NEED_ESCAPES + self._delimiter]
-        """Those of the text format, with the backslash first."""
+        is_text = options.format is ast.CopyFormat.TEXT
+        self._special_bytes = (_NEED_ESCAPES if is_text else b"\r\n" + quote) + self._delimiter
+        self._special = re.compile(b"[" + re.escape(self._special_bytes) + b"]")
         self._quote, self._escape = quote, escape
         self.first = self._first([name.encode() for name in columns])
         """The data before the rows.
@@ -658,12 +657,12 @@ class CopyWriter:
         if self._is_binary or self._always_quoted or self._options.encoding != "utf-8":
             return None
         if self._options.format is ast.CopyFormat.TEXT:
-            return TextFormat(self._delimiter, self._null, _NEED_ESCAPES + self._delimiter, self._all_in_text)
+            return TextFormat(self._delimiter, self._null, self._special_bytes, self._all_in_text)
         ambiguous = self._null[:1] + b"\\" * self._is_alone  # A value may look like NULL, or like the end of the data.
-        special = b"\r\n" + self._quote + self._delimiter + ambiguous
-        return TextFormat(
-            self._delimiter, self._null, special, lambda values: list(map(self._in_csv, repeat(0), values))
-        )
+        return TextFormat(self._delimiter, self._null, self._special_bytes + ambiguous, self._all_in_csv)
+
+    def _all_in_csv(self, values: list[bytes]) -> list[bytes]:
+        return [self._in_csv(0, value) for value in values]
 
     def _all_in_text(self, values: list[bytes]) -> list[bytes]:
         return self._in_text(0, b"\0".join(values)).split(b"\0")  # No text contains NUL.
@@ -671,8 +670,10 @@ class CopyWriter:
     def _in_text(self, _: int, value: bytes | None) -> bytes:
         if value is None:
             return self._null
-        for byte in self._special_bytes if self._special.search(value) else ():
-            value = value.replace(byte, _WRITTEN.get(byte, b"\\" + byte))
+        for code in self._special_bytes if self._special.search(value) else b"":  # The backslash comes first.
+            if code in value:
+                byte = bytes((code,))
+                value = value.replace(byte, _WRITTEN.get(byte, b"\\" + byte))
         return value
 
     def _in_csv(self, index: int, value: bytes | None) -> bytes:

@@ -46,7 +46,7 @@ _BASE: Final = 10_000
 _BASE_POWERS: Final = _BASE ** np.arange(4, -1, -1)
 _POWERS: Final = 10 ** np.arange(1, 20, dtype=np.uint64)
 _DIGITS: Final = np.array([b"%04d" % number for number in range(_BASE)]).view(np.uint32)
-_ZEROS: Final = np.array([4 - len((b"%04d" % number).rstrip(b"0")) for number in range(_BASE)])
+_ZEROS: Final = (np.arange(_BASE)[:, None] % (10, 100, 1_000, _BASE) == 0).sum(axis=1)
 """How many of these digits are trailing zeros."""
 _DAYS: Final = np.array([b"-%02d-%02d" % (month, day) for month in range(1, 13) for day in range(1, 32)])
 _MINUTES: Final = np.array([b" %02d:%02d" % divmod(minute, 60) for minute in range(24 * 60)])

@@ -190,6 +190,12 @@ def short_array_text(array: Array) -> str | None:
     return None
 
 
+def may_need_quotes(texts: Sequence[str]) -> bool:
+    """False only if each of these elements is written as it is."""
+    whole = "".join(texts)
+    return not all(texts) or "NULL" in whole.upper() or _NOT_PLAIN.search(whole) is not None
+
+
 def _quoted(text: str) -> str:
     if text and text.upper() != "NULL" and not _NOT_PLAIN.search(text):
         return text

@@ -123,10 +123,10 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
         return _catalog_lookup(node, right, conditions)
     outer = [with_in_lists(as_outer(part, left_columns)) for part in conditions]
     read = partial(_table_lookup, left=left_columns, has_keys=bool(hashed_join(node, condition).keys))
-    found = None
     if isinstance(right, plan.Scan):
         found = read(right, outer)
-    elif (most := _most_per_lookup(node.left, right)) > RUN:
+        return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
+    if (most := _most_per_lookup(node.left, right)) > RUN:
         # Anything but a comparison of a column could fail for a row that the plan would have rejected.
         tests = comparisons([as_outer(part, left_columns) for part in conjuncts(condition)])
         hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
@@ -134,7 +134,7 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
         if inside is not None and cost_of_lookup(node.kind, inside) < most:
             found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
             return bet_on_few(plan.LookupJoin(node.kind, node.left, found, node.rows), cost_of(right))
-    return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
+    return None
 
 
 def _cheap_first(own: Expression, joining: Expression, left: Set[PlanColumn]) -> list[Expression]:
