@@ -176,6 +176,17 @@ async def test_a_commit_keeps_its_locks_just_until_its_batch_has_succeeded(nurse
         assert answers == [[]] * 32
 
 
+async def test_a_restart_does_not_skip_a_row_whose_writer_has_committed_meanwhile(nursery, autojump_clock):
+    async with users(nursery, *TABLE, level="serializable") as (_, (holder, writer, reader)):
+        await holder("BEGIN", "SELECT FROM t WHERE id = 1 FOR UPDATE")
+        await writer("BEGIN", "SELECT FROM t WHERE id = 2 FOR UPDATE", "INSERT INTO t VALUES (4, 40)")
+        free = "SELECT id FROM t WHERE id <> 2 FOR UPDATE SKIP LOCKED"
+        slowly = f"SELECT id FROM ({free}) AS f UNION ALL SELECT 0 FROM pg_sleep(0.4)"
+        waiting = await reader.waits("BEGIN", slowly)  # Its first run has learned that rows 1, 2 and 4 are busy.
+        assert await writer("COMMIT") == []
+        assert await waiting.result(within_s=2) == [3, 4, 0]
+
+
 async def test_a_statement_outside_a_batch_waits_for_its_rows_in_their_order(nursery, autojump_clock):
     change = "UPDATE t SET n = n + 1 WHERE id = {}"
     async with users(nursery, *TABLE) as (_, (a, b, c)):

@@ -248,7 +248,11 @@ class Coordinator:
         busy: set[bytes] = set()
         restarts, is_first_write = 0, not transaction.writes
         recheck: Recheck | None = None
+        busy_since = transaction.version
         while True:
+            if busy:  # A row that a newer view has changed was busy because of a writer that has committed.
+                busy -= set(transaction.view.tree.newer(busy, busy_since))
+            busy_since = transaction.version
             statement = transaction.for_statement(busy)
             statement.notes.claimed, statement.notes.recheck = locks.claimed, recheck
             statement.notes.loaded, statement.notes.keeps_view = self._loaded, self.keeps_view
