@@ -22,6 +22,7 @@ from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.machine.commands import BatchCommand
 from mynode.machine.outcomes import stored_outcome
 from mynode.mvcc.keyspace import ADVISORY
+from mynode.mvcc.locks import CONFLICTS, NOWAIT, Locks
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Offered
 from mynode.raft.messages import Proposal
@@ -111,6 +112,11 @@ class LockManager:
         self._ticks = 0
         self._postponed: dict[int, tuple[NodeId, _Client, Acquire]] = {}
         """By process id, the requests for advisory locks that came while `_undeclared` was not empty."""
+        self._doubtful: list[tuple[LogIndex, BatchCommand]] = []
+        """The batches that keep their locks until this node has applied them, each with that index."""
+        self._held_back: dict[int, tuple[NodeId, _Client, Acquire]] = {}
+        """By process id, the requests with NOWAIT that meet such a lock. Another node may show the batch's rows
+        already, and SKIP LOCKED must not leave out a row whose writer has committed."""
         self._revoking: dict[NodeId, int] = {}
         """The nodes that have been silent since their revocation was proposed, with the tick of the proposal."""
         self._revocations: list[Revocation] = []
@@ -128,7 +134,7 @@ class LockManager:
     def needs_ticks(self) -> bool:
         """Whether anything can expire."""
         is_counting = self._undeclared and self._ticks < SILENCE_TICKS
-        return bool(self._awaited or self._by_session or self._postponed or is_counting)
+        return bool(self._awaited or self._by_session or self._postponed or self._held_back or is_counting)
 
     def owners(self) -> list[Owner]:
         """All sessions that hold locks or wait."""
@@ -179,10 +185,13 @@ class LockManager:
         match operation:
             case Acquire(holder, _, locks) if self._undeclared and any(key[:1] == ADVISORY for key in locks):
                 self._postponed[holder.pid] = node, client, operation
+            case Acquire(holder, _, locks) if self._doubtful and self._is_refused_in_doubt(locks):
+                self._held_back[holder.pid] = node, client, operation
             case Acquire(holder):
                 self.table.acquire(self._owner(node, client, holder), operation)
             case Release(pid, kept):
                 self._postponed.pop(pid, None)
+                self._held_back.pop(pid, None)
                 if (owner := client.owners.get(pid)) is not None:
                     self.table.release(owner, kept)
                     if not owner.held:
@@ -193,6 +202,12 @@ class LockManager:
                 self.table.take_if_free(self._owner(node, client, holder), locks)
             case _:
                 assert_never(operation)
+
+    def _is_refused_in_doubt(self, locks: Locks) -> bool:
+        """Whether one of the locks with NOWAIT conflicts with a lock of a doubtful batch."""
+        urgent = [(key, CONFLICTS[modes]) for key, modes in locks.items() if modes & NOWAIT]
+        owners = (owner for _, batch in self._doubtful for owner in self._owners_of(batch))
+        return bool(urgent) and any(owner.held.get(key, 0) & conflicts for owner in owners for key, conflicts in urgent)
 
     def _owner(self, node: NodeId, client: _Client, holder: Holder) -> Owner:
         owner = client.owners.get(holder.pid)
@@ -304,27 +319,32 @@ class LockManager:
         messages, self._turned_away = self._turned_away, []
         return messages
 
-    def appended(self, proposals: Iterable[Proposal], last_index: LogIndex, applied: ReadView) -> list[BatchCommand]:
+    def appended(self, proposals: Iterable[Proposal], last_index: LogIndex, applied: ReadView) -> bool:
         """These proposals, admitted or not offered, are in the log up to `last_index`. Their locks are released.
 
-        Returns the batches that keep them, because they may be overtaken. Each must be answered by `decided`.
+        Returns whether a batch keeps them, because it may be overtaken. Then call `flush` once that index is applied.
         """
         admitted, self._admitted = self._admitted, {}
-        doubtful: list[BatchCommand] = []
+        known = len(self._doubtful)
         for proposal in proposals:
             command = admitted.get(proposal.id, proposal.payload)
             owners = () if isinstance(command, bytes) else self._owners_of(command)
             if owners and isinstance(command, BatchCommand) and self._unapplied.may_overtake(command, applied):
-                doubtful.append(command)
+                self._doubtful.append((last_index, command))
                 owners = ()
             self._unapplied.add(last_index, command, [owner.held for owner in owners])
             self._release(owners)
-        return doubtful
+        return len(self._doubtful) > known
 
-    def decided(self, batch: BatchCommand, applied: ReadView) -> None:
-        """The view has the entry of a doubtful batch. If that has succeeded, its locks are released."""
-        if all(stored_outcome(applied, *statement) is not None for statement in statements_of(batch)):
-            self._release(self._owners_of(batch))
+    def _decide(self, applied: ReadView) -> None:
+        """Release the locks of the doubtful batches that have succeeded, and go on with the requests held back."""
+        while self._doubtful and self._doubtful[0][0] <= applied.version:
+            _, batch = self._doubtful.pop(0)
+            if all(stored_outcome(applied, *statement) is not None for statement in statements_of(batch)):
+                self._release(self._owners_of(batch))
+        held_back, self._held_back = self._held_back, {}
+        self.table.wake()
+        self._operate_all(held_back.values())
 
     def _release(self, owners: Iterable[Owner]) -> None:
         for owner in owners:
@@ -349,11 +369,13 @@ class LockManager:
         sessions, self._newly_waiting = self._newly_waiting, []
         return sessions
 
-    def flush(self, applied_index: LogIndex) -> list[tuple[NodeId, LockMessage]]:
-        """The messages to send. `applied_index` is that of this node."""
+    def flush(self, applied: ReadView) -> list[tuple[NodeId, LockMessage]]:
+        """The messages to send. `applied` is the newest view of this node."""
+        if self._doubtful:
+            self._decide(applied)
         table = self.table
         table.wake()
-        self._unapplied.applied(applied_index)
+        self._unapplied.applied(applied.version)
         answers: list[tuple[Owner, LockAnswer]] = [*table.answers]
         table.answers.clear()
         if table.granted and not self._admitted:

@@ -39,7 +39,7 @@ from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_ADVISORY_LOCKS
 from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, ProgramLimitExceededError
-from mynode.machine.commands import BatchCommand, TransactionCommand
+from mynode.machine.commands import TransactionCommand
 from mynode.machine.outcomes import Committed
 from mynode.mvcc.keyspace import ADVISORY, revocation_key
 from mynode.mvcc.readset import ReadSet
@@ -164,9 +164,9 @@ class LocksActor:
                 if manager is not None:
                     manager.offer(offered)
             case Appended(term, proposals, last_index):
-                if manager is not None and manager.term == term:
-                    for batch in manager.appended(proposals, last_index, self._access.newest_view):
-                        self._access.ask_view(last_index, Forwarded(self._inbox.post, (manager, batch)))
+                applied = self._access.newest_view
+                if manager is not None and manager.term == term and manager.appended(proposals, last_index, applied):
+                    self._access.ask_view(last_index, Forwarded(self._inbox.post, None))
             case LockAsk(lock, reply):
                 if self._leader is not None and not self._has_locks(self._leader):
                     reply.answer(self._access.newest_view)
@@ -192,8 +192,6 @@ class LocksActor:
                     self._answer(number, message.outcome())
             case Forwarded(subject=(LockManager() as asker, Revocation() as revocation)):
                 asker.revoked(revocation, is_committed=message.outcome() is True)
-            case Forwarded(subject=(LockManager() as asker, BatchCommand() as batch)):
-                asker.decided(batch, self._access.newest_view)
             case NewLeader():
                 self._follow(message)
             case LinkBroken(peer):
@@ -216,7 +214,7 @@ class LocksActor:
                 self._send(self._leader, requests)
             if (manager := self._manager) is None:
                 break
-            messages = manager.flush(self._access.newest_view.version)
+            messages = manager.flush(self._access.newest_view)
             if admitted := manager.admit():
                 self._raft.post(AdmitProposals(manager.term, admitted))  # This always fits; see RAFT_RESERVED.
             messages += manager.turned_away()
