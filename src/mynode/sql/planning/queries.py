@@ -51,7 +51,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.sql.plan.parts import calls_volatile
-from mynode.sql.planning import set_operations
+from mynode.sql.planning import recursion, set_operations
 from mynode.sql.planning.from_clause import FromPlanner, Rows, called
 from mynode.sql.planning.grouping import Grouping, aggregate_calls, with_determined, wrong_grouping
 from mynode.sql.planning.locking import (
@@ -64,7 +64,6 @@ from mynode.sql.planning.locking import (
     with_clauses,
     with_locks,
 )
-from mynode.sql.planning.recursion import LastRows, in_order, recursion, recursive_terms, refuse_aggregates_of_round
 from mynode.sql.planning.select_list import HIDDEN, Output, Selection, grouped_by, ordered_by, outputs_of
 from mynode.sql.planning.windows import window_calls, windowed
 from mynode.sql.syntax import ast
@@ -150,6 +149,8 @@ class QueryPlanner:
         Each query is planned here, so that its errors are found even if nobody uses it. The first use takes this plan;
         each further use gets a new plan with its own columns.
         """
+        if not tables:
+            return self
         names: set[str] = set()
         inner: QueryPlanner = self
         for table in tables:
@@ -158,10 +159,10 @@ class QueryPlanner:
                     f'WITH query name "{table.name}" specified more than once', position=table.position
                 )
             names.add(table.name)
-        for table in in_order(tables):
+        for table in recursion.in_order(tables):
             outer, inner = inner, self._beside(self._outer)
             self._count_use(ast.TableName(None, table.name, table.position))
-            plan_again = partial(outer._with_query, table, recursive_terms(table), self._ids.id())
+            plan_again = partial(outer._with_query, table, recursion.recursive_terms(table), self._ids.id())
             inner._common = {**outer._common, table.name: _first_then([plan_again()], plan_again)}
         return inner
 
@@ -198,13 +199,13 @@ class QueryPlanner:
             terms = search_cycle.with_tracks(table, terms, [column.name for column in own_columns])
         first, following = terms.operands
         start = settled(self._operand(first), self._parameters, self._ids)
-        last = LastRows(
+        last = recursion.LastRows(
             called(start.columns, table.name, table.columns), self._ids.column("last", RECORD, nullable=False)
         )
         inner = self._beside(self._outer)
         inner._common = {**self._common, table.name: partial(last.rows, self._ids)}
         found = inner._operand(following)
-        return recursion(table, terms, start, found, last.last, self._parameters, self._ids)
+        return recursion.recursion(table, terms, start, found, last.last, self._parameters, self._ids)
 
     # --- views --------------------------------------------------------------------------------------------------------
 
@@ -288,7 +289,8 @@ class QueryPlanner:
         calls = tuple(dict.fromkeys((*calls, *aggregate_calls(binder.outer_calls))))
         if calls:
             refuse_functions(query, "aggregate")
-            refuse_aggregates_of_round(rows.node, scope, select)
+            if self._common:
+                recursion.refuse_aggregates_of_round(rows.node, scope, select)
         is_grouped = bool(calls or items or sets) or having is not None
         if query.with_keys:
             cursor_keys = keys_for_cursor(Scope() if is_grouped or select.distinct else scope, locked)
