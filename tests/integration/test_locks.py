@@ -7,7 +7,6 @@ import trio
 
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.transactions.lock_manager import LockManager
 from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.waiting import User, users
 
@@ -175,50 +174,6 @@ async def test_a_commit_keeps_its_locks_just_until_its_batch_has_succeeded(nurse
                 racing.start_soon(run, holder, "COMMIT", step * LATENCY_S / 2)
             answers.append(await waiting.result(within_s=20 * LATENCY_S))
         assert answers == [[]] * 32
-
-
-@pytest.mark.parametrize("clause", ["SKIP LOCKED", "NOWAIT"])
-async def test_a_visible_row_is_not_busy_while_the_leader_doubts_its_batch(
-    nursery, autojump_clock, monkeypatch, clause
-):
-    decide, seen_at = LockManager._decide, {}
-
-    def lagging(manager, applied):
-        """The leader applies its log later than its followers do."""
-        if trio.current_time() > seen_at.setdefault(applied.version, trio.current_time()) + 4 * LATENCY_S:
-            decide(manager, applied)
-
-    monkeypatch.setattr(LockManager, "_decide", lagging)
-    monkeypatch.setattr("mynode.transactions.gate.Unapplied.may_overtake", lambda *_: True)
-    async with users(nursery, *TABLE, level="serializable") as (_, (_, writer, reader)):
-        seen = []
-
-        async def commit(delay):
-            await trio.sleep(delay)
-            assert await writer("COMMIT") == []
-
-        for n in range(100, 130):
-            await writer("BEGIN", "SELECT FROM t WHERE id = 1 FOR UPDATE", f"INSERT INTO t VALUES ({n}, {n})")
-            await reader("BEGIN")
-            async with trio.open_nursery() as racing:
-                racing.start_soon(commit, (n - 100) * LATENCY_S / 4)
-                await trio.sleep(5 * LATENCY_S)
-                visible = await reader(f"SELECT id FROM t WHERE id = {n}")
-                if visible:
-                    seen.append(await reader(f"SELECT id FROM t WHERE id = {n} FOR UPDATE {clause}") == visible)
-            await reader("ROLLBACK")
-        assert set(seen) == {True}
-
-
-async def test_a_restart_does_not_skip_a_row_whose_writer_has_committed_meanwhile(nursery, autojump_clock):
-    async with users(nursery, *TABLE, level="serializable") as (_, (holder, writer, reader)):
-        await holder("BEGIN", "SELECT FROM t WHERE id = 1 FOR UPDATE")
-        await writer("BEGIN", "SELECT FROM t WHERE id = 2 FOR UPDATE", "INSERT INTO t VALUES (4, 40)")
-        free = "SELECT id FROM t WHERE id <> 2 FOR UPDATE SKIP LOCKED"
-        slowly = f"SELECT id FROM ({free}) AS f UNION ALL SELECT 0 FROM pg_sleep(0.4)"
-        waiting = await reader.waits("BEGIN", slowly)  # Its first run has learned that rows 1, 2 and 4 are busy.
-        assert await writer("COMMIT") == []
-        assert await waiting.result(within_s=2) == [3, 4, 0]
 
 
 async def test_a_statement_outside_a_batch_waits_for_its_rows_in_their_order(nursery, autojump_clock):

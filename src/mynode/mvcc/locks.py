@@ -144,7 +144,7 @@ class LockNotes(Struct):
     """
 
     busy: Set[bytes] = frozenset()
-    claimed: Callable[[bytes], Modes] | None = None
+    claimed: Callable[[ReadView, bytes], Modes] | None = None
     recheck: Recheck | None = None
     open_newest: Callable[[], ReadView] | None = None
     intents: Mapping[bytes, Modes] = _NO_LOCKS

@@ -55,7 +55,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
 from mynode.mvcc.keyspace import ROWS, TABLE_BYTES
-from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, LockNotes, Locks, Modes
+from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, LockNotes, Locks
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
@@ -74,6 +74,7 @@ from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
 from mynode.transactions.gate import implied_locks, keys_for_asked, with_asked
 from mynode.transactions.guards import Guard
+from mynode.transactions.lock_table import Held
 from mynode.values.packing import unpack_value
 from mynode.values.types import Row, python_types
 
@@ -127,7 +128,7 @@ class Batches:
         self._shortcut = Shortcut(engine, Shared(), now, random)
         self._contexts: RecentlyUsed[bytes, SessionData] = RecentlyUsed(BATCH_CONTEXTS)
 
-    def begin(self, view: ReadView, held: Callable[[SessionId, bytes], Modes] | None = None) -> Batch:
+    def begin(self, view: ReadView, held: Held | None = None) -> Batch:
         """An empty batch on this view. `held` returns the modes in which others than a session lock a row."""
         return Batch(Transaction(view), self._now(), self._shortcut, self._engine, self._data, held)
 
@@ -152,7 +153,7 @@ class Batch:
         shortcut: Shortcut,
         engine: SqlEngine,
         data_of: Callable[[bytes], SessionData],
-        held: Callable[[SessionId, bytes], Modes] | None,
+        held: Held | None,
     ) -> None:
         self._held = held
         self._may_pause = False

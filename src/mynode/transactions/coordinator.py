@@ -48,7 +48,7 @@ from mynode.base.sql_errors import (
     UniqueViolationError,
 )
 from mynode.machine.commands import Staged, TransactionCommand
-from mynode.machine.outcomes import Committed, Outcome
+from mynode.machine.outcomes import Committed, Outcome, stored_outcome
 from mynode.mvcc.keyspace import CATALOG, COUNTERS, ROWS, TABLE_BYTES
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.readset import ReadSet
@@ -542,6 +542,11 @@ class Coordinator:
             return command
         while isinstance(outcome := (yield from offer(command)), TurnedAway):
             submission.is_unsure |= not outcome.is_final
+            if submission.is_unsure:  # If an earlier entry has committed, the locks belong to its successors.
+                view = yield from open_view(OpenFreshView())
+                if (stored := stored_outcome(view, submission.session, submission.sequence)) is not None:
+                    outcome = stored
+                    break
             tries_again = waits or staged is not None
             if tries_again or locks:
                 yield from self.locks.acquire(outcome.locks, again=True)

@@ -178,6 +178,11 @@ class Unapplied:
         self._settled = inherited
         self._entries: deque[_Entry] = deque()
 
+    @property
+    def last_index(self) -> LogIndex:
+        """The end of the log, as far as it has commands."""
+        return self._entries[-1].index if self._entries else self._settled
+
     def add(self, index: LogIndex, payload: bytes | Commit, released: Sequence[Locks]) -> None:
         """The entry is in the log at or before `index`, and has released these locks."""
         self._entries.append(_Entry(index, payload, released))

@@ -67,14 +67,14 @@ class HeldLocks:
         """The session with its current statement."""
         return Holder(self.pid, self.session, self.sequence, is_batched)
 
-    def claimed(self, key: bytes) -> Modes:
+    def claimed(self, view: ReadView, key: bytes) -> Modes:
         """The modes in which another session of the node has claimed this row, unless this one holds it too.
 
         SKIP LOCKED leaves such a row out at once. Otherwise all workers would ask the leader for the same job, all but
         one for the next, and so on.
         """
         other = self._claims.get(key)
-        return 0 if other is None or key in self.held else other.held[key]
+        return 0 if other is None or key in self.held or other.holder().has_committed(view) else other.held[key]
 
     def mark(self) -> int:
         """A point to which `release_to` returns."""

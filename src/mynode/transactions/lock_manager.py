@@ -7,6 +7,10 @@ has declared the locks that its sessions hold, or until `GRACE_TICKS` have passe
 `SILENCE_TICKS`, or for `BROKEN_TICKS` after its link broke, are dropped. If the node returns, it declares them again;
 its transactions fail only if their rows have changed meanwhile.
 
+**Doubt.** Two kinds of owners may hold locks although their commit is in the log: those of a batch that may be
+overtaken, and those that a node has declared. Other nodes may show that commit, and SKIP LOCKED must then not leave out
+its rows. So requests with NOWAIT that meet such a lock wait until this node has applied that part of the log.
+
 **Advisory locks** are dropped only after `SILENCE_TICKS`, and after the node's revocation is committed (`advisory`). A
 node that has not declared its locks may have any, so no advisory lock is granted until it has, or is revoked too.
 """
@@ -20,7 +24,6 @@ from typing import Final, assert_never
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.machine.commands import BatchCommand
-from mynode.machine.outcomes import stored_outcome
 from mynode.mvcc.keyspace import ADVISORY
 from mynode.mvcc.locks import CONFLICTS, NOWAIT, Locks
 from mynode.mvcc.view import ReadView
@@ -112,11 +115,9 @@ class LockManager:
         self._ticks = 0
         self._postponed: dict[int, tuple[NodeId, _Client, Acquire]] = {}
         """By process id, the requests for advisory locks that came while `_undeclared` was not empty."""
-        self._doubtful: list[tuple[LogIndex, BatchCommand]] = []
-        """The batches that keep their locks until this node has applied them, each with that index."""
+        self._newest_doubt = 0
         self._held_back: dict[int, tuple[NodeId, _Client, Acquire]] = {}
-        """By process id, the requests with NOWAIT that meet such a lock. Another node may show the batch's rows
-        already, and SKIP LOCKED must not leave out a row whose writer has committed."""
+        """By process id, the requests with NOWAIT that meet a lock in doubt."""
         self._revoking: dict[NodeId, int] = {}
         """The nodes that have been silent since their revocation was proposed, with the tick of the proposal."""
         self._revocations: list[Revocation] = []
@@ -185,7 +186,7 @@ class LockManager:
         match operation:
             case Acquire(holder, _, locks) if self._undeclared and any(key[:1] == ADVISORY for key in locks):
                 self._postponed[holder.pid] = node, client, operation
-            case Acquire(holder, _, locks) if self._doubtful and self._is_refused_in_doubt(locks):
+            case Acquire(holder, _, locks) if self.table.in_doubt and self._is_refused_in_doubt(locks):
                 self._held_back[holder.pid] = node, client, operation
             case Acquire(holder):
                 self.table.acquire(self._owner(node, client, holder), operation)
@@ -197,16 +198,17 @@ class LockManager:
                     if not owner.held:
                         self._forget(client, owner)
             case Hold(holder, locks):
-                self.table.hold(self._owner(node, client, holder), locks)
+                self.table.hold(owner := self._owner(node, client, holder), locks)
+                self._doubt([owner], self._unapplied.last_index)
             case Announce(holder, locks):
                 self.table.take_if_free(self._owner(node, client, holder), locks)
             case _:
                 assert_never(operation)
 
     def _is_refused_in_doubt(self, locks: Locks) -> bool:
-        """Whether one of the locks with NOWAIT conflicts with a lock of a doubtful batch."""
+        """Whether one of the locks with NOWAIT conflicts with a lock in doubt."""
         urgent = [(key, CONFLICTS[modes]) for key, modes in locks.items() if modes & NOWAIT]
-        owners = (owner for _, batch in self._doubtful for owner in self._owners_of(batch))
+        owners = self.table.in_doubt
         return bool(urgent) and any(owner.held.get(key, 0) & conflicts for owner in owners for key, conflicts in urgent)
 
     def _owner(self, node: NodeId, client: _Client, holder: Holder) -> Owner:
@@ -223,6 +225,7 @@ class LockManager:
 
     def _forget(self, client: _Client, owner: Owner) -> None:
         del client.owners[owner.holder.pid]
+        self.table.in_doubt.pop(owner, None)
         namesakes = self._by_session[owner.holder.session]
         namesakes.remove(owner)
         if not namesakes:
@@ -319,29 +322,36 @@ class LockManager:
         messages, self._turned_away = self._turned_away, []
         return messages
 
-    def appended(self, proposals: Iterable[Proposal], last_index: LogIndex, applied: ReadView) -> bool:
-        """These proposals, admitted or not offered, are in the log up to `last_index`. Their locks are released.
-
-        Returns whether a batch keeps them, because it may be overtaken. Then call `flush` once that index is applied.
-        """
+    def appended(self, proposals: Iterable[Proposal], last_index: LogIndex, applied: ReadView) -> None:
+        """These proposals, admitted or not offered, are in the log up to `last_index`. Their locks are released."""
         admitted, self._admitted = self._admitted, {}
-        known = len(self._doubtful)
         for proposal in proposals:
             command = admitted.get(proposal.id, proposal.payload)
+            if isinstance(command, bytes) and self.table:  # Its locks may have been declared since it passed the gate.
+                command = commit_of(command) or command
             owners = () if isinstance(command, bytes) else self._owners_of(command)
             if owners and isinstance(command, BatchCommand) and self._unapplied.may_overtake(command, applied):
-                self._doubtful.append((last_index, command))
+                self._doubt(owners, last_index)
                 owners = ()
             self._unapplied.add(last_index, command, [owner.held for owner in owners])
             self._release(owners)
-        return len(self._doubtful) > known
+
+    def _doubt(self, owners: Iterable[Owner], index: LogIndex) -> None:
+        self.table.in_doubt.update(dict.fromkeys(owners, index))
+        self._newest_doubt = index
+
+    def new_doubt(self) -> LogIndex:
+        """Take the index after which `flush` can end the newest doubt, or 0."""
+        index, self._newest_doubt = self._newest_doubt, 0
+        return index
 
     def _decide(self, applied: ReadView) -> None:
-        """Release the locks of the doubtful batches that have succeeded, and go on with the requests held back."""
-        while self._doubtful and self._doubtful[0][0] <= applied.version:
-            _, batch = self._doubtful.pop(0)
-            if all(stored_outcome(applied, *statement) is not None for statement in statements_of(batch)):
-                self._release(self._owners_of(batch))
+        """Release the locks of the owners in doubt that have committed, and go on with the requests held back."""
+        in_doubt = self.table.in_doubt
+        for owner in [owner for owner, index in in_doubt.items() if index <= applied.version]:
+            del in_doubt[owner]
+            if owner.holder.has_committed(applied):
+                self._release([owner])
         held_back, self._held_back = self._held_back, {}
         self.table.wake()
         self._operate_all(held_back.values())
@@ -371,7 +381,7 @@ class LockManager:
 
     def flush(self, applied: ReadView) -> list[tuple[NodeId, LockMessage]]:
         """The messages to send. `applied` is the newest view of this node."""
-        if self._doubtful:
+        if self.table.in_doubt or self._held_back:
             self._decide(applied)
         table = self.table
         table.wake()

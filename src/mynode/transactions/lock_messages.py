@@ -10,7 +10,9 @@ from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, ProposalId, SessionId, Term
+from mynode.machine.outcomes import stored_outcome
 from mynode.mvcc.locks import Locks
+from mynode.mvcc.view import ReadView
 
 EPOCH_BITS: Final = 20
 """The low bits of an epoch count. The others are chosen at random when the node starts."""
@@ -34,6 +36,10 @@ class Holder(Frozen):
     session: SessionId
     sequence: int
     is_batched: bool = False
+
+    def has_committed(self, view: ReadView) -> bool:
+        """Whether the view has the entry that ends its transaction. Then its locks must hide no row of that view."""
+        return stored_outcome(view, self.session, self.sequence) is not None
 
 
 class Acquire(Frozen, tag=1):

@@ -16,11 +16,11 @@ at once if nobody waits for the requester.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from itertools import chain, islice, pairwise
 from typing import Final
 
-from mynode.base.ids import NodeId, SessionId
+from mynode.base.ids import LogIndex, NodeId, SessionId
 from mynode.base.invariant import invariant
 from mynode.base.limits import BUSY_KEYS_TOLD
 from mynode.mvcc.keyspace import ROWS, TABLE_BYTES
@@ -37,11 +37,15 @@ from mynode.mvcc.locks import (
     Modes,
     covers,
 )
+from mynode.mvcc.view import ReadView
 from mynode.transactions.lock_messages import Acquire, Busy, Deadlocked, Holder, Queued
 
 _REORDERINGS: Final = 32
 """How often queues are reordered for one request before it counts as a deadlock."""
 _OVERTAKERS: Final = 16
+
+Held = Callable[[SessionId, ReadView, bytes], Modes]
+"""`LockTable.held_against_batches`."""
 
 
 class Owner:
@@ -82,6 +86,7 @@ class LockTable:
     Attributes:
         granted: requests that have got all their locks; the caller takes them from here.
         answers: the other answers, likewise.
+        in_doubt: owners whose commit may be in the log already, at or before an index; see `lock_manager`.
 
     Invariants (`check_invariants`): `_holders` has the locks of all owners, by key. An owner with a request is in the
     queue of its first step, and in no other. Nobody waits who could be granted.
@@ -97,6 +102,7 @@ class LockTable:
         """Keys whose queues must be looked at again."""
         self.granted: list[tuple[Owner, Acquire]] = []
         self.answers: list[tuple[Owner, Busy | Queued | Deadlocked]] = []
+        self.in_doubt: dict[Owner, LogIndex] = {}
 
     def __bool__(self) -> bool:
         return bool(self._holders)
@@ -156,14 +162,15 @@ class LockTable:
                     self._take(owner, *owner.steps.popleft())
                     self._advance(owner, owner.request)
 
-    def held_against_batches(self, session: SessionId, key: bytes) -> Modes:
+    def held_against_batches(self, session: SessionId, view: ReadView, key: bytes) -> Modes:
         """The modes in which other sessions hold a key, except those that only wait to join a batch.
 
         The session's own release may still be on its way.
         """
         found = 0
         for other, held in self._holders.get(key, {}).items():
-            found |= 0 if other.holder.is_batched or other.holder.session == session else held
+            if not (other in self.in_doubt and other.holder.has_committed(view)):
+                found |= 0 if other.holder.is_batched or other.holder.session == session else held
         return found
 
     def is_in_the_way(self, key: bytes, modes: Modes, owners: Collection[Owner], *, is_batch: bool) -> bool:
@@ -258,7 +265,7 @@ class LockTable:
         others = (
             row
             for other in self._holders.get(table, ())
-            if other is not owner
+            if other is not owner and other not in self.in_doubt
             for row, held in other.held.items()
             if held & conflicts and row.startswith(table)
         )

@@ -164,9 +164,8 @@ class LocksActor:
                 if manager is not None:
                     manager.offer(offered)
             case Appended(term, proposals, last_index):
-                applied = self._access.newest_view
-                if manager is not None and manager.term == term and manager.appended(proposals, last_index, applied):
-                    self._access.ask_view(last_index, Forwarded(self._inbox.post, None))
+                if manager is not None and manager.term == term:
+                    manager.appended(proposals, last_index, self._access.newest_view)
             case LockAsk(lock, reply):
                 if self._leader is not None and not self._has_locks(self._leader):
                     reply.answer(self._access.newest_view)
@@ -215,6 +214,8 @@ class LocksActor:
             if (manager := self._manager) is None:
                 break
             messages = manager.flush(self._access.newest_view)
+            if index := manager.new_doubt():
+                self._access.ask_view(index, Forwarded(self._inbox.post, None))
             if admitted := manager.admit():
                 self._raft.post(AdmitProposals(manager.term, admitted))  # This always fits; see RAFT_RESERVED.
             messages += manager.turned_away()

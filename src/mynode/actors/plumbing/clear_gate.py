@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
-from mynode.base.ids import SessionId, Term
-from mynode.mvcc.locks import Modes
+from mynode.base.ids import Term
+from mynode.transactions.lock_table import Held
 
 
 class ClearGate:
@@ -24,4 +22,4 @@ class ClearGate:
 
     def __init__(self) -> None:
         self.term: Term | None = None
-        self.held: Callable[[SessionId, bytes], Modes] | None = None
+        self.held: Held | None = None
