@@ -34,6 +34,16 @@ class _Session:
     held: Locks = field(default_factory=dict)
     advisory: set[bytes] = field(default_factory=set)
     request: Acquire | None = None
+    is_granted: bool = False
+
+    def keep_grant(self) -> None:
+        if self.is_granted and self.request is not None:
+            held = self.held
+            for key, modes in self.request.locks.items():
+                held[key] = held.get(key, 0) | modes & ~NOWAIT
+                if key[:1] == ADVISORY:
+                    self.advisory.add(key)
+        self.is_granted = False
 
 
 class LockClient:
@@ -47,7 +57,8 @@ class LockClient:
         silence: the ticks since the last answer of a leader.
 
     Invariants: `_pending` has the sessions with a request, by its number. A request stays there after it is granted,
-    until `done`: the entries that its grant names may be lost with their leader, and then it is made again.
+    until `done`: the entries that its grant names may be lost with their leader, and then it is made again. Until
+    then its locks are not `held`, or they would be declared beside those of the holder whose entry was lost.
     """
 
     def __init__(self, epoch: int) -> None:
@@ -97,6 +108,7 @@ class LockClient:
         """The session has its answer."""
         session = self._pending.pop(number, None)
         if session is not None:
+            session.keep_grant()
             session.request = None
 
     def release(self, release: Release, *, is_urgent: bool) -> int | None:
@@ -129,6 +141,9 @@ class LockClient:
 
     def follow(self, term: Term | None) -> None:
         """Begin a new epoch with the leader of this term; None if no leader keeps locks."""
+        for session in self._pending.values():
+            session.is_granted &= term == self._term
+            session.keep_grant()
         self._term, self._epoch = term, self._epoch + 1
         self._sent = self._acknowledged = self._received = 0
         self._operations, self.is_due = [], True
@@ -149,13 +164,8 @@ class LockClient:
         self._acknowledged, self.silence = message.received, 0
         answers = [answer for answer in message.answers if answer.number in self._pending]
         for answer in answers:
-            session = self._pending[answer.number]
-            if isinstance(answer, Granted) and session.request is not None:
-                held = session.held
-                for key, modes in session.request.locks.items():
-                    held[key] = held.get(key, 0) | modes & ~NOWAIT
-                    if key[:1] == ADVISORY:
-                        session.advisory.add(key)
+            if isinstance(answer, Granted):
+                self._pending[answer.number].is_granted = True
             elif isinstance(answer, Busy | Deadlocked):
                 self.done(answer.number)
         return answers
