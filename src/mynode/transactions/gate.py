@@ -175,7 +175,7 @@ class Unapplied:
     """
 
     def __init__(self, inherited: LogIndex) -> None:
-        self._settled = inherited
+        self._settled = self._inherited = inherited
         self._entries: deque[_Entry] = deque()
 
     @property
@@ -194,7 +194,9 @@ class Unapplied:
             self._entries.popleft()
 
     def may_overtake(self, batch: BatchCommand, applied: ReadView) -> bool:
-        """Whether an entry here or in the view may change what the batch has read. The batcher's own never do."""
+        """Whether an earlier entry may change what the batch has read. The batcher's own never do."""
+        if applied.version < self._inherited:
+            return True
         if applied.version > batch.view and conflict(applied.tree, batch.view, batch.reads) is not None:
             return True
         return any(isinstance(each.command(), TransactionCommand) for each in self._entries if each.index > batch.view)

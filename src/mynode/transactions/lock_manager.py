@@ -214,6 +214,7 @@ class LockManager:
     def _owner(self, node: NodeId, client: _Client, holder: Holder) -> Owner:
         owner = client.owners.get(holder.pid)
         if owner is not None and owner.holder.session == holder.session:
+            owner.holder = holder
             return owner
         if owner is None:
             owner = Owner(node, holder)
