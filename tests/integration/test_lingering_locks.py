@@ -10,7 +10,7 @@ from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.transactions.lock_manager import LockManager
 from mynode.verification.simulation.in_process import LATENCY_S
-from tests.support.waiting import User, Waiting, users
+from tests.support.waiting import User, users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 10), (2, 20), (3, 30)"
 
@@ -80,13 +80,12 @@ async def test_on_the_node_of_a_writer_that_has_no_answer_yet(nursery, autojump_
         open_client(cluster.transports(), ClientOptions(), random=Random(2)) as client,
     ):
         reader = User(client.session(node=writer.node - 1), writer.node, nursery)
-        for n in 1, 2, 3:
+        for n in 1, 2, 3:  # Once its statements have plans, the COMMIT joins a batch.
             assert await writer("BEGIN", take, f"UPDATE t SET n = {n} WHERE id = 2", "COMMIT") == []
         assert await writer("BEGIN", take, "UPDATE t SET n = 0 WHERE id = 2") == []
         with monkeypatch.context() as patch:
             patch.setattr(BatcherActor, "_send_answers", lambda _: None)
-            committing = Waiting()
-            nursery.start_soon(committing.run, writer, ["COMMIT"])
+            committing = writer.begins("COMMIT")
             await committing.goes_on(10 * LATENCY_S)
             assert await reader("BEGIN", "SELECT n FROM t WHERE id = 2") == [0]
             assert await reader(take) == [2]
@@ -97,8 +96,7 @@ async def test_on_the_node_of_a_writer_that_has_no_answer_yet(nursery, autojump_
 async def test_after_a_failover(nursery, autojump_clock, clause):
     async with users(nursery, *TABLE, level="serializable") as (cluster, (leader, writer, reader)):
         await writer("BEGIN", "SELECT FROM t WHERE id = 2 FOR UPDATE", "UPDATE t SET n = 0 WHERE id = 2")
-        committing = Waiting()
-        nursery.start_soon(committing.run, writer, ["COMMIT"])
+        committing = writer.begins("COMMIT")
         await trio.sleep(2.5 * LATENCY_S)
         cluster.network.partition([writer.node], [leader.node, reader.node])
         await committing.goes_on(0.1)

@@ -26,10 +26,15 @@ class User:
             return error.sqlstate
         return [row[0] if len(row) == 1 else row for row in rows]
 
-    async def waits(self, *statements):
-        """Begin statements that must not end for now."""
+    def begins(self, *statements):
+        """Begin statements."""
         waiting = Waiting()
         self._nursery.start_soon(waiting.run, self, statements)
+        return waiting
+
+    async def waits(self, *statements):
+        """Begin statements that must not end for now."""
+        waiting = self.begins(*statements)
         await waiting.goes_on()
         return waiting
 

@@ -214,6 +214,8 @@ class Autocommit:
             all_upgraded = runner.data.backend.all_upgraded()
             return (yield from alter_retention(runner.session_id, write, control, all_upgraded=all_upgraded))
         data, deadlocks = runner.data, 0
+        if write.is_retry and stored_outcome(view, runner.session_id, write.request.sequence) is None:
+            view = yield from data.locks.view_of_log()
         numbers, level = data.last_numbers, Level.SERIALIZABLE
         is_weaker = runner.level_of(data.isolation) is not Level.SERIALIZABLE
         first = 2 if is_weaker and write.parsed.locks_rows else 1  # It needs locks anyway.

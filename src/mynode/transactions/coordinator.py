@@ -542,8 +542,8 @@ class Coordinator:
             return command
         while isinstance(outcome := (yield from offer(command)), TurnedAway):
             submission.is_unsure |= not outcome.is_final
-            if submission.is_unsure:  # If an earlier entry has committed, the locks belong to its successors.
-                view = yield from open_view(OpenFreshView())
+            if submission.is_unsure:
+                view = yield from self.locks.view_of_log()
                 if (stored := stored_outcome(view, submission.session, submission.sequence)) is not None:
                     outcome = stored
                     break

@@ -103,6 +103,17 @@ class HeldLocks:
             self._reduce(dict.fromkeys(self._fences, 0))
         return (yield from self._request(holder, missing))
 
+    def view_of_log(self) -> Steps[ReadView]:
+        """A view with every entry that the leader has appended, even if it is not committed yet.
+
+        A statement that may have such an entry looks for its outcome there before it waits for a lock. That entry has
+        released its locks, so it would wait for its own successors. The grant of any fence brings this view.
+        """
+        mark = self.mark()
+        view = yield from self._request(self.holder(), {FENCE: ACCESS_SHARE})
+        self.release_to(mark)
+        return view if isinstance(view, ReadView) else unreachable("nobody holds this fence exclusively")
+
     def announce(self, tables: Iterable[bytes]) -> None:
         """Take ACCESS SHARE on these tables, without waiting for an answer; see `Announce`."""
         held = self.held
