@@ -21,7 +21,8 @@ Nobody else sees a temporary table or one that is not committed yet, so these ne
 
 The memory for locks and guards is bounded. Once a transaction has more than `limits.MAX_ROW_LOCKS` of them, the tables
 with the most become *large*: it locks each as a whole, EXCLUSIVE or SHARE, and guards it as a whole. A table into
-which it only inserts becomes *loaded* instead; see `loads`.
+which it only inserts becomes *loaded* instead; see `loads`. At SERIALIZABLE no table is loaded, but a long COPY
+leaves its new keys to validation until their table is large.
 """
 
 from __future__ import annotations
@@ -173,21 +174,26 @@ def needs_of(
             checked.add(table)
         tables[table] = tables.get(table, 0) | modes
     loads: Set[bytes] = frozenset()
+    spared = 0
     is_load = notes.is_copy and len(statement.writes) > MAX_COPIED_LOCKS
     if loaded or in_whole or is_load or len(rows) > room:
         inserted = set() if records else _only_inserted(statement, rows, tables, known, max(room, 0)) - large
+        validated: Set[bytes] = frozenset()
+        if guarded is None:  # Its read set has the new keys. They still count, so that the read set stays bounded.
+            validated, inserted = inserted if is_load else validated, set()
         counts = Counter(filter(known.__contains__, map(table_of, with_pauses(rows))))
         grown = large | in_whole.keys() | (inserted if is_load else loaded & inserted)
         grown |= crowded(Counter({table: counts[table] for table in counts.keys() - grown}), max(room, 0))
         large, loads = grown - inserted, grown & inserted
-        if loads:
-            rows = {key: modes for key, modes in rows.items() if modes & FOR_KEY_SHARE or table_of(key) not in loads}
+        if unlocked := loads or validated - large:
+            kept = {key: modes for key, modes in rows.items() if modes & FOR_KEY_SHARE or table_of(key) not in unlocked}
+            rows, spared = kept, 0 if loads else len(rows) - len(kept)
     reads, predicates = ReadSet(is_exact=True), notes.predicates
     if guarded is not None:
         _add_rows(reads, guarded, known, large | loads if loads else large)
         predicates = [each for each in predicates if (table := table_of(each.low)) in known and table not in large]
     rows = _row_locks(rows, known, tables, reads, large, escalates=escalates)
-    count = len(reads) + len(predicates)
+    count = len(reads) + len(predicates) + spared
     large = {table for table in large if table in known and (table in tables or table in in_whole)} if large else large
     for table in sorted(large):
         tables[table] = tables.get(table, 0) | _on_table(in_whole.get(table, FOR_SHARE))
@@ -229,7 +235,7 @@ def rows_of_locked_tables(statement: Transaction) -> ReadSet:
 def _only_inserted(statement: Transaction, rows: Locks, tables: Locks, known: _TablesByLock, room: int) -> set[bytes]:
     """The tables of which the statement needs only that its new keys are free, and that a few rows stay."""
     notes = statement.notes
-    if statement.records_searches or notes.intents or notes.is_explicit:
+    if notes.intents or notes.is_explicit:
         return set()
     staying = Counter([table_of(key) for key, modes in rows.items() if modes & FOR_KEY_SHARE])
     return {
