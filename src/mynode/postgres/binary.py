@@ -30,9 +30,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
+from functools import lru_cache
 from itertools import islice
 from math import prod
-from struct import Struct, error, unpack_from
+from struct import Struct, error
 from typing import Any, Final
 from uuid import UUID
 
@@ -94,7 +95,12 @@ def encode_int(size: int) -> Callable[[int], bytes]:
 
 def decode_int(size: int) -> Callable[[bytes], int]:
     """The decoder for integers of 2, 4 or 8 bytes."""
-    return lambda data: int.from_bytes(of_size(data, size), "big", signed=True)
+    return _decoder(_INTEGERS[size])
+
+
+def _decoder(form: Struct) -> Callable[[bytes], Any]:
+    unpack, size = form.unpack, form.size
+    return lambda data: unpack(data if len(data) == size else of_size(data, size))[0]
 
 
 def encode_oid(value: int) -> bytes:
@@ -114,7 +120,7 @@ def encode_float(size: int) -> Callable[[float], bytes]:
 
 def decode_float(size: int) -> Callable[[bytes], float]:
     """The decoder for floats of 4 or 8 bytes."""
-    return lambda data: float(_FLOATS[size].unpack(of_size(data, size))[0])
+    return _decoder(_FLOATS[size])
 
 
 def encode_boolean(value: bool) -> bytes:
@@ -165,18 +171,30 @@ def decode_numeric(data: bytes) -> Decimal:
     """The inverse of `encode_numeric`. Raises `InvalidBinaryRepresentationError`."""
     if len(data) < _NUMERIC_HEAD.size:
         raise InvalidBinaryRepresentationError("insufficient data left in message")
-    count, weight, sign, scale = _NUMERIC_HEAD.unpack_from(data)
-    if len(data) != _NUMERIC_HEAD.size + 2 * count:
+    return _numeric_decoder(data[: _NUMERIC_HEAD.size], len(data))(data)
+
+
+@lru_cache(64)
+def _numeric_decoder(head: bytes, size: int) -> Callable[[bytes], Decimal]:
+    """The values of a column have only a few different heads."""
+    count, weight, sign, scale = _NUMERIC_HEAD.unpack(head)
+    if size != len(head) + 2 * count:
         raise InvalidBinaryRepresentationError("incorrect binary data format")
     if sign in _SPECIAL:
-        return _SPECIAL[sign]
-    text = "%04d" * count % unpack_from(f"!{count}H", data, _NUMERIC_HEAD.size)
-    if sign not in (0, NEGATIVE) or scale > _MAX_SCALE or len(text) > _BASE_DIGITS * count:
-        raise InvalidBinaryRepresentationError('invalid sign, scale or digit in external "numeric" value')
-    point = _BASE_DIGITS * (weight + 1)
-    text, point = "0" * -point + text, max(point, 0)
-    text = text[: point + scale].ljust(point + scale, "0")
-    return Decimal(f"{'-' if sign else ''}0{text[:point]}.{text[point:]}")
+        return lambda _: _SPECIAL[sign]
+    digits, whole = Struct(f"!{len(head)}x{count}H").unpack, max(weight + 1, 0)
+    places = ["0000"] * (whole - weight - 1) + ["%04d"] * count
+    places += ["0000"] * (whole + scale // _BASE_DIGITS + 1 - len(places))
+    form = f"{'-' if sign else '+'}0{''.join(places[:whole])}.{''.join(places[whole:])}"
+    is_valid, end = sign in (0, NEGATIVE) and scale <= _MAX_SCALE, form.index(".") + 1 + scale
+
+    def decode(data: bytes) -> Decimal:
+        text = form % digits(data)
+        if len(text) != len(form) or not is_valid:  # A valid digit is as long as its placeholder.
+            raise InvalidBinaryRepresentationError('invalid sign, scale or digit in external "numeric" value')
+        return Decimal(text[:end])
+
+    return decode
 
 
 # --- dates and times -------------------------------------------------------------------------------------------------

@@ -7,7 +7,7 @@ conversion to become such a string.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from datetime import UTC, date, datetime
+from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from functools import partial
 from itertools import chain, repeat
@@ -154,6 +154,10 @@ def _timestamps(values: Sequence[datetime]) -> list[str] | None:
     return [(text.rstrip("0") if "." in text else text) + offset for text, offset in zip(texts, offsets, strict=False)]
 
 
+def _times(values: Sequence[time]) -> list[str]:
+    return [text.rstrip("0") if "." in text else text for text in _as_in_json(values)]
+
+
 def _arrays(values: Sequence[tuple[Any, ...]]) -> Sequence[str] | None:
     """None unless all elements are integers, or texts that need no quotes."""
     elements = list(chain.from_iterable(values))
@@ -176,6 +180,7 @@ _AT_ONCE: Final[dict[tuple[object, type], Callable[[Sequence[Any]], Sequence[str
     (text_of, date): _as_in_json,
     (text_of, UUID): _as_in_json,
     (text_of, datetime): _timestamps,
+    (text_of, time): _times,
     (text_of, tuple): _arrays,
 }
 """By the encoder and the type of all values: a quicker way to their `column_texts`, which may decline with None."""

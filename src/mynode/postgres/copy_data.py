@@ -15,9 +15,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import accumulate, chain
-from struct import Struct
+from struct import Struct, error
 from typing import Final, NamedTuple, NoReturn, TypeAlias
 
 from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, PORTION
@@ -27,12 +28,14 @@ from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
     InvalidTextRepresentationError,
     ProgramLimitExceededError,
+    SqlError,
     UndefinedColumnError,
     UntranslatableCharacterError,
 )
 from mynode.postgres.long_values import Pieces, with_lengths
 from mynode.sql.syntax import ast
 from mynode.values.text import shortened
+from mynode.values.types import Row, Value
 
 Fields: TypeAlias = tuple[str | None, ...] | tuple[bytes | None, ...]
 """The values of a row as they are in the data: texts, or bytes in the binary format. None is NULL."""
@@ -429,6 +432,32 @@ class BinaryReader:
     def end(self) -> None:
         """All data has arrived. Raises `BadCopyFileFormatError` if it is incomplete."""
         self._is_at_end = True
+
+    def decoded_rows(self, decoders: Sequence[Callable[[bytes], Value]]) -> list[Row]:
+        """The values of the rows up to the first that is incomplete or invalid. `rows` has the rest."""
+        if not self._has_begun or self._has_ended or len(self._data) > LONG_BYTES:
+            return []
+        data, head, length_at = bytes(self._data), _COUNT.pack(self._column_count), _LENGTH.unpack_from
+        rows: list[Row] = []
+        taken, end = 0, len(data)
+        with suppress(SqlError, error):
+            while data.startswith(head, taken):
+                at = taken + 2
+                values: list[Value] = []
+                for decode in decoders:
+                    (length,) = length_at(data, at)
+                    start = at = at + 4
+                    if length >= 0 and (at := at + length) <= end:
+                        values.append(decode(data[start:at]))
+                    elif length == -1:
+                        values.append(None)
+                    else:
+                        raise error
+                rows.append(tuple(values))
+                taken = at
+        del self._data[:taken]
+        self.line += len(rows)
+        return rows
 
     def rows(self) -> Iterator[Fields]:
         """The complete rows. Raises `BadCopyFileFormatError`."""

@@ -216,13 +216,14 @@ class _Insert:
 
     async def take(self, data: bytes) -> None:
         """Take the next piece of data. Raises `StatementFailed` with the number of the line."""
+        reader = self._reader
         for start in range(0, len(data), RECEIVE_BYTES):
-            self._reader.feed(data[start : start + RECEIVE_BYTES])
-            unread_bytes = self._reader.waiting_bytes
-            if isinstance(self._reader, TextReader) and (rows := self._reader.plain_rows()):
+            reader.feed(data[start : start + RECEIVE_BYTES])
+            unread_bytes = reader.waiting_bytes
+            if rows := reader.plain_rows() if isinstance(reader, TextReader) else reader.decoded_rows(self._decoders):
                 self._waiting += rows
-                self._lines += range(self._reader.line - len(rows) + 1, self._reader.line + 1)
-                self._waiting_bytes += unread_bytes - self._reader.waiting_bytes
+                self._lines += range(reader.line - len(rows) + 1, reader.line + 1)
+                self._waiting_bytes += unread_bytes - reader.waiting_bytes
                 while self._is_full():
                     await self._insert()
             await self._take_rows()

@@ -203,7 +203,7 @@ def _quoted(text: str) -> str:
     return f'"{escaped}"'
 
 
-def _simple_texts(text: str) -> Sequence[str | None] | None:
+def simple_texts(text: str) -> Sequence[str | None] | None:
     """The texts of the elements; None unless it is a short array with one dimension and without escapes."""
     if len(text) > _AT_ONCE or not _SIMPLE.fullmatch(text):
         return None
@@ -222,7 +222,7 @@ def parse_array(
 
     Raises `InvalidTextRepresentationError`, `FeatureNotSupportedError` and the errors of `parse_element`.
     """
-    if (texts := _simple_texts(text)) is not None:
+    if (texts := simple_texts(text)) is not None:
         if parse_all is not None:
             return tuple(parse_all(texts))
         return tuple([None if each is None else parse_element(each) for each in with_pauses(texts)])

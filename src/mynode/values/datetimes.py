@@ -92,7 +92,7 @@ def without_zone(value: time) -> time:
 
 def since_midnight(value: time) -> timedelta:
     """How long after midnight a time of day is, by its own clock."""
-    return timedelta(hours=value.hour, minutes=value.minute, seconds=value.second, microseconds=value.microsecond)
+    return timedelta(0, 3600 * value.hour + 60 * value.minute + value.second, value.microsecond)
 
 
 def after_midnight(duration: timedelta) -> time:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from ipaddress import IPv4Address, ip_address
+from socket import inet_ntoa
 from typing import Final
 
 _MAPPED: Final = bytes(10) + b"\xff\xff"
@@ -49,6 +50,8 @@ class Inet:
 
     def host(self) -> str:
         """The address without the length of the prefix."""
+        if self.size == 4:
+            return inet_ntoa(self.address)
         if self.address.startswith(_MAPPED):
             return f"::ffff:{IPv4Address(self.address[len(_MAPPED) :])}"
         return str(ip_address(self.address))

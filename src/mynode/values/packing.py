@@ -158,11 +158,11 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             since, seconds = since_midnight(value) // MICROSECOND, value.offset // SECOND
             return msgpack.ExtType(TIMETZ_CODE, _ZONED_TIME.pack(since, seconds))
         case time():
-            return msgpack.ExtType(TIME_CODE, _MICROSECONDS.pack(since_midnight(value) // MICROSECOND))
+            return _extension((TIME_CODE, _MICROSECONDS.pack(since_midnight(value) // MICROSECOND)))
         case Interval():
-            return msgpack.ExtType(INTERVAL_CODE, _INTERVAL.pack(*value.parts))
+            return _extension((INTERVAL_CODE, _INTERVAL.pack(*value.parts)))
         case Inet():
-            return msgpack.ExtType(INET_CODE, bytes((value.bits,)) + value.address)
+            return _extension((INET_CODE, bytes((value.bits,)) + value.address))
         case Range():
             return msgpack.ExtType(RANGE_CODE, pack(_range_fields(value) if value.low else ()))
         case Multirange():

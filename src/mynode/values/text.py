@@ -9,14 +9,15 @@ from collections.abc import Callable, Sequence
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from functools import cache, partial
+from itertools import chain, islice
 from operator import methodcaller
 from types import GenericAlias, UnionType
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final, cast
 
 import msgspec
 
 from mynode.base.invariant import unreachable
-from mynode.base.limits import KIB, MAX_IDENTIFIER_BYTES
+from mynode.base.limits import KIB, LONG_BYTES, MAX_IDENTIFIER_BYTES
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
@@ -27,7 +28,7 @@ from mynode.base.sql_errors import (
     SqlError,
 )
 from mynode.values import json_paths
-from mynode.values.arrays import Vector, format_array, parse_array, short_array_text
+from mynode.values.arrays import Vector, format_array, parse_array, short_array_text, simple_texts
 from mynode.values.binary import format_bytes, parse_bytes
 from mynode.values.bit_strings import parse_bits
 from mynode.values.citext import Citext
@@ -115,7 +116,8 @@ SURE_CHARS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
 """A number with so many digits fits the type."""
 _MOST_INTEGERS: Final = {SMALLINT: MAX_SMALLINT, INTEGER: MAX_INTEGER, BIGINT: MAX_BIGINT}
 _DAY: Final = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
-_MOMENT: Final = _DAY + r" [0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{1,6})?"
+_CLOCK: Final = r"[0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{1,6})?"
+_MOMENT: Final = f"{_DAY} {_CLOCK}"
 _FIXED_POINT: Final = r"(?:-(?=[0.]*+[1-9]))?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?"
 _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     **dict.fromkeys(_MOST_INTEGERS, ("-?[0-9]{1,19}+", int)),
@@ -124,6 +126,11 @@ _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     BOOLEAN: ("(?:t(?:rue)?|f(?:alse)?)", {"t", "true"}.__contains__),
     UUID: ("[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", partial(msgspec.convert, type=uuid.UUID)),
     DATE: (_DAY, date.fromisoformat),
+    TIME: (f"(?!24){_CLOCK}", time.fromisoformat),
+    INET: (
+        r"(?:(?:0|[1-9][0-9]{0,2})\.){3}(?:0|[1-9][0-9]{0,2})",
+        lambda text: Inet.of(bytes(map(int, text.split("."))), 32),
+    ),
     TIMESTAMP: (_MOMENT, datetime.fromisoformat),
     TIMESTAMPTZ: (
         _MOMENT + "[+-](?:0[0-9]|1[0-4])(?::[0-5][0-9])?",
@@ -211,7 +218,7 @@ def parse_texts(texts: Sequence[str | None], target: SqlType) -> list[Value]:
     present = list(filter(None, texts))
     if len(present) < len(texts):
         present = [text for text in texts if text is not None]
-    values = _parse_integers(present, target) or _parse_usual(present, target)
+    values = _parse_integers(present, target) or _parse_usual(present, target) or _parse_arrays(present, target)
     if values is None:
         values = [parse_text(text, target) for text in with_pauses(present)]
     if len(values) == len(texts):
@@ -254,6 +261,18 @@ def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
         return None
     most = _MOST_INTEGERS.get(target)
     return values if most is None or -most - 1 <= min(values, default=0) <= max(values, default=0) <= most else None
+
+
+def _parse_arrays(texts: list[str], target: SqlType) -> list[Value] | None:
+    """Parse the elements of all arrays together."""
+    if target.element is None or target in VECTORS or sum(map(len, texts)) > LONG_BYTES:
+        return None
+    arrays = [() if text == "{}" else simple_texts(check_text(text)) for text in with_pauses(texts)]
+    if None in arrays:
+        return None
+    simple = cast("list[Sequence[str | None]]", arrays)
+    elements = iter(parse_texts(list(chain.from_iterable(simple)), target.element.base))
+    return [tuple(islice(elements, len(array))) for array in simple]
 
 
 def format_text(value: Value) -> str:

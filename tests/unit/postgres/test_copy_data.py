@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 
 from mynode.base.sql_errors import BadCopyFileFormatError, CharacterNotInRepertoireError
 from mynode.postgres import by_column
+from mynode.postgres.binary import decode_int
 from mynode.postgres.copy_data import BinaryReader, CopyWriter, Fields, TextReader, reader_for
 from mynode.postgres.formats import text_of
 from mynode.postgres.replies import copy_data
@@ -32,7 +33,7 @@ def read(reader: TextReader | BinaryReader, *pieces: bytes) -> list[Fields]:
     found: list[Fields] = []
     for piece in pieces:
         reader.feed(piece)
-        found += reader.plain_rows() if isinstance(reader, TextReader) else ()
+        found += reader.plain_rows() if isinstance(reader, TextReader) else reader.decoded_rows([bytes] * len(COLUMNS))
         found += reader.rows()
     reader.end()
     return [*found, *reader.rows()]
@@ -182,6 +183,15 @@ def test_quotes_and_windows_line_ends_are_read_at_once() -> None:
     assert list(reader.rows()) == [("x", "y")]
     reader.feed(b'"a,""b""",\r\n"",c\r\nd')
     assert reader.plain_rows() == [('a,"b"', None), ("", "c")]
+
+
+def test_decoding_at_once_leaves_the_first_invalid_row_for_its_error() -> None:
+    writer, reader = CopyWriter(options("BINARY"), COLUMNS), BinaryReader(2)
+    reader.feed(writer.first)
+    assert list(reader.rows()) == []
+    reader.feed(b"".join(map(writer.row, [(b"\0\7", None), (b"\0\1", b"\1"), (b"\0\2", b"\0\3")])))
+    assert reader.decoded_rows([decode_int(2)] * 2) == [(7, None)]
+    assert (next(reader.rows()), reader.line) == ((b"\0\1", b"\1"), 2)
 
 
 @pytest.mark.parametrize("text", ["", "NULL ''", "CSV", "CSV NULL 'N'"])

@@ -1,7 +1,7 @@
 from __future__ import annotations
 
 from contextvars import copy_context
-from datetime import UTC, date, datetime
+from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from math import inf, nan
 
@@ -37,6 +37,7 @@ def test_many_rows_are_encoded_like_single_ones() -> None:
         *([("a", odd)] for odd in ("", "b,c", "null", "b c", "{", '"', "\\", None)),
         [0.0, -0.0, 10.0, 100.5, 1 / 3, 1e-4, 999_999_999_999_999.0],
         *([1.5, odd] for odd in (1e15, -1e15, 1e-5, -9e-5, 1e-9, 1e300, inf, nan)),
+        [time(0), time(10, 0, 10), time(1, 2, 30, 1), time(1, 2, 3, 120_000)],
         [Jsonb('{"a": 1}'), None],
         [Json("[ ]"), Json('"é"')],
     ]

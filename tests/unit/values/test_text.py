@@ -125,6 +125,7 @@ def test_floats_look_as_in_postgresql(value: float, text: str) -> None:
         "text",
         "boolean",
         "uuid",
+        *("time", "inet", "integer[]", "text[]", "date[]", "int2vector"),
     ],
 )
 def test_many_texts_are_read_like_single_ones(name: str) -> None:
@@ -160,9 +161,17 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
         "2020-01-01 01:02:03.45-05:30",
         "0001-01-01 00:00:00+01",
         "9999-12-31 23:00:00-02",
+        *("01:02:03", "01:02:03.45", "24:00:00", "23:59:60", "01:60:00"),
+        *("10.0.0.255", "10.0.0.256", "10.0.0.01", "10.0.0.1/8", "10.0.0"),
+        *("{}", "{1,NULL}", '{"1","a b"}', "{{1},{2}}", "{2020-01-01}", '{"\0"}', "{1,", "1 2"),
     ):
         single = outcome(lambda text=text: [None, parse_text(text, type_)])
         assert outcome(partial(parse_texts, [None, text], type_)) == single
+
+
+def test_many_arrays_keep_their_own_elements() -> None:
+    texts = ["{1,2}", "{}", None, "{NULL}", "{3}"]
+    assert parse_texts(texts, type_from_text("integer[]")) == [(1, 2), (), None, (None,), (3,)]
 
 
 @given(st.datetimes())
