@@ -132,9 +132,10 @@ class _Statement:
                 opened.session.count_calls(self._final.completion.runs - 1)
 
     async def _gets_first_turn(self) -> bool:
+        """If not, the statement is refused. But only its session can fail or end a transaction, or settle an entry."""
         with self._until_interrupted() as scope:
             await self._services.turns.begin(self._open.take_seat())
-        return not scope.cancelled_caught or self._open.session.is_unsure(self._request)
+        return not scope.cancelled_caught or self._open.is_in_transaction or self._open.session.is_unsure(self._request)
 
     # --- ending early -------------------------------------------------------------------------------------------------
 

@@ -107,6 +107,9 @@ class PostgresSession:
         self._sequence = 0
         self._replies: deque[StatementReply] = deque()
         self._status = TransactionStatus.IDLE
+        self._ending = 0
+        """The last statement of our own that ends or fails a transaction. If the node refuses it, the connection ends,
+        or the client's next writes would be acknowledged in a transaction that nobody commits."""
         self._is_implicit = False
         self._answered = 0
         self._describing = 0
@@ -325,7 +328,8 @@ class PostgresSession:
                     await self._follow(settings)
         if reply.error is not None:
             is_terminated = self.ended is not None and reply.error.sqlstate == QueryCanceledError.sqlstate
-            if is_terminated or reply.error.sqlstate == ShuttingDownError.sqlstate:
+            is_left_open = reply.sequence == self._ending and reply.transaction is None
+            if is_terminated or is_left_open or reply.error.sqlstate == ShuttingDownError.sqlstate:
                 raise ShuttingDownError.of_node()  # The connection must end, or a pool would keep using it.
             raise StatementFailed(reply.error)
         return reply
@@ -372,6 +376,7 @@ class PostgresSession:
         SQL instead, since a syntax error fails the transaction, too.
         """
         if self.status is TransactionStatus.OPEN:
+            self._ending = self._sequence + 1
             with suppress(StatementFailed):
                 await self.run(_NOT_SQL)
 
@@ -403,6 +408,7 @@ class PostgresSession:
     def implicit_request(self) -> StatementRequest:
         """Like `request`, for the COMMIT of the implicit transaction, or for its BEGIN if there is none."""
         self._is_implicit = not self._is_implicit
+        self._ending = 0 if self._is_implicit else self._sequence + 1
         return self.request("BEGIN" if self._is_implicit else "COMMIT", (), (), (), 0)
 
     async def _leave_implicit(self, sql: str) -> bool:
@@ -427,7 +433,7 @@ class PostgresSession:
         """
         if not self._is_implicit:
             return ()
-        self._is_implicit = False
+        self._is_implicit, self._ending = False, self._sequence + 1
         completion = (await self.run("COMMIT" if commits else "ROLLBACK")).completion
         return () if completion is None else completion.notices
 
