@@ -7,10 +7,12 @@ import trio
 
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
+from mynode.raft.replication import Leadership
 from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
 from tests.support.waiting import User, users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 10), (2, 20), (3, 30)"
+CHANGE = "UPDATE t SET n = n + 1 WHERE id = {}"
 TAKE = "UPDATE t SET n = n + 1 WHERE id = (SELECT id FROM t WHERE id = 2 FOR UPDATE{}) RETURNING n"
 
 
@@ -91,24 +93,23 @@ async def test_first_batch_of_a_new_leader_keeps_its_locks(nursery, autojump_clo
         open_client(cluster.transports(), ClientOptions(), random=Random(2)) as client,
     ):
         other = User(client.session(node=holder.node - 1), holder.node, nursery)
-        change = "UPDATE t SET n = n + 1 WHERE id = {}"
         dying = SqlClient(cluster.nodes[leader.node])
         for _ in range(3):
-            await other(change.format(3))
-            await dying.execute(change.format(3))
-            await holder("BEGIN", change.format(1), "COMMIT")
-        await holder("BEGIN", change.format(1))
-        waiting = await waiter.waits("BEGIN", change.format(1), "COMMIT")
+            await other(CHANGE.format(3))
+            await dying.execute(CHANGE.format(3))
+            await holder("BEGIN", CHANGE.format(1), "COMMIT")
+        await holder("BEGIN", CHANGE.format(1))
+        waiting = await waiter.waits("BEGIN", CHANGE.format(1), "COMMIT")
         slow_disks(cluster, disk_s)
 
         async def last_write():
             with trio.move_on_after(2 * LATENCY_S):
-                await dying.execute(change.format(3))
+                await dying.execute(CHANGE.format(3))
 
         await last_write()  # The followers have it, but do not learn that it is committed.
         await cluster.kill(leader.node)
         assert await cluster.leader() != leader.node
-        writing = other.begins(change.format(3))
+        writing = other.begins(CHANGE.format(3))
         committing = holder.begins("COMMIT")
         assert (await committing.result(10), await waiting.result(10), await writing.result(10)) == ([], [], [])
 
@@ -151,3 +152,59 @@ async def test_announced_lock_of_a_live_transaction_survives_doubt(nursery, auto
         await writing.result(5)
         await trio.sleep(1)
         assert await other("BEGIN", "LOCK TABLE u NOWAIT") == "55P03"
+
+
+@pytest.mark.parametrize("gap", [0, 4])
+async def test_cancelled_neighbour_leaves_a_commit_its_locks(nursery, autojump_clock, gap):
+    """No fault at all: a statement is cancelled while it waits in the batcher."""
+    async with (
+        users(nursery, *TABLE) as (cluster, (leader, holder, waiter)),
+        open_client(cluster.transports(), ClientOptions(), random=Random(2)) as client,
+    ):
+        a, b, c, d, e = [User(client.session(node=leader.node - 1), leader.node, nursery) for _ in range(5)]
+        await leader("INSERT INTO t SELECT g, 0 FROM generate_series(4, 9) g")
+        for _ in range(3):
+            for user in a, b, c, d, e:
+                await user(CHANGE.format(3))
+            await holder("BEGIN", CHANGE.format(1), "COMMIT")
+        await holder("BEGIN", CHANGE.format(1))
+        waiting = await waiter.waits("BEGIN", CHANGE.format(1), "COMMIT")
+        slow_disks(cluster, 0.02)
+        leader.begins("CREATE TABLE other (v INTEGER)")  # The disks are busy, so the next two entries share a sync.
+        await trio.sleep(4 * LATENCY_S)
+        for key, user in enumerate((a, b, c), 5):
+            user.begins(CHANGE.format(key))
+        await trio.sleep(2 * LATENCY_S)
+        cancelled = d.begins(CHANGE.format(3))
+        committing = holder.begins("COMMIT")
+        await trio.sleep((2 + gap) * LATENCY_S)
+        d.session.cancel()
+        results = await cancelled.result(10), await committing.result(10), await waiting.result(10)
+        assert results[1:] == ([], []), results
+
+
+async def test_batch_forwarded_after_a_transfer(nursery, autojump_clock, monkeypatch):
+    """No fault at all: the old leader forwards a batch that it made while it handed over."""
+    async with (
+        users(nursery, *TABLE) as (cluster, (leader, holder, waiter)),
+        open_client(cluster.transports(), ClientOptions(), random=Random(2)) as client,
+    ):
+        old, new = [User(client.session(node=each.node - 1), each.node, nursery) for each in (leader, holder)]
+        for _ in range(3):
+            for other in old, new:
+                await other(CHANGE.format(3))
+            await holder("BEGIN", CHANGE.format(1), "COMMIT")
+        await holder("BEGIN", CHANGE.format(1))
+        waiting = await waiter.waits("BEGIN", CHANGE.format(1), "COMMIT")
+        slow_disks(cluster, 0.0005)
+        handing_over, hand_over = trio.Event(), Leadership.hand_over
+        monkeypatch.setattr(Leadership, "hand_over", lambda *given: (handing_over.set(), hand_over(*given))[1])
+        nursery.start_soon(cluster.nodes[leader.node].transfer_leadership, holder.node)
+        await handing_over.wait()
+        before = old.begins(CHANGE.format(3))
+        await cluster.nodes[holder.node].raft.leader.wait_value(lambda change: change.leader == holder.node)
+        await trio.sleep(2 * LATENCY_S)
+        after = new.begins(CHANGE.format(3))
+        committing = holder.begins("COMMIT")
+        results = [await each.result(10) for each in (committing, waiting, before, after)]
+        assert results == [[]] * 4

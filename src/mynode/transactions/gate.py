@@ -25,6 +25,7 @@ from mynode.base.errors import ProtocolViolationError
 from mynode.base.ids import LogIndex, NodeId, SessionId
 from mynode.base.limits import BUSY_KEYS_TOLD
 from mynode.machine.commands import BatchCommand, TransactionCommand, decode_command, is_staging
+from mynode.machine.outcomes import stored_outcome
 from mynode.mvcc.keyspace import ADVISORY, ASKED, CATALOG, INDEXES, ROWS, TABLE_BYTES, revocation_key, table_of
 from mynode.mvcc.locks import (
     ACCESS_SHARE,
@@ -194,12 +195,16 @@ class Unapplied:
             self._entries.popleft()
 
     def may_overtake(self, batch: BatchCommand, applied: ReadView) -> bool:
-        """Whether an earlier entry may change what the batch has read. The batcher's own never do."""
-        if applied.version < self._inherited:
+        """Whether an earlier entry may make the batch fail. Those of this term's batcher never do.
+
+        The last leader can still forward a batch. And a member can have an outcome already, if it was cancelled.
+        """
+        if batch.view <= self._inherited or any(stored_outcome(applied, *each) for each in statements_of(batch)):
             return True
         if applied.version > batch.view and conflict(applied.tree, batch.view, batch.reads) is not None:
             return True
-        return any(isinstance(each.command(), TransactionCommand) for each in self._entries if each.index > batch.view)
+        earlier = (each.command() for each in self._entries if each.index > batch.view)
+        return any(each.view <= self._inherited if isinstance(each, BatchCommand) else each for each in earlier)
 
     def index_for(self, locks: Locks) -> LogIndex:
         """The index that a view must have reached before the new holder of these locks relies on it."""
