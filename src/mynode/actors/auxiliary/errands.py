@@ -143,6 +143,7 @@ class ErrandsActor:
         self._inbox: Inbox[_Message] = Inbox(_INBOX)
         self._asked: dict[int, _Ask] = {}
         self._number = 0
+        self._last_served: dict[NodeId, int] = {}
         self.numbers = NumbersActor(access=access, leader=leader, pool=pool, random=random)
         self.is_available = is_available
         self.take = self.numbers.take
@@ -361,7 +362,10 @@ class ErrandsActor:
             case _FromPeer(sender, received):
                 self._silent.discard(sender)
                 if isinstance(received, ErrandRequest):
-                    self._carry_out(received.errand, partial(self._respond, sender, received.number))
+                    # A link can send a message again. Numbers that came back twice would be handed out twice.
+                    if not 0 <= self._last_served.get(sender, -1) - received.number < 2**32:
+                        self._last_served[sender] = received.number
+                        self._carry_out(received.errand, partial(self._respond, sender, received.number))
                 elif (ask := self._asked.pop(received.number, None)) and ask.reply is not None:
                     ask.reply.answer(received.result)
             case _ToPeer(receiver, response):
