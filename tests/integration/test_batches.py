@@ -322,3 +322,18 @@ async def test_a_session_with_temporary_tables_shares_all_but_its_commits(short,
         answers = await crowd.script(0, f"BEGIN; {fill}; {COUNT}; COMMIT; {fill}; {COUNT}; DISCARD TEMP; {COUNT}")
         assert list(filter(None, answers)) == [[(2,)], [(0,)], [(1,)]]
         assert (short.count(COUNT), short.count(fill)) == (5, 1)
+
+
+@pytest.mark.parametrize(("child", "parent", "target"), [("p", "p", "p1"), ("p1", "p", "p"), ("p", "p1", "p")])
+async def test_repeated_inserts_into_partitions_cannot_refer_to_each_other(
+    monkeypatch, autojump_clock, child, parent, target
+):
+    watch_shortcut(monkeypatch)
+    set_up = f"""CREATE TABLE p (id INTEGER PRIMARY KEY, r INTEGER) PARTITION BY RANGE (id);
+        CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (0) TO (100);
+        ALTER TABLE {child} ADD FOREIGN KEY (r) REFERENCES {parent}; INSERT INTO p VALUES (50, 50)"""
+    async with crowd_on(3) as crowd:
+        assert await crowd.script(0, " ".join(set_up.split())) == [[]] * 4
+        await crowd.open(12)
+        rows, sql = [(1, 50), (2, 3), (3, 2)], f"INSERT INTO {target} VALUES (?, ?)"
+        assert await crowd.run([crowd.request(at, sql, *row) for at, row in enumerate(rows)]) == [[], "23503", "23503"]

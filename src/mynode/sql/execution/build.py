@@ -333,7 +333,9 @@ class Builder:
             case plan.Insert(input=plan.ValueRows((values,)), on_conflict=None, returning=None) if (
                 not self.uses_routines
             ):
-                if any(foreign_key.table == node.table.key for foreign_key in node.table.foreign_keys):
+                is_of_tree = node.table.partitioning or node.table.partition
+                tables = partitions.whole_tree(node.table, self._partitioned) if is_of_tree else [node.table]
+                if {table.key for table in tables} & {each.table for table in tables for each in table.foreign_keys}:
                     return None
                 is_plain = node.table.partitioning is None
                 if not all(

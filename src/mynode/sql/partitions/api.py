@@ -22,4 +22,5 @@ from mynode.sql.partitions.references import TreeReference as TreeReference
 from mynode.sql.partitions.references import referenced_leaves as referenced_leaves
 from mynode.sql.partitions.scan import with_partition_scans as with_partition_scans
 from mynode.sql.partitions.tree import node_of as node_of
+from mynode.sql.partitions.tree import whole_tree as whole_tree
 from mynode.sql.partitions.tree import with_partitions as with_partitions

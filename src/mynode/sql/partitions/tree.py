@@ -243,6 +243,12 @@ def node_of(table: Table, catalog: Catalog) -> Node:
     return forest(catalog).get(table.key) or Node(table)
 
 
+def whole_tree(table: Table, catalog: Catalog) -> list[Table]:
+    """All tables that have the same root as this one."""
+    *_, root = node_of(table, catalog).ancestors()
+    return [node.table for node in root.descendants()]
+
+
 def with_partitions(table: Table, tables: TableNames) -> list[Table]:
     """The table and all tables below it. The statement depends on all of them."""
     return [tables.known(node.table.key) for node in node_of(table, tables.catalog).descendants()]
