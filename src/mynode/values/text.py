@@ -12,7 +12,7 @@ from functools import cache, partial
 from itertools import chain, islice
 from operator import methodcaller
 from types import GenericAlias, UnionType
-from typing import TYPE_CHECKING, Annotated, Any, Final, cast
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import msgspec
 
@@ -267,10 +267,11 @@ def _parse_arrays(texts: list[str], target: SqlType) -> list[Value] | None:
     """Parse the elements of all arrays together."""
     if target.element is None or target in VECTORS or sum(map(len, texts)) > LONG_BYTES:
         return None
-    arrays = [() if text == "{}" else simple_texts(check_text(text)) for text in with_pauses(texts)]
-    if None in arrays:
-        return None
-    simple = cast("list[Sequence[str | None]]", arrays)
+    simple: list[Sequence[str | None]] = []
+    for text in with_pauses(texts):
+        if (array := () if text == "{}" else simple_texts(check_text(text))) is None:
+            return None
+        simple.append(array)
     elements = iter(parse_texts(list(chain.from_iterable(simple)), target.element.base))
     return [tuple(islice(elements, len(array))) for array in simple]
 
