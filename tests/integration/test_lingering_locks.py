@@ -10,6 +10,7 @@ from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.transactions.lock_manager import LockManager
 from mynode.verification.simulation.in_process import LATENCY_S
+from tests.support.crowd import crowd_on, watch_shortcut
 from tests.support.waiting import User, users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 10), (2, 20), (3, 30)"
@@ -117,3 +118,17 @@ async def test_a_restart_does_not_skip_a_row_whose_writer_has_committed_meanwhil
         waiting = await reader.waits("BEGIN", slowly)  # Its first run has learned that rows 1, 2 and 4 are busy.
         assert await writer("COMMIT") == []
         assert await waiting.result(within_s=2) == [3, 4, 0]
+
+
+async def test_behind_a_commit_in_the_same_batch(monkeypatch, autojump_clock):
+    watch_shortcut(monkeypatch)
+    async with crowd_on(3) as crowd:
+        await crowd.script(
+            0, "INSERT INTO t VALUES (1, 0); CREATE TABLE u (a BIGINT, b BIGINT); CREATE TABLE flag (id INT)"
+        )
+        free = "SELECT n FROM t WHERE id = 1 FOR UPDATE SKIP LOCKED"
+        sql = f"INSERT INTO u VALUES ((SELECT count(*) FROM flag), ({free})) RETURNING a, b"
+        await crowd.script(1, sql)
+        await crowd.script(0, "BEGIN; UPDATE t SET n = 1 WHERE id = 1; INSERT INTO flag VALUES (1)")
+        answers = await crowd.run([crowd.request(0, "COMMIT"), crowd.request(1, sql)])
+        assert answers[1] == [(1, 1)]

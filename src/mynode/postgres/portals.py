@@ -289,12 +289,18 @@ class Portals:
                 reply = replace(reply, columns=await self._with_types(portal.statement, reply.columns))
             room = max_rows - sent if max_rows else len(reply.rows)
             is_long = room > 0 and has_long_value(reply.rows)
-            first, *others = self._encoded(
-                portal, replace(reply, rows=()) if is_long else reply, room, is_simple=is_simple
-            )
-            self._exchange.replies += first
-            if is_long:
-                await send_long(self._exchange, b"D", partial(with_lengths, encoded(portal.encoders, reply.rows[0])))
+            try:
+                short = replace(reply, rows=()) if is_long else reply
+                first, *others = self._encoded(portal, short, room, is_simple=is_simple)
+                self._exchange.replies += first
+                if is_long:
+                    values = encoded(portal.encoders, reply.rows[0])
+                    await send_long(self._exchange, b"D", partial(with_lengths, values))
+            except MyNodeError as error:  # It must not make a committed write look rolled back.
+                if self._session.is_in_transaction or not reply.is_of_write:
+                    raise
+                message = f"the statement has run, but its result cannot be sent: {error.message}"
+                raise OutcomeUnknownError(message) from error
             sent += min(room, len(reply.rows))
             portal.rows += others
             waiting_bytes += sum(map(len, others))
@@ -326,26 +332,16 @@ class Portals:
         return described if [ColumnInfo(each.name, each.type_name) for each in described] == [*columns] else columns
 
     def _encoded(self, portal: Portal, reply: StatementReply, room: int, *, is_simple: bool) -> list[bytes]:
-        """The messages for the first `room` rows of a reply together, then that for each other row.
-
-        An error here must not make a committed write look rolled back.
-        """
-        try:
-            if reply.columns is None and portal.tells_columns and (reply.rows or _is_query(portal, reply)):
-                portal.tells_columns = False
-                self._exchange.replies += replies.columns([])
-            elif reply.columns is not None or (reply.is_final and portal.tells_columns):
-                self._take_columns(portal, reply.columns or (), is_simple=is_simple)
-            encoders, rows = portal.encoders, reply.rows
-            if len(rows) <= room:
-                return [data_rows(encoders, rows)]
-            return [data_rows(encoders, rows[:room]), *[data_rows(encoders, (row,)) for row in rows[room:]]]
-        except MyNodeError as error:
-            if self._session.is_in_transaction or first_word(portal.statement.sql) == "SELECT":
-                raise
-            raise OutcomeUnknownError(
-                f"the statement has run, but its result cannot be sent: {error.message}"
-            ) from error
+        """The messages for the first `room` rows of a reply together, then that for each other row."""
+        if reply.columns is None and portal.tells_columns and (reply.rows or _is_query(portal, reply)):
+            portal.tells_columns = False
+            self._exchange.replies += replies.columns([])
+        elif reply.columns is not None or (reply.is_final and portal.tells_columns):
+            self._take_columns(portal, reply.columns or (), is_simple=is_simple)
+        encoders, rows = portal.encoders, reply.rows
+        if len(rows) <= room:
+            return [data_rows(encoders, rows)]
+        return [data_rows(encoders, rows[:room]), *[data_rows(encoders, (row,)) for row in rows[room:]]]
 
     def _take_columns(self, portal: Portal, columns: tuple[ColumnInfo, ...], *, is_simple: bool) -> None:
         if not portal.tells_columns:

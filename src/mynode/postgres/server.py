@@ -19,6 +19,7 @@ from mynode.base.errors import (
     NotProvenError,
     OutcomeUnknownError,
     ProtocolViolationError,
+    QueryMemoryError,
     ShuttingDownError,
 )
 from mynode.base.limits import MAX_CONNECTIONS, MAX_KEPT_BYTES
@@ -186,6 +187,8 @@ class PostgresServer:
             raise
         except (MyNodeError, StatementFailed) as error:
             why = _TERMINATED if isinstance(error, ShuttingDownError) else _logged(error)
+            if isinstance(error, QueryMemoryError) and session.is_running:
+                why = ErrorInfo.of(OutcomeUnknownError(f"the statement may have been applied: {error.message}"))
         finally:
             session.close()
             if exchange is not None:

@@ -197,6 +197,7 @@ class StatementReply(Frozen):
         reported: the settings that PostgreSQL reports to its clients, unless they have their initial values. They are
             not sent to other nodes.
         following: the only reply to each of the request's `following` statements that has run.
+        is_of_write: whether the statement has committed by itself. It is not sent to other nodes either.
     """
 
     session_id: SessionId
@@ -212,6 +213,7 @@ class StatementReply(Frozen):
     parameter_types: tuple[SqlType, ...] | None = None
     reported: Mapping[str, str] | None = None
     following: Sequence[StatementReply] = ()
+    is_of_write: bool = False
 
     @property
     def is_final(self) -> bool:

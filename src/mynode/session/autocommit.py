@@ -54,6 +54,7 @@ from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.index_build import IndexTooBigError
+from mynode.relation.keys import routines_range, schemas_range
 from mynode.session import index_build
 from mynode.session.api import StatementRequest
 from mynode.session.as_of import view_as_of
@@ -113,6 +114,8 @@ class Autocommit:
         """Run a query on a fresh view, or on the past one that its AS OF SYSTEM TIME names."""
         view = yield from open_view(OpenFreshView())
         runner, now = self._runner, self._runner.now()
+        if request.is_retry and stored_outcome(view, runner.session_id, request.sequence) is not None:
+            return (yield from self.write(request, parsed))  # It has written, whatever its functions would do now.
         if (when := as_of(parsed)) is not None:
             newest, view = view, view_as_of(view, when, now)
             runner = runner.for_past(request, parsed, view, newest)
@@ -187,6 +190,8 @@ class Autocommit:
             newest = yield from open_view(OpenView(request.floor))
             yield runner.error(request, outcome, retryable=True, version=newest.version)
             return
+        if not isinstance(outcome, _Done) or outcome.has_committed:
+            runner.committed = request.sequence
         if isinstance(outcome, _Done):
             if isinstance(outcome.result, WriteResult):
                 yield runner.done(request, outcome.result, outcome.version)
@@ -276,6 +281,9 @@ class Autocommit:
             raise
         except SqlError as error:
             answer = error
+        if not write.is_fresh and is_first:  # Plans note no types or functions, and the view may lack the newest.
+            transaction.reads.add_range(*schemas_range(transaction.database))
+            transaction.reads.add_range(*routines_range(transaction.database))
         if transaction.writes or write.is_retry:
             return (yield from self._propose(write, coordinator, answer))
         is_fresh = write.is_fresh and not runner.data.advisory.is_used  # It must see what the last holder committed.

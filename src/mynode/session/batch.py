@@ -64,6 +64,7 @@ from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.counters import Numbers
 from mynode.relation.databases import find_database
+from mynode.relation.keys import changed_key
 from mynode.session.api import Completion, StatementRequest
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
 from mynode.session.data import SessionData
@@ -348,7 +349,7 @@ class Batch:
         transaction = self._transaction
         writes, present = transaction.writes, self._reads.present
         numbers, known = Numbers(self._engine.numbers), len(present)
-        transaction.notes = LockNotes(claimed=None if self._held is None else partial(self._held, job.session))
+        transaction.notes = LockNotes(claimed=self._held and partial(self._held, job.session, self._members))
         savepoint = writes.savepoint()
         try:
             result = self._result(job, numbers, savepoint)
@@ -373,6 +374,7 @@ class Batch:
             data = self._data_of(job.context)
             transaction.database = find_database(transaction, data.state.settings.effective.database)
             self._data, self._context = data, job.context
+            self._reads.add_key(changed_key(transaction.database))  # The view may lack an acknowledged definition.
         request = _statement_of(job)
         general = self._shortcut.generalized(request)
         try:

@@ -22,10 +22,9 @@ from typing import Final
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_STORED_RESULT_BYTES, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
-from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.session.api import Completion, Row
-from mynode.sql.execution.context import Execution, in_batches
+from mynode.sql.execution.context import Execution, ExecutionContext, in_batches
 from mynode.values.sizes import estimated_bytes
 
 LONGEST: Final = timedelta(seconds=1)
@@ -37,7 +36,7 @@ def repeated(
     every: Sequence[Row],
     begin: Callable[[Row], Execution] | None,
     begin_all: Callable[[Sequence[Row]], Execution | None],
-    transaction: Transaction,
+    context: ExecutionContext,
     clock: Callable[[], datetime],
 ) -> Execution:
     """All runs as one execution, which returns the rows of all of them. Raises what the first run raises.
@@ -47,10 +46,10 @@ def repeated(
         every: all rows of parameters.
         begin: begins a run for one of the other rows; None if they must not run one by one.
         begin_all: begins one execution for several rows, with the same result; None if the statement has none.
-        transaction: the transaction in which all of them run.
+        context: that of the first run. All runs share its transaction and its deferred triggers.
         clock: the wall clock.
     """
-    writes = transaction.writes
+    writes, deferral = context.transaction.writes, context.deferral
     end, most_bytes = clock() + LONGEST, writes.size_bytes + MAX_APPEND_BYTES
 
     def is_enough() -> bool:
@@ -73,13 +72,15 @@ def repeated(
         pause_if_due()
         if is_enough():
             break
-        savepoint, returned = writes.savepoint(), len(rows)
+        savepoint, returned, deferred = writes.savepoint(), len(rows), deferral and deferral.snapshot()
         result = _run_if_good(begin, parameters, rows)
         size += estimated_bytes(rows[returned:])
         if result is None or size > MAX_STORED_RESULT_BYTES // 2:
             writes.rollback_to(savepoint)
             writes.release(savepoint)
             del rows[returned:]
+            if deferral and deferred:
+                deferral.restore(deferred)
             break
         writes.release(savepoint)
         completion = Completion(result.tag, completion.rows_affected + result.rows_affected, completion.runs + 1)

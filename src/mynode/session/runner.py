@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from copy import copy
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 from random import Random
 from typing import Final, TypeVar
 
@@ -112,7 +113,7 @@ class Runner:
         submission: that of the last statement that was sent to the log or to the batcher.
     """
 
-    __slots__ = ("_engine", "_random", "data", "now", "session_id", "submission")
+    __slots__ = ("_engine", "_random", "committed", "data", "now", "session_id", "submission")
 
     def __init__(
         self,
@@ -127,6 +128,8 @@ class Runner:
         self.now = now
         self.data = data
         self.submission = Submission(session_id, 0, 0)
+        self.committed = 0
+        """The sequence number of the last statement that has committed by itself."""
         self._engine = engine
         self._random = random
 
@@ -329,7 +332,9 @@ class Runner:
         self.data.check_usable()
         prepare, block = self._prepare(call), self.data.block
         if block is None:
-            transaction = self.transaction((yield from open_view(OpenView(request.floor))), record_reads=False)
+            may_read = any(isinstance(each, ast.FunctionCall) for each in ast.walk(call.arguments))
+            view = yield from open_view(OpenFreshView() if may_read else OpenView(request.floor))
+            transaction = self.transaction(view, record_reads=False)
         else:
             transaction = (yield from self.opened(block)).transaction
         context = self._context(transaction, request.parameters, self.now())
@@ -373,6 +378,8 @@ class Runner:
         """Send the rows of an execution as they come, and the final reply."""
         columns = columns or None
         held: Sequence[Row] = []
+        is_of_write = self.committed == request.sequence
+        part = partial(StatementReply, self.session_id, request.sequence, version, is_of_write=is_of_write)
         while True:
             try:
                 batch = next(run)
@@ -380,11 +387,11 @@ class Runner:
                 completion: Completion = stop.value
                 break
             if held:
-                yield Emit(StatementReply(self.session_id, request.sequence, version, columns=columns, rows=held))
+                yield Emit(part(columns, held))
                 columns = None
             held = batch
             if has_long_value(batch):  # Two of them would be in memory at once.
-                yield Emit(StatementReply(self.session_id, request.sequence, version, columns=columns, rows=held))
+                yield Emit(part(columns, held))
                 columns, held, batch = None, [], []
         yield Emit(self.last_reply(request, version, columns, held, completion))
 
@@ -476,7 +483,7 @@ class Runner:
                 return prepared.run_for_all(rows, prepared_for, self._context(transaction, (), now))
 
             every = (request.parameters, *request.more)
-            run = repeated(run, every, None if request.is_bulk else begin, begin_all, transaction, self.now)
+            run = repeated(run, every, None if request.is_bulk else begin, begin_all, context, self.now)
         return run, prepared, context
 
     # --- the final reply ---------------------------------------------------------------------------------------------
@@ -558,6 +565,8 @@ class Runner:
             settings.effective.statement_timeout_ms,
             None,
             settings.effective.reported if settings.changed else None,
+            (),
+            self.committed == request.sequence,
         )
 
 

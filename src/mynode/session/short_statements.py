@@ -279,6 +279,7 @@ class ShortStatements:
         result = _decode_tag(answer.result) if answer.result[:1] == b"\x92" else decode_result(answer.result)
         if isinstance(result, MyNodeError):
             raise result
+        self._runner.committed = request.sequence
         return self._runner.reply(request, result, answer.version)
 
     def _with_locks(self, job: Job, submission: Submission, answer: BatchAnswer) -> Steps[BatchAnswer | None]:

@@ -482,6 +482,7 @@ class _Planned(Frozen):
         parameter_types: the types of the parameters in this plan.
         tables: the tables that it uses.
         expanded: the keys of the views and routines whose definitions it contains, and the records of the views.
+            Also the keys of relations that it looked for in vain.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
@@ -614,11 +615,16 @@ def _plan(
     only_explains = isinstance(node, plan.Explain) and not node.options.analyze
     may_only_read = only_explains or (not writes and (parsed.is_read_only or isinstance(parsed.ast, ast.Call)))
     calls_writer = not only_explains and any(routine.volatility == "v" for routine, _ in calls)
+    absent = () if isinstance(node, plan.SchemaPlan) else [key for key in searched if catalog.relation(key) is None]
     return _Planned(
         _result_columns(node),
         parameters.types(),
         used,
-        (*views, *((routine_record_key(routine.id, database), None) for routine in inlined)),
+        (
+            *views,
+            *((routine_record_key(routine.id, database), None) for routine in inlined),
+            *((table_record_key(key, database), None) for key in sorted(absent)),
+        ),
         assumptions,
         needs_literals,
         needs,

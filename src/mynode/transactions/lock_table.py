@@ -16,7 +16,7 @@ at once if nobody waits for the requester.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Container, Iterator
 from itertools import chain, islice, pairwise
 from typing import Final
 
@@ -44,7 +44,7 @@ _REORDERINGS: Final = 32
 """How often queues are reordered for one request before it counts as a deadlock."""
 _OVERTAKERS: Final = 16
 
-Held = Callable[[SessionId, ReadView, bytes], Modes]
+Held = Callable[[SessionId, Container[SessionId], ReadView, bytes], Modes]
 """`LockTable.held_against_batches`."""
 
 
@@ -162,14 +162,16 @@ class LockTable:
                     self._take(owner, *owner.steps.popleft())
                     self._advance(owner, owner.request)
 
-    def held_against_batches(self, session: SessionId, view: ReadView, key: bytes) -> Modes:
+    def held_against_batches(
+        self, session: SessionId, members: Container[SessionId], view: ReadView, key: bytes
+    ) -> Modes:
         """The modes in which other sessions hold a key, except those that only wait to join a batch.
 
-        The session's own release may still be on its way.
+        The session's own release may still be on its way, and it sees the COMMITs of the batch's `members`.
         """
         found = 0
         for other, held in self._holders.get(key, {}).items():
-            if not (other in self.in_doubt and other.holder.has_committed(view)):
+            if not (other.holder.session in members or (other in self.in_doubt and other.holder.has_committed(view))):
                 found |= 0 if other.holder.is_batched or other.holder.session == session else held
         return found
 
