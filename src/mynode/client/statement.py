@@ -15,6 +15,7 @@ from mynode.base.errors import (
     DiskFullError,
     MyNodeError,
     NoQuorumError,
+    OutcomeUnknownError,
     QueryCanceledError,
     SessionForgottenError,
     ShuttingDownError,
@@ -188,7 +189,12 @@ class Statement:
         """The next part of the answer; does not retry. A write that is answered in parts is committed already."""
         try:
             return await self._take_reply()
-        except trio.TooSlowError:
+        except (trio.TooSlowError, ConnectionFailedError) as error:
+            if not self._origin.transaction and "RETURNING" in self._call.sql.upper():
+                lost = "the remaining rows did not arrive; if the statement writes, it was committed"
+                raise OutcomeUnknownError(lost, hint="Do not run it again. Query the table for its rows.") from error
+            if isinstance(error, ConnectionFailedError):
+                raise
             raise QueryCanceledError("the remaining rows did not arrive in time") from None
 
     def cancel(self) -> bool:
