@@ -24,6 +24,7 @@ from mynode.base.invariant import invariant
 from mynode.base.remote_errors import error_from_wire
 from mynode.machine.commands import Request
 from mynode.mvcc import keyspace
+from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.storage.nodes import Record
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
@@ -51,9 +52,15 @@ class Conflicted(Frozen):
     The outcome is final: the same command conflicts again if its entry comes a second time. The change that caused the
     conflict remains visible until the command's view is older than the watermark, which is a conflict as well. A stored
     outcome remains until `floor` is older than the horizon, which prevents the command too.
+    The exception is a key that only had to be present, since it can be inserted again.
     """
 
     key: bytes
+
+
+def may_commit_later(outcome: object, reads: ReadSet) -> bool:
+    """Whether a command with these reads has lost, but a copy of its entry could still succeed."""
+    return isinstance(outcome, Conflicted) and outcome.key in reads.present
 
 
 class Refused(Frozen):

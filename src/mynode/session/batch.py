@@ -190,6 +190,11 @@ class Batch:
         )
 
     @property
+    def reads(self) -> ReadSet:
+        """What its jobs have read."""
+        return self._reads
+
+    @property
     def has_writes(self) -> bool:
         """Whether the batch changes anything."""
         return bool(self._transaction.writes)

@@ -48,7 +48,7 @@ from mynode.base.sql_errors import (
     UniqueViolationError,
 )
 from mynode.machine.commands import Staged, TransactionCommand
-from mynode.machine.outcomes import Committed, Outcome, stored_outcome
+from mynode.machine.outcomes import Committed, Outcome, may_commit_later, stored_outcome
 from mynode.mvcc.keyspace import CATALOG, COUNTERS, ROWS, TABLE_BYTES
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.readset import ReadSet
@@ -283,7 +283,7 @@ class Coordinator:
             try:
                 granted = yield from self._acquire(statement, needs, waits)
             except DeadlockError:
-                if not (is_plain and needs.large):
+                if not (is_plain and needs.large) or statement.notes.intents:  # Others may hold the rows it changes.
                     raise
                 self._keep_count(needs)  # Two loads of one table both want all of it, but may well have other keys.
                 return self._without_locks(statement, answer, mark, {})
@@ -412,8 +412,8 @@ class Coordinator:
     def _keep(self, statement: Transaction, needs: Needs, newest: ReadView | None, *, has_failed: bool) -> None:
         """Remember what COMMIT must validate."""
         self._keep_count(needs)
-        if not has_failed and not needs.loaded <= self._loaded:
-            self._load(needs.loaded - self._loaded, statement)
+        if not has_failed and needs.loaded:
+            self._load(needs.loaded, statement)
         if self.level is not Level.SERIALIZABLE:
             if not has_failed and (needs.rows or not needs.guard.is_implied_by(self._guards[-_GUARDS_COMPARED:])):
                 self._guards.append(needs.guard)
@@ -434,11 +434,14 @@ class Coordinator:
             self._large, self._room = self._large | needs.large, max(self._room, MAX_ROW_LOCKS // 16)
 
     def _load(self, tables: Set[bytes], statement: Transaction) -> None:
+        """A loaded table can get another unique index, once a rollback to a savepoint has released its lock."""
         known = shared_tables(self._committed_catalog(statement))
-        added = [each for table in sorted(tables) for each in own_keys(known[table][0], statement.writes)]
         loads = self._loads or Guard(statement.version, ReadSet())
-        self._loads = replace(loads, predicates=[*loads.predicates, *added])
-        self._loaded, self._room = self._loaded | tables, max(self._room, MAX_ROW_LOCKS // 16)
+        guarded = {each.low for each in loads.predicates}
+        needed = (each for table in sorted(tables) for each in own_keys(known[table][0], statement.writes))
+        if added := [each for each in needed if each.low not in guarded]:
+            self._loads = replace(loads, predicates=[*loads.predicates, *added])
+            self._loaded, self._room = self._loaded | tables, max(self._room, MAX_ROW_LOCKS // 16)
 
     def _why_not(self, work: Callable[[Transaction], T], needs: Needs, newest: ReadView) -> SqlError:
         """The error of a statement whose rows have changed: a violated constraint if a new row explains it."""
@@ -552,6 +555,7 @@ class Coordinator:
                 yield from self.locks.acquire(outcome.locks, again=True)
             if not tries_again:
                 return outcome
+        submission.is_unsure |= may_commit_later(outcome, command.reads)
         self.locks.release_all(is_committed=isinstance(outcome, Committed) and not outcome.replayed)
         if staged is not None and isinstance(outcome, Committed):
             count = len(writes)

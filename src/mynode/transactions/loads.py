@@ -46,7 +46,7 @@ def check_duplicates(guards: Iterable[Guard], writes: WriteSet, newest: ReadView
     tables = shared_tables(committed)
     for guard in guards:
         for key in guard.changed_keys(newest) if is_complete(newest, guard.version) else ():
-            if table_of(key) in tables and (writes.find(key) or (None,))[0] and _is_new(key, newest, guard.version):
+            if table_of(key) in tables and writes.find(key) is not None and _is_new(key, newest, guard.version):
                 _insert_again(TableRows(tables[table_of(key)][0]), key, newest)
 
 

@@ -25,7 +25,7 @@ from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, ProposalId, Term
 from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
 from mynode.base.pausing import TURN_S, Pause, TooLongError, paced
-from mynode.machine.outcomes import Committed, Outcome
+from mynode.machine.outcomes import Committed, Outcome, may_commit_later
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import LeaderChange
@@ -259,6 +259,7 @@ class BatcherActor:
                 self._answer(task, Returned(task.is_unsure or isinstance(outcome, OutcomeUnknownError)))
         else:
             for task, member in reversed(members):
+                task.is_unsure |= may_commit_later(outcome, batch.reads)
                 self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)
 
     async def _fill(self, batch: Batch, waiting: deque[_Task]) -> list[tuple[_Task, Member]]:

@@ -25,13 +25,13 @@ from mynode.actors.protocol import (
     StateMessage,
     Unlock,
 )
-from mynode.base.errors import NodeBusyError, OperationRefusedError
+from mynode.base.errors import NodeBusyError, OperationRefusedError, OutcomeUnknownError
 from mynode.base.ids import ProposalId, Version
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.base.measures import Measures
 from mynode.base.versions import PARTS_FORMAT
 from mynode.machine.commands import Command, PartCommand, encode_command
-from mynode.machine.outcomes import Outcome
+from mynode.machine.outcomes import Outcome, Refused, horizon
 from mynode.mvcc.view import ReadView
 from mynode.transactions.effects import Lock
 from mynode.transactions.lock_messages import Announce, Busy, Release, TurnedAway
@@ -137,7 +137,7 @@ class StateAccess:
                 "a transaction of this size needs a newer version of MyNode on all nodes",
                 hint="Upgrade the other nodes, or split the transaction into smaller ones.",
             )
-        began = trio.current_time()
+        began, applied = trio.current_time(), self._newest.value.version
         id_ = self.ask_outcome(command, outcome, trace)
         self._alarms.set(outcome.interrupt, deadline)
         await outcome.arrived(shield=True)
@@ -147,7 +147,11 @@ class StateAccess:
             while not outcome.is_answered:
                 await outcome.arrived(shield=True)
         self.commits.add(trio.current_time() - began)
-        return outcome.take()
+        answer = outcome.take()
+        is_forgotten = isinstance(answer, Refused) and answer.sqlstate == OutcomeUnknownError.sqlstate
+        if is_forgotten and horizon(self._newest.value.tree) > applied:  # A snapshot may hide an earlier copy.
+            raise OutcomeUnknownError("the write may have been applied, but its outcome has been forgotten since")
+        return answer
 
     def ask_outcome(
         self, command: Command, outcome: Reply[Outcome | TurnedAway], trace: ProposalId | None = None
