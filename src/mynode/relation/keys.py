@@ -47,7 +47,7 @@ from struct import Struct
 from typing import Final
 
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, INDEXES, ROWS, DatabaseId
-from mynode.relation.names import RelationKey
+from mynode.relation.names import TEMPORARY, RelationKey
 
 NEXT_ID: Final = CATALOG + b"n"
 DATABASES: Final = CATALOG + b"b"
@@ -139,6 +139,12 @@ def schemas_range(database: DatabaseId) -> tuple[bytes, bytes]:
     """The half-open key range of a database's schema records."""
     prefix = _names(database)
     return prefix + _SCHEMAS, prefix + _TABLES
+
+
+def shared_schemas_ranges(database: DatabaseId) -> tuple[tuple[bytes, bytes], ...]:
+    """Like `schemas_range`, without the schemas of temporary tables."""
+    (low, high), temporary = schemas_range(database), schema_record_key(f"{TEMPORARY}_", database)
+    return (low, temporary), (temporary + ABOVE, high)
 
 
 def schema_record_key(name: str, database: DatabaseId) -> bytes:

@@ -54,7 +54,7 @@ from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.index_build import IndexTooBigError
-from mynode.relation.keys import routines_range, schemas_range
+from mynode.relation.keys import routines_range, shared_schemas_ranges
 from mynode.session import index_build
 from mynode.session.api import StatementRequest
 from mynode.session.as_of import view_as_of
@@ -76,6 +76,8 @@ _MOST_DEADLOCKS: Final = 10
 """A statement that is chosen to end a deadlock runs again, unless that keeps happening."""
 _ROWS_LOST: Final = "the statement was committed, but not all the rows that it returns have reached the client"
 _ROWS_LOST_HINT: Final = "Do not run it again. Query the table for its rows."
+_LOCKS_LOST: Final = "the statement was committed, but the session may have lost the advisory locks that it took"
+_LOCKS_LOST_HINT: Final = "Do not run it again. Take the locks again before you go on."
 _MOST_NOTICES: Final = 1_000
 """Of the notices before a procedure's last COMMIT, the client gets at most this many: the latest."""
 
@@ -116,6 +118,7 @@ class Autocommit:
         runner, now = self._runner, self._runner.now()
         if request.is_retry and stored_outcome(view, runner.session_id, request.sequence) is not None:
             return (yield from self.write(request, parsed))  # It has written, whatever its functions would do now.
+        request = runner.with_arguments(request, view)
         if (when := as_of(parsed)) is not None:
             newest, view = view, view_as_of(view, when, now)
             runner = runner.for_past(request, parsed, view, newest)
@@ -149,6 +152,7 @@ class Autocommit:
                 segment.start = segment.end
                 data.end_segment()
                 if writer is self and outcome.has_committed:
+                    self._runner.committed = request.sequence
                     writer = Autocommit(self._runner.under_new_id(), self._random, self._queues)
                 if writer is not self:
                     own = replace(own, sequence=own.sequence + 1, floor=outcome.version, is_retry=False)
@@ -241,6 +245,7 @@ class Autocommit:
                     yield from data.locks.acquire(fences(write.touched))
                 view = yield from open_view(OpenFreshView())
             data.last_numbers = numbers
+            data.undo_settings()
             try:
                 outcome = yield from self._attempt(write, view, level, is_first=attempt == 1)
             except DeadlockError:
@@ -282,8 +287,8 @@ class Autocommit:
         except SqlError as error:
             answer = error
         if not write.is_fresh and is_first:  # Plans note no types or functions, and the view may lack the newest.
-            transaction.reads.add_range(*schemas_range(transaction.database))
-            transaction.reads.add_range(*routines_range(transaction.database))
+            for low, high in (routines_range(transaction.database), *shared_schemas_ranges(transaction.database)):
+                transaction.reads.add_range(low, high)
         if transaction.writes or write.is_retry:
             return (yield from self._propose(write, coordinator, answer))
         is_fresh = write.is_fresh and not runner.data.advisory.is_used  # It must see what the last holder committed.
@@ -309,6 +314,8 @@ class Autocommit:
         runner, transaction = self._runner, coordinator.transaction
         runner.before_commit(transaction)
         result, stored = _stored(answer)
+        if runner.data.advisory.has_new_for_session and not isinstance(result, SqlError):  # A retry has no such lock.
+            stored = encode_result(RemoteError(_LOCKS_LOST, sqlstate="08007", hint=_LOCKS_LOST_HINT))
         newest = yield from open_view(OpenView(transaction.version))
         segment = runner.data.segment
         if segment is not None and segment.end is not None and not isinstance(result, SqlError):

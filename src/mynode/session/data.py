@@ -187,6 +187,7 @@ class SessionData:
         "needs_defaults",
         "number",
         "segment",
+        "settled",
         "state",
         "temporary",
         "told_state",
@@ -205,6 +206,8 @@ class SessionData:
         self.block: TransactionBlock | None = None
         self.state: SessionState = EMPTY_STATE
         self.told_state: SessionState = EMPTY_STATE
+        self.settled = self.state.settings
+        """Outside a transaction: the settings from before the running statement, or its current segment."""
         self.needs_defaults = True
         self._own_names = _NO_NAMES
         """The application's settings that were ever set. After RESET they are empty, but they still exist."""
@@ -374,7 +377,8 @@ class SessionData:
 
     def end_segment(self) -> None:
         """A procedure has ended its transaction, and goes on: forget what lasts only as long as a transaction."""
-        self.use(self.state.settings.without_local())
+        self.settled = self.state.settings.without_local()
+        self.use(self.settled)
         if self.advisory.is_used:
             self.settle_advisory_locks()
         self.set_variables()
@@ -453,12 +457,18 @@ class SessionData:
         if settings is not (state := self.state).settings:
             self.state = SessionState(settings, state.prepared, state.prepared_bytes, state.has_locks)
 
+    def undo_settings(self) -> None:
+        """A statement outside a transaction fails or runs again: undo what it has set."""
+        if self.state.settings is not self.settled:
+            self.use(self.settled)
+            self.set_variables()
+
     def take_defaults(self, view: ReadView, catalog: Catalog) -> None:
         """Adopt the stored defaults for the session's user and database. `catalog` is any catalog of the view."""
         defaults, settings = session_defaults(view, catalog, self._login, self.database), self.state.settings
         if defaults != settings.defaults:
             self.use(replace(settings, defaults=defaults))
-        self.needs_defaults = False
+        self.settled, self.needs_defaults = self.state.settings, False
 
     def reload(self) -> None:
         """Read the stored defaults again before the next statement outside a transaction."""

@@ -36,6 +36,7 @@ from mynode.relation.databases import find_database
 from mynode.relation.keys import CATALOG_END
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
+from mynode.session import databases, repeated
 from mynode.session.api import (
     ColumnInfo,
     Completion,
@@ -50,9 +51,7 @@ from mynode.session.api import (
 from mynode.session.as_of import view_again, view_as_of
 from mynode.session.cursors import Cursor, query_of
 from mynode.session.data import SessionData
-from mynode.session.databases import change_databases
-from mynode.session.effects import Emit, OpenFreshView, OpenView
-from mynode.session.repeated import repeated
+from mynode.session.effects import Emit, OpenFreshView
 from mynode.session.settings import shown_columns
 from mynode.session.steps import Steps, WriteResult, decode_result, encode_result, open_view
 from mynode.session.system_settings import alter_system
@@ -113,7 +112,7 @@ class Runner:
         submission: that of the last statement that was sent to the log or to the batcher.
     """
 
-    __slots__ = ("_engine", "_random", "committed", "data", "now", "session_id", "submission")
+    __slots__ = ("_engine", "_late_arguments", "_random", "committed", "data", "now", "session_id", "submission")
 
     def __init__(
         self,
@@ -132,6 +131,8 @@ class Runner:
         """The sequence number of the last statement that has committed by itself."""
         self._engine = engine
         self._random = random
+        self._late_arguments: tuple[int, Callable[[Transaction], Row]] | None = None
+        """The number of an EXECUTE outside a transaction, and its arguments. They must read the statement's view."""
 
     # --- what a statement reads --------------------------------------------------------------------------------------
 
@@ -331,16 +332,24 @@ class Runner:
         """
         self.data.check_usable()
         prepare, block = self._prepare(call), self.data.block
-        if block is None:
-            may_read = any(isinstance(each, ast.FunctionCall) for each in ast.walk(call.arguments))
-            view = yield from open_view(OpenFreshView() if may_read else OpenView(request.floor))
-            transaction = self.transaction(view, record_reads=False)
-        else:
-            transaction = (yield from self.opened(block)).transaction
-        context = self._context(transaction, request.parameters, self.now())
-        values = self._engine.arguments(prepare, call, context)
+
+        def arguments(transaction: Transaction) -> Row:
+            return self._engine.arguments(prepare, call, self._context(transaction, request.parameters, self.now()))
+
         statement = self._engine.called(prepare, call)
-        return replace(request, sql=statement.text, parameters=values, parameter_types=()), statement
+        values: Row = ()
+        if block is None:
+            self._late_arguments = request.sequence, arguments
+        else:
+            values = yield from self.locked((yield from self.opened(block)), arguments, block)
+        return replace(request, sql=statement.text, parameters=values, parameter_types=(), more=()), statement
+
+    def with_arguments(self, request: StatementRequest, view: ReadView) -> StatementRequest:
+        """The request of a query, with the arguments of its EXECUTE if it has one. They are computed only once."""
+        late, self._late_arguments = self._late_arguments, None
+        if late is None or late[0] != request.sequence:
+            return request
+        return replace(request, parameters=late[1](self.transaction(view, record_reads=False)))
 
     def _prepare(self, call: ast.Execute) -> ParsedStatement:
         return self._engine.parse(self.data.state.text_of(call.name))
@@ -410,7 +419,9 @@ class Runner:
                 transaction.check_writable(command)
         if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
             catalog = self._engine.catalog(transaction)
-            return Collected(change_databases(transaction, parsed.control, catalog).completion)
+            return Collected(databases.change_databases(transaction, parsed.control, catalog).completion)
+        if self._late_arguments is not None and self._late_arguments[0] == request.sequence:
+            request = replace(request, parameters=self._late_arguments[1](transaction))
         run, prepared, _ = self._started(request, parsed, transaction, now)
         batches = KeptBatches()
         while True:
@@ -483,7 +494,7 @@ class Runner:
                 return prepared.run_for_all(rows, prepared_for, self._context(transaction, (), now))
 
             every = (request.parameters, *request.more)
-            run = repeated(run, every, None if request.is_bulk else begin, begin_all, context, self.now)
+            run = repeated.repeated(run, every, None if request.is_bulk else begin, begin_all, context, self.now)
         return run, prepared, context
 
     # --- the final reply ---------------------------------------------------------------------------------------------

@@ -14,11 +14,16 @@ from math import inf
 from random import Random
 from typing import Final
 
-from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
+from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError, QueryCanceledError, SnapshotTooOldError
 from mynode.base.ids import SessionId
 from mynode.base.limits import LONG_BYTES, SHORT_STATEMENT_CHARS
 from mynode.base.progress import report_to
-from mynode.base.sql_errors import ActiveTransactionError, IdleInTransactionTimeoutError
+from mynode.base.sql_errors import (
+    ActiveTransactionError,
+    IdleInTransactionTimeoutError,
+    LockNotAvailableError,
+    SerializationFailureError,
+)
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
@@ -42,6 +47,8 @@ from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 
 _OPEN: Final = TransactionStatus.OPEN
+_OF_WAITS: Final = QueryCanceledError, LockNotAvailableError, SerializationFailureError, NoQuorumError
+"""Errors that can end a statement after it has run, so that its run does not count."""
 _CREATED: Final[Mapping[type, str]] = {
     ast.CreateTable: "table",
     ast.CreateTableAs: "table",
@@ -226,6 +233,7 @@ class Session:
             except MyNodeError as error:
                 yield self._runner.refusal(request, error)
                 return
+        data.settled = data.state.settings
         try:
             if data.needs_defaults and data.block is None:
                 view = yield from open_view(OpenView(request.floor))
@@ -251,6 +259,10 @@ class Session:
             block = data.block
             if block is not None:
                 block.fail()
+            elif not was_in_block:
+                data.undo_settings()
+            if isinstance(error, _OF_WAITS):
+                data.advisory.keep_unlocked()
             if not isinstance(error, MyNodeError):
                 raise
             error.__traceback__ = None  # The frames would hold the view and rows while the reply waits for the client.
@@ -320,7 +332,12 @@ class Session:
         finally:
             self.data.tracing = None
         self._registry.traced(trace, control.text)
-        rows = yield from collect(trace)
+        try:
+            rows = yield from collect(trace)
+        except MyNodeError:
+            if self._runner.committed != request.sequence:
+                raise
+            rows = []  # An error would say that the statement was not executed.
         yield self._runner.done(request, WriteResult(Completion("EXPLAIN", -1), COLUMNS, rows), request.floor)
 
     # --- in a batch: see `session.short` ------------------------------------------------------------------------------

@@ -330,6 +330,7 @@ class SqlEngine:
         """Check the statement of a PREPARE. Raises an `SqlError` if it is invalid."""
         prepare = _prepare_of(parsed)
         statement = ParsedStatement(parsed.text, prepare.statement, is_read_only=False, control=None)
+        use_types(self.catalog(source))
         with _errors_depend_on_catalog(source):
             self._plan(statement, self.catalog(source), declared_types(prepare), source)
 
@@ -341,6 +342,7 @@ class SqlEngine:
     def arguments(self, prepare: ParsedStatement, call: ast.Execute, context: ExecutionContext) -> Row:
         """The values that this EXECUTE gives to the parameters. Raises an `SqlError` if they do not fit."""
         tree, source = _prepare_of(prepare), context.transaction
+        use_types(self.catalog(source))
         declared = declared_types(tree)
         statement = self._parse_exactly(self.parse(tree.text))
         try:

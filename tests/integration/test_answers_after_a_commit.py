@@ -1,0 +1,66 @@
+"""What a client is told if something goes wrong between a commit and its answer."""
+
+from random import Random
+
+import pytest
+import trio
+
+from mynode.base.errors import MyNodeError
+from mynode.client.client import open_client
+from mynode.client.options import ClientOptions
+from mynode.verification.simulation.in_process import LATENCY_S
+from tests.support.waiting import users
+
+TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 0)"
+CHANGE = "UPDATE t SET n = n + 1 WHERE id = 1"
+
+
+async def without_first_answer(cluster, user, other, sql):
+    """The user's node dies when the statement has committed, and the client asks another node."""
+    user.session._placement.is_pinned = False
+    cluster.clocks[user.node].disk_delay_s = 0.1
+    running = user.begins(sql)
+    version = cluster.nodes[other.node].newest_view.value.version
+    while cluster.nodes[other.node].newest_view.value.version == version:  # noqa: ASYNC110
+        await trio.sleep(LATENCY_S / 4)
+    await cluster.kill(user.node)
+    return await running.result(60)
+
+
+async def test_lock_of_a_statement_whose_node_died(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (cluster, (other, user, _)):
+        await trio.sleep(1)
+        answer = await without_first_answer(cluster, user, other, f"{CHANGE} RETURNING pg_try_advisory_lock(id)")
+        await trio.sleep(10)
+        assert await other("SELECT n, pg_try_advisory_lock(id) FROM t") == [(1, True)]
+        assert (answer, await user(CHANGE)) == ("40003", [])
+
+
+async def test_timeout_while_a_trace_is_collected(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (cluster, (other, user, absent)):
+        await user("SET statement_timeout = 200")
+        cluster.network.partition([absent.node], [other.node, user.node])
+        answer = await user(f"EXPLAIN (ANALYZE, TRACE) {CHANGE}")
+        assert (answer, await other("SELECT n FROM t")) == ([], [1])
+
+
+async def test_retry_of_execute_whose_argument_fails_now(nursery, autojump_clock):
+    free = "CREATE FUNCTION free_id() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT 1 / count(*) FROM t WHERE n = 0'"
+    async with users(nursery, *TABLE, free) as (cluster, (other, user, _)):
+        await user("PREPARE take(int) AS UPDATE t SET n = 1 WHERE id = $1 RETURNING id")
+        await trio.sleep(1)
+        answer = await without_first_answer(cluster, user, other, "EXECUTE take(free_id())")
+        assert (answer, await other("SELECT n FROM t")) == ([1], [1])
+
+
+async def test_stream_of_a_write_whose_node_died(nursery, autojump_clock):
+    sql = "INSERT INTO t SELECT g, 0 FROM generate_series(2, 201) g RETURNING repeat('x', 100000)"
+    async with (
+        users(nursery, *TABLE) as (cluster, (other, user, _)),
+        open_client([cluster.transports()[user.node - 1]], ClientOptions(), random=Random(2)) as client,
+        client.stream(sql) as rows,
+    ):
+        await cluster.kill(user.node)
+        with pytest.raises(MyNodeError) as raised:
+            _ = [batch async for batch in rows]
+        assert (raised.value.sqlstate, await other("SELECT count(*) FROM t")) == ("40003", [201])
