@@ -367,6 +367,8 @@ class Batch:
             raise
         finally:
             written = writes.release(savepoint)
+        for predicate in transaction.notes.predicates:  # An earlier entry may not be applied yet, and holds no locks.
+            self._reads.add_range(predicate.low, predicate.high)
         relied_on = list(islice(present, known, None)) if len(present) > known else []
         return self._join(
             Member(Request(job.session, job.sequence, job.floor, result), written, relied_on, numbers, asked)

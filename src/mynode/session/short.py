@@ -245,7 +245,8 @@ class Shortcut:
             data.variables().run(without_pause, lambda: list(prepared.run_for_sessions(runs, context)))
         finally:
             unowned.give_back()
-        if unowned.last or transaction.notes.is_explicit or transaction.writes.size_bytes > most_bytes:
+        notes = transaction.notes
+        if unowned.last or notes.is_explicit or notes.predicates or transaction.writes.size_bytes > most_bytes:
             raise NeedsSessionError("a constraint takes numbers, or the rows ask for locks or are too long")
 
     def _prepare(self, request: StatementRequest, transaction: Transaction, key: object) -> ShortPlan:

@@ -64,7 +64,7 @@ class AdvisoryLocks:
         self._of_session: set[_Lock] = set()
         self._counts: Counter[_Lock] = Counter()
         self._calls: Counter[_Lock] = Counter()
-        self._has_told = self._is_first_request = self._may_run_again = False
+        self._has_told = self._is_first_request = False
         self.since: Version | None = None
         self.is_used = self.is_lost = self.must_tell = self.is_granted = False
         self.warnings: list[str] = []
@@ -130,7 +130,7 @@ class AdvisoryLocks:
             self.is_used = True
             return False
         self._calls[lock] -= 1
-        if count == 1 and not (self._may_run_again and self._counts[lock]):
+        if count == 1:
             self._release(lock)
         return True
 
@@ -138,8 +138,7 @@ class AdvisoryLocks:
         """Release all locks of the session level."""
         for lock in sorted(self._of_session):
             self._calls[lock] = -self._counts[lock]
-            if not (self._may_run_again and self._counts[lock]):
-                self._release(lock)
+            self._release(lock)
 
     def _release(self, lock: _Lock) -> None:
         if lock in self._of_session:
@@ -169,27 +168,12 @@ class AdvisoryLocks:
                 transaction.reads.add_key(key)
 
     def run_again(self) -> None:
-        """Forget the calls of the statement's last run. Its locks stay, since the next run will ask for them.
-
-        The next run may be undone too, so only `settle` releases the locks of earlier statements.
-        """
-        self._may_run_again = True
+        """Forget the calls of the statement's last run. Its locks stay, since the next run will ask for them."""
         self._calls = Counter(dict.fromkeys(self._calls, 0))
         self.warnings = []
 
-    def keep_unlocked(self) -> None:
-        """The statement's last run does not count, and no other follows. So it has released nothing."""
-        if self._may_run_again:
-            self._calls = Counter({lock: max(calls, 0) for lock, calls in self._calls.items()})
-
-    @property
-    def has_new_for_session(self) -> bool:
-        """Whether the running statement has taken a lock that outlasts it."""
-        return any(calls > 0 for calls in self._calls.values())
-
     def settle(self) -> None:
         """Call this after a statement, and after `is_lost` was set. Then the transaction must have ended."""
-        self._may_run_again = False
         if self._has_told:
             self.must_tell = False
         elif self.is_lost:
