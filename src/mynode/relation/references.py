@@ -188,6 +188,9 @@ class Reference:
             yield from self._scanned(transaction, frozenset(wanted))
             return
         path, order = self._path
+        if len(order) < len(self.child_columns):  # The ranges also have children of parents that are not locked.
+            refers = partial(self._refers, frozenset(wanted))
+            transaction = transaction.for_search_in(self.child.low, self.child.high, refers)
         encode = path.encoder()
         for values in wanted:
             pause_if_due()

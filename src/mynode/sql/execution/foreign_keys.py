@@ -118,7 +118,7 @@ class Consequences:
         self._late: list[tuple[Reference, Iterable[_Moves]]] = []
         self._unchecked: list[tuple[Reference, bytes, Row]] = []
         self._doubtful: dict[Reference, Backlog] = {}
-        """The keys of new rows whose parent did not exist when `_unchecked` was full."""
+        """The values and keys of new rows whose parent did not exist when `_unchecked` was full."""
         self._deleted: dict[Reference, Backlog] = {}
         """The values of deleted parents for which `_waiting` had no room."""
 
@@ -171,18 +171,18 @@ class Consequences:
         """Note a new reference. It can be checked early: if its parent goes afterwards, that is noted too."""
         self._unchecked.append((reference, key, values))
         if len(self._unchecked) > _PORTION // 16:
-            for each, key_of_row in self._without_parents():
-                self._backlog(self._doubtful, each).append((key_of_row,))
+            for each, noted in self._without_parents():
+                self._backlog(self._doubtful, each).append(noted)
 
-    def _without_parents(self) -> Iterator[tuple[Reference, bytes]]:
-        """Take the `_unchecked` references, and yield those that have no parent now."""
+    def _without_parents(self) -> Iterator[tuple[Reference, Row]]:
+        """Take the `_unchecked` references, and yield the values and the key of those that have no parent now."""
         unchecked, self._unchecked = self._unchecked, []
         found: dict[tuple[Reference, Row], bool] = {}
         for reference, key, values in with_pauses(unchecked):
             if (reference, values) not in found:
                 found[reference, values] = reference.has_parent(self._transaction, values)
             if not found[reference, values]:
-                yield reference, key
+                yield reference, (*values, key)
 
     def _backlog(self, backlogs: dict[Reference, Backlog], reference: Reference) -> Backlog:
         if reference not in backlogs:
@@ -347,11 +347,14 @@ class Consequences:
     def _check_references(self) -> None:
         """Check that the new rows which still exist refer to existing rows."""
         known: set[tuple[Reference, Row]] = set()
-        doubtful = ((each, _key(noted)) for each, backlog in self._doubtful.items() for noted in backlog.drain())
-        for reference, key in chain(doubtful, self._without_parents()):
+        displaced: dict[Reference, Backlog] = {}
+        doubtful = ((each, noted) for each, backlog in self._doubtful.items() for noted in backlog.drain())
+        for reference, noted in chain(doubtful, self._without_parents()):
             pause_if_due()
-            record = self._transaction.read_again(key)
+            record = self._transaction.read_again(_key(noted))
             values = None if record is None else reference.of_child(reference.child.decode(record))
+            if values != noted[:-1]:  # An action or a routine may have given the row another key.
+                self._backlog(displaced, reference).append(noted[:-1])
             if values is None or (reference, values) in known:
                 continue
             if not reference.has_parent(self._transaction, values) and not self._deferred(reference, [values]):
@@ -359,6 +362,16 @@ class Consequences:
             if len(known) == _PORTION:
                 known.clear()
             known.add((reference, values))
+        for reference, backlog in displaced.items():
+            for portion in _portions(backlog):
+                self._check_displaced(reference, portion)
+
+    def _check_displaced(self, reference: Reference, noted: Iterable[Row]) -> None:
+        """Check new references whose rows are not at their keys any more."""
+        missing = {values: None for values in with_pauses(noted) if not reference.has_parent(self._transaction, values)}
+        if missing and not self._deferred(reference, missing):
+            for _, row in reference.children(self._transaction, missing):
+                raise nothing_referred_to(reference, reference.of_child(row) or ())
 
 
 def _portions(deleted: Backlog) -> Iterator[_Moves]:
