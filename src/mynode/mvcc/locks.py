@@ -135,6 +135,7 @@ class LockNotes(Struct):
         predicates: see `Transaction.for_search_in`. Exclusion constraints note them at every isolation level.
         reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
         builds_online: whether the session builds an index of a big table in batches, while others write to it.
+        are_ignored: whether nobody will ask for these locks, as for a plain query in a transaction.
         is_copy: whether it inserts rows of a COPY.
         loaded: the tables that earlier statements have made loaded; see `transactions.loads`.
         statements: how many statements have begun; functions and triggers run more than one.
@@ -158,6 +159,7 @@ class LockNotes(Struct):
     predicates: list[Predicate] = []
     reads_exactly: bool = False
     builds_online: bool = False
+    are_ignored: bool = False
     is_copy: bool = False
     loaded: Set[bytes] = frozenset()
     statements: int = 0

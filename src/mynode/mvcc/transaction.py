@@ -125,6 +125,12 @@ class Transaction:
         if not self.record_reads:
             raise ReadOnlyTransactionError(f"cannot execute {command} in a read-only transaction")
 
+    def check_may_change_rows(self, command: str) -> None:
+        """Like `check_writable`. It also refuses a query that was taken for read-only, and so gets no locks."""
+        self.check_writable(command)
+        if self.notes.are_ignored:
+            raise ReadOnlyTransactionError(f"cannot execute {command} in a read-only query")
+
     def for_search(self) -> Transaction:
         """The transaction through which a query looks for rows. Every other read is validated at every level."""
         if self.records_searches or not self.record_reads:

@@ -118,7 +118,7 @@ class TransactionBlock:
     def open(self, coordinator: Coordinator) -> Coordinator:
         """Use this coordinator, whose transaction has a view, for the first statement and all later ones."""
         self.coordinator, self.transaction = coordinator, coordinator.transaction
-        self.holds_view = True
+        self.holds_view = coordinator.transaction.notes.are_ignored = True  # `Coordinator.run` makes its own notes.
         return coordinator
 
     def note_run(self, prepared: PreparedStatement) -> None:

@@ -34,7 +34,7 @@ def catalog_of(context: ExecutionContext) -> Catalog:
 def writer_of(context: ExecutionContext, command: str) -> Transaction:
     """Like `transaction_of`. Raises `ReadOnlyTransactionError`."""
     transaction = transaction_of(context)
-    transaction.check_writable(command)
+    transaction.check_may_change_rows(command)
     return transaction
 
 

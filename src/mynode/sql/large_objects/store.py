@@ -18,6 +18,7 @@ from typing import Any, Final
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import UndefinedObjectError
+from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_SHARE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, new_id, put_table
 from mynode.relation.keys import ABOVE, table_record_key
@@ -146,6 +147,7 @@ class Store:
 
     def write(self, transaction: Transaction, oid: int, offset: int, data: bytes) -> None:
         """Overwrite or append bytes."""
+        transaction.notes.ask(self._objects.encode_key((oid,)), FOR_SHARE)  # The gate knows only of the pages.
         done = 0
         while done < len(data):
             pause_if_due()
@@ -157,6 +159,7 @@ class Store:
 
     def truncate(self, transaction: Transaction, oid: int, length: int) -> None:
         """Shorten an object, or lengthen it by a hole."""
+        transaction.notes.ask(self._objects.encode_key((oid,)), FOR_NO_KEY_UPDATE)  # No page may appear meanwhile.
         number, kept = divmod(length, PAGE_BYTES)
         data = self._data_of(transaction, oid, number)
         self._remove_pages(transaction, oid, number)

@@ -431,13 +431,15 @@ class Frame:
             transaction.postponed = postponed
 
     def _check_may_run(self, sql: Sql, prepared: PreparedStatement) -> None:
+        if sql.parsed.locks_rows and not self.may_write and isinstance(sql.parsed.ast, ast.Query):
+            raise FeatureNotSupportedError("SELECT FOR UPDATE is not allowed in a non-volatile function")
         if sql.parsed.is_read_only or isinstance(sql.parsed.ast, ast.Query):
             return  # A function in a query checks for itself.
         if sql.command in ("CALL", "DO"):
             return
         if not self.may_write:
             raise FeatureNotSupportedError(f"{sql.command} is not allowed in a non-volatile function")
-        self.context.transaction.check_writable(sql.command)
+        self.context.transaction.check_may_change_rows(sql.command)
         for table in self.activation.altering:
             if table.id in prepared.table_ids:
                 raise in_use(table)
