@@ -163,9 +163,10 @@ def _report_duplicate(transaction: Transaction, rows: TableRows, entries: IndexE
 def unfinished(table: Table, draft: Index) -> Index | None:
     """The table's unfinished index that matches `draft`, if there is one."""
     index = table.index(draft.name)
-    if index is not None and not index.is_ready and replace(draft, id=index.id, is_ready=False) == index:
-        return index
-    return None
+    if index is None or index.is_ready:
+        return None
+    same = replace(draft, id=index.id, comment=index.comment, constraint_comment=index.constraint_comment)
+    return index if building(same) == index else None
 
 
 def building(draft: Index) -> Index:

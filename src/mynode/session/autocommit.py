@@ -118,11 +118,11 @@ class Autocommit:
         runner, now = self._runner, self._runner.now()
         if request.is_retry and stored_outcome(view, runner.session_id, request.sequence) is not None:
             return (yield from self.write(request, parsed))  # It has written, whatever its functions would do now.
-        request = runner.with_arguments(request, view)
         if (when := as_of(parsed)) is not None:
             newest, view = view, view_as_of(view, when, now)
             runner = runner.for_past(request, parsed, view, newest)
         transaction = self._runner.transaction(view, record_reads=False)
+        request = self._runner.with_arguments(request, transaction)
         may_write = when is None and not self._runner.data.state.settings.effective.is_read_only
         if may_write and not self._runner.only_reads(request, parsed, transaction):
             yield from self.write(request, parsed, is_fresh=True)
@@ -180,7 +180,7 @@ class Autocommit:
         floor = request.floor or (0 if request.is_retry else view.version)
         write = Write(request, parsed, runner.submission_of(request, floor), is_fresh)
         try:
-            return (yield from conclusively(write.submission, self._settle(write, view)))
+            return (yield from conclusively(write.submission, self._settle_cleanly(write, view)))
         except SessionForgottenError as forgotten:
             return forgotten
         finally:
@@ -215,6 +215,16 @@ class Autocommit:
             if not has_committed:
                 raise
             raise OutcomeUnknownError(f"{_ROWS_LOST}: {error.message}", hint=_ROWS_LOST_HINT) from error
+
+    def _settle_cleanly(self, write: Write, view: ReadView) -> Steps[_Done | Committed | Refused]:
+        """Like `_settle`. An error drops the indexes that the statement has built, since they refuse duplicates."""
+        try:
+            return (yield from self._settle(write, view))
+        except SqlError as error:
+            for build in () if isinstance(error, LockNotAvailableError | DeadlockError) else write.builds:
+                self._runner.data.locks.release_all()
+                yield from build.abandon()
+            raise
 
     def _settle(self, write: Write, view: ReadView) -> Steps[_Done | Committed | Refused]:
         """Run the statement until it has an outcome."""
@@ -280,7 +290,13 @@ class Autocommit:
             answer = yield from runner.locked(coordinator, partial(self._run, write), None)
         except IndexTooBigError as needed:
             runner.data.locks.release_all()
-            yield from index_build.IndexBuild(needed, transaction, self._random, runner.data.locks).run()
+            build = index_build.IndexBuild(needed, transaction, submission, self._random, runner.data.locks)
+            write.builds.append(build)
+            try:
+                yield from build.run()
+            except SqlError:
+                submission.is_unsure |= write.is_retry  # The error must keep an older attempt from committing.
+                raise
             return None
         except (DeadlockError, LockNotAvailableError):
             raise

@@ -17,6 +17,7 @@ it is, unfinished. Running the statement again, on any node, continues the build
 
 from __future__ import annotations
 
+from itertools import count
 from random import Random
 from typing import Final
 
@@ -25,7 +26,7 @@ from mynode.base.ids import Version
 from mynode.base.limits import INDEX_BATCH_ROWS
 from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import DeadlockError, SqlError, UndefinedObjectError
-from mynode.machine.outcomes import Committed, Refused
+from mynode.machine.outcomes import Committed, Refused, outcome_key, stored_outcome
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, changes_catalog, current_table, read_catalog
 from mynode.relation.index_build import (
@@ -39,7 +40,7 @@ from mynode.relation.index_build import (
     progress,
     unfinished,
 )
-from mynode.relation.keys import ABOVE, index_prefix
+from mynode.relation.keys import ABOVE, index_prefix, table_record_key
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Index, Table
 from mynode.relation.sorted_run import SortedRun
@@ -57,7 +58,11 @@ _DONE: Final = WriteResult(Completion("", -1))
 class IndexBuild:
     """The steps in which one session builds one index, which a statement has defined in the transaction `planned`."""
 
-    def __init__(self, needed: IndexTooBigError, planned: Transaction, random: Random, locks: HeldLocks) -> None:
+    def __init__(
+        self, needed: IndexTooBigError, planned: Transaction, statement: Submission, random: Random, locks: HeldLocks
+    ) -> None:
+        self._statement = statement
+        self._index_id: int | None = None
         self._locks = locks
         self._table = needed.table.key
         self._database = planned.database
@@ -92,7 +97,10 @@ class IndexBuild:
                     raise UndefinedObjectError(f'index "{self._draft.name}" was dropped while it was built')
                 if table.index(self._draft.name) is not None:
                     return
-                add_index(transaction, table, building(self._draft))
+                if stored_outcome(view, self._statement.session, self._statement.sequence) is not None:
+                    return  # A retry on another node has ended the statement.
+                transaction.reads.add_key(outcome_key(self._statement.session))
+                index = add_index(transaction, table, building(self._draft)).indexes[-1]
                 if self._planned.at(view, transaction.writes) is None:
                     return
             elif is_filled(transaction, table, index):
@@ -105,7 +113,7 @@ class IndexBuild:
                     raise violation
                 if self._run is not None:
                     self._run.committed()
-                has_begun = True
+                has_begun, self._index_id = True, index.id
                 attempt = 1
                 self._seen = outcome.version
                 self._rows = min(self._rows * 2, INDEX_BATCH_ROWS)
@@ -114,6 +122,20 @@ class IndexBuild:
                 self._rows = max(self._rows // 2, 1)
                 yield Backoff(attempt)
 
+    def abandon(self) -> Steps[None]:
+        """Drop the index if it is still unfinished, whatever it and its table are called now."""
+        for attempt in count(2):
+            transaction = Transaction((yield from open_view(OpenView(self._seen))))
+            transaction.database = self._database
+            for table in Catalog.load(transaction).tables.values():
+                for index in table.indexes:
+                    if index.id == self._index_id and not index.is_ready:
+                        drop_index(transaction, table, index)
+                        transaction.reads.add_key(table_record_key(table.key, self._database))
+            if not transaction.writes or (yield from self._propose(transaction)) is not None:
+                return
+            yield Backoff(attempt)
+
     def _add_batch(self, transaction: Transaction, table: Table, index: Index) -> SqlError | None:
         """Write the entries of the next rows.
 
@@ -121,9 +143,9 @@ class IndexBuild:
         once the drop is committed.
         """
         low, run = progress(transaction, table, index), self._run
-        count, rows, prefix = transaction.view.tree.estimated_count, TableRows(table), index_prefix(table.id, index.id)
-        total = round(count(rows.low, rows.high))
-        done = count(rows.low, low) if index.is_inverted else count(prefix, prefix + ABOVE)
+        size, rows, prefix = transaction.view.tree.estimated_count, TableRows(table), index_prefix(table.id, index.id)
+        total = round(size(rows.low, rows.high))
+        done = size(rows.low, low) if index.is_inverted else size(prefix, prefix + ABOVE)
         report(Progress(LOADING, min(round(done), total), total, table.id, index.id))
         if (
             not index.deferrable and not index.is_exclusion

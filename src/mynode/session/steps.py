@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Generator
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, field
 from functools import lru_cache
-from typing import TypeAlias, TypeVar
+from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 import msgpack
 
@@ -26,6 +26,9 @@ from mynode.transactions.effects import open_view as open_view
 from mynode.transactions.effects import propose_command as propose_command
 from mynode.values.packing import pack
 
+if TYPE_CHECKING:
+    from mynode.session.index_build import IndexBuild
+
 T = TypeVar("T")
 Steps: TypeAlias = Generator[SessionEffect, Answer, T]
 
@@ -42,6 +45,7 @@ class Write:
         touched: where its last attempt has read and written, if that attempt lost a conflict.
         runs: how often this session has run it.
         queue: the name of the queue for fences that it has joined; see `session.fence_queues`.
+        builds: the indexes that it has built online so far.
     """
 
     request: StatementRequest
@@ -51,6 +55,7 @@ class Write:
     touched: Collection[bytes] = ()
     runs: int = 0
     queue: object = None
+    builds: list[IndexBuild] = field(default_factory=list)
 
     @property
     def is_retry(self) -> bool:
