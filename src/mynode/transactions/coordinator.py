@@ -58,6 +58,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import CATALOG_END, row_prefix
+from mynode.transactions import lock_order
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.effects import OpenFreshView, OpenView, Steps, offer, open_view
 from mynode.transactions.gate import FENCE, fences, implied_locks
@@ -66,7 +67,6 @@ from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
 from mynode.transactions.loads import check_duplicates, own_keys
 from mynode.transactions.lock_messages import Busy, TurnedAway
-from mynode.transactions.lock_order import acquire_in_either_order
 from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
 from mynode.transactions.schema_locks import SchemaGuard
 
@@ -219,7 +219,8 @@ class Coordinator:
     def rollback_to(self, number: int, marks: tuple[int, int]) -> None:
         """Undo the writes after a savepoint, and release their locks. What SERIALIZABLE has read is still validated."""
         self.transaction.writes.rollback_to(number)
-        del self._guards[marks[0] :]
+        if self.level is not Level.SERIALIZABLE:
+            del self._guards[marks[0] :]
         self.locks.release_to(marks[1])
 
     # --- statements ---------------------------------------------------------------------------------------------------
@@ -345,7 +346,7 @@ class Coordinator:
         tries_tables = self.level is Level.READ_COMMITTED and not (needs.changes_schema or needs.large)
         wanted = needs.with_tables_at_once() if tries_tables else needs.locks
         if waits and needs.other_order:
-            granted = yield from acquire_in_either_order(self.locks, wanted, needs.other_order)
+            granted = yield from lock_order.acquire_in_either_order(self.locks, wanted, needs.other_order)
         else:
             granted = yield from self.locks.acquire(wanted if waits else {key: wanted[key] | NOWAIT for key in wanted})
         if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):

@@ -17,7 +17,8 @@
 A writer relies on the whole definition of its table until COMMIT. Everybody else relies only on the table's rows and
 indexes not becoming garbage, and so survives a new index.
 
-Nobody else sees a temporary table or one that is not committed yet, so these need neither locks nor guards.
+Nobody else sees a table that is not committed yet, so it needs neither locks nor guards. A temporary table has guards
+but no locks: others reach it only rarely, as when they change a type or a function that it uses.
 
 The memory for locks and guards is bounded. Once a transaction has more than `limits.MAX_ROW_LOCKS` of them, the tables
 with the most become *large*: it locks each as a whole, EXCLUSIVE or SHARE, and guards it as a whole. A table into
@@ -64,8 +65,8 @@ from mynode.relation.keys import ABOVE, RecordKind, index_prefix_of_table, recor
 from mynode.relation.names import INTERNAL, RelationKey, is_temporary
 from mynode.relation.rows import rows_in
 from mynode.relation.schema import Table, View
+from mynode.transactions import lock_order
 from mynode.transactions.guards import Guard
-from mynode.transactions.lock_order import in_order_of_steps
 from mynode.transactions.schema_locks import schema_locks_of
 
 _TablesByLock: TypeAlias = Mapping[bytes, tuple[Table, ...]]
@@ -121,7 +122,7 @@ def shared_tables(catalog: Catalog) -> _TablesByLock:
 
 
 def _lock_keys(table: Table) -> Iterable[bytes]:
-    return () if is_temporary(table.schema) else (row_prefix(table.id),)
+    return (row_prefix(table.id),)
 
 
 def needs_of(
@@ -212,13 +213,20 @@ def needs_of(
     keys = sorted([key for key in with_pauses(rows) if table_of(key) not in whole] if whole else rows)
     other: list[bytes] = []
     if notes.steps and len(keys) > 1:
-        keys, other = in_order_of_steps(keys, statement, len(written))
+        keys, other = lock_order.in_order_of_steps(keys, statement, len(written))
     for order in (keys, other) if notes.is_explicit else ():
         order.sort(key=lambda key: not rows[key] & NOWAIT)
     locks = tables | on_schema
     for key in keys:
         pause_if_due()
         locks[key] = rows[key]
+    if temporary := {table for table in tables if is_temporary(known[table][0].schema)}:
+        locks = {
+            key: modes
+            for key, modes in with_pauses(locks.items())
+            if key in on_schema or table_of(key) not in temporary
+        }
+        other = [key for key in other if key in locks]
     guard = Guard(statement.version, reads, predicates)
     return Needs(locks, other, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
 
