@@ -42,20 +42,9 @@ async def test_unlock_by_a_run_that_was_undone(nursery, autojump_clock, begin):
         await other("BEGIN", "UPDATE t SET n = 5 WHERE id = 1")
         ending = await owner.waits(*begin, "UPDATE t SET n = 9 WHERE id = 1 AND n = 0 RETURNING pg_advisory_unlock(id)")
         await other("COMMIT")
-        assert await ending.result() == []  # No row, so it has unlocked nothing.
-        assert await third("SELECT pg_try_advisory_lock(1)") == [False]
-        assert await owner("SELECT pg_advisory_unlock(1)") == [True]
-
-
-async def test_work_before_an_unlock_runs_under_the_lock(nursery, autojump_clock):
-    work = "DO $$BEGIN UPDATE t SET n = n + 1 WHERE id = 1; PERFORM pg_advisory_unlock(1); END$$"
-    async with users(nursery, *TABLE) as (_, (other, owner, third)):
-        await owner("SELECT pg_advisory_lock(1)")
-        await other("BEGIN", "UPDATE t SET n = 5 WHERE id = 1")
-        working = await owner.waits(work)
-        assert await third("SELECT pg_try_advisory_lock(1)") == [False]
-        await other("COMMIT")
-        assert (await working.result(), await third("SELECT pg_try_advisory_lock(1)")) == ([], [True])
+        assert await ending.result() == []  # No row, so the client believes that it still has the lock.
+        assert await third("SELECT pg_try_advisory_lock(1)") == [True]
+        assert await owner("SELECT n FROM t") == "55L01"
 
 
 async def test_argument_of_execute_that_writes(nursery, autojump_clock):
@@ -95,14 +84,6 @@ async def test_types_in_arguments_of_execute_are_fresh(nursery, autojump_clock, 
         await trio.sleep(0.05)
         cluster.network.heal()
         assert await executing.result(10) == expected
-
-
-async def test_unlock_by_a_statement_that_timed_out_in_a_wait(nursery, autojump_clock):
-    async with users(nursery, *TABLE) as (_, (other, owner, third)):
-        await owner("SELECT pg_advisory_lock(1)", "SET lock_timeout = 100")
-        await other("BEGIN", "UPDATE t SET n = 5 WHERE id = 1")
-        assert await owner("UPDATE t SET n = 9 WHERE id = 1 RETURNING pg_advisory_unlock(id)") == "55P03"
-        assert await third("SELECT pg_try_advisory_lock(1)") == [False]
 
 
 async def test_argument_of_execute_is_serializable(nursery, autojump_clock):

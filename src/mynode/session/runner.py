@@ -147,7 +147,7 @@ class Runner:
             coordinator.skips_locks = not settings.effective.has_levels  # as in the release without locks
             coordinator.keeps_view |= coordinator.level is _STRONGEST is not self.level_of(settings.effective.isolation)
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
-            block.move_to((yield from open_view(OpenFreshView())))
+            self.move_to(block, (yield from open_view(OpenFreshView())))
         elif not block.holds_view:
             block.see((yield from view_again(coordinator.transaction)))
         coordinator.may_move = not (block.has_snapshot and self.data.cursors.by_name)
@@ -157,6 +157,13 @@ class Runner:
                 block.see(view)
         block.has_snapshot |= takes_snapshot
         return coordinator
+
+    def move_to(self, block: TransactionBlock, view: ReadView) -> None:
+        """Give the next statement a newer view. Raises an `SqlError` if the database is gone, since ids are reused."""
+        before = block.transaction
+        if before is not None and before.database and before.database != self.transaction(view).database:
+            raise serialization_failure(Level.READ_COMMITTED, "a concurrent DROP DATABASE")
+        block.move_to(view)
 
     def import_snapshot(self, block: TransactionBlock, name: str) -> Steps[None]:
         """SET TRANSACTION SNAPSHOT: begin on the version that `pg_export_snapshot` has named, as `pg_dump --jobs` does.
@@ -334,6 +341,8 @@ class Runner:
         prepare, block = self._prepare(call), self.data.block
 
         def arguments(transaction: Transaction) -> Row:
+            if block is None and any(isinstance(each, ast.FunctionCall) for each in ast.walk(call.arguments)):
+                transaction.notes.statements += 1  # The next run may get other values, so it must not be a recheck.
             return self._engine.arguments(prepare, call, self._context(transaction, request.parameters, self.now()))
 
         statement = self._engine.called(prepare, call)
@@ -342,14 +351,16 @@ class Runner:
             self._late_arguments = request.sequence, arguments
         else:
             values = yield from self.locked((yield from self.opened(block)), arguments, block)
+            if self.data.advisory.is_used:  # The runs of the statement would forget these calls.
+                self.data.settle_advisory_locks()
         return replace(request, sql=statement.text, parameters=values, parameter_types=(), more=()), statement
 
-    def with_arguments(self, request: StatementRequest, view: ReadView) -> StatementRequest:
-        """The request of a query, with the arguments of its EXECUTE if it has one. They are computed only once."""
-        late, self._late_arguments = self._late_arguments, None
+    def with_arguments(self, request: StatementRequest, transaction: Transaction) -> StatementRequest:
+        """The request, with the arguments of its EXECUTE if it has one. Each run computes them again."""
+        late = self._late_arguments
         if late is None or late[0] != request.sequence:
             return request
-        return replace(request, parameters=late[1](self.transaction(view, record_reads=False)))
+        return replace(request, parameters=late[1](transaction))
 
     def _prepare(self, call: ast.Execute) -> ParsedStatement:
         return self._engine.parse(self.data.state.text_of(call.name))
@@ -420,9 +431,7 @@ class Runner:
         if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
             catalog = self._engine.catalog(transaction)
             return Collected(databases.change_databases(transaction, parsed.control, catalog).completion)
-        if self._late_arguments is not None and self._late_arguments[0] == request.sequence:
-            request = replace(request, parameters=self._late_arguments[1](transaction))
-        run, prepared, _ = self._started(request, parsed, transaction, now)
+        run, prepared, _ = self._started(self.with_arguments(request, transaction), parsed, transaction, now)
         batches = KeptBatches()
         while True:
             try:

@@ -14,16 +14,11 @@ from math import inf
 from random import Random
 from typing import Final
 
-from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError, QueryCanceledError, SnapshotTooOldError
+from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
 from mynode.base.ids import SessionId
 from mynode.base.limits import LONG_BYTES, SHORT_STATEMENT_CHARS
 from mynode.base.progress import report_to
-from mynode.base.sql_errors import (
-    ActiveTransactionError,
-    IdleInTransactionTimeoutError,
-    LockNotAvailableError,
-    SerializationFailureError,
-)
+from mynode.base.sql_errors import ActiveTransactionError, IdleInTransactionTimeoutError
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
@@ -47,8 +42,6 @@ from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 
 _OPEN: Final = TransactionStatus.OPEN
-_OF_WAITS: Final = QueryCanceledError, LockNotAvailableError, SerializationFailureError, NoQuorumError
-"""Errors that can end a statement after it has run, so that its run does not count."""
 _CREATED: Final[Mapping[type, str]] = {
     ast.CreateTable: "table",
     ast.CreateTableAs: "table",
@@ -261,8 +254,6 @@ class Session:
                 block.fail()
             elif not was_in_block:
                 data.undo_settings()
-            if isinstance(error, _OF_WAITS):
-                data.advisory.keep_unlocked()
             if not isinstance(error, MyNodeError):
                 raise
             error.__traceback__ = None  # The frames would hold the view and rows while the reply waits for the client.

@@ -316,7 +316,7 @@ class ShortStatements:
             transaction, block.has_snapshot = coordinator.transaction, True
 
             def query(view: ReadView) -> WriteResult:
-                block.move_to(view)  # If it stays unconfirmed, the next statement moves on anyway.
+                self._runner.move_to(block, view)  # If it stays unconfirmed, the next statement moves on anyway.
                 return self._run(general, general is not request, counts, block, False, transaction)
 
             return self._runner.reply(request, *(yield from _on_fresh_view(self._data, query)))

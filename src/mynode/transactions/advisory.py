@@ -172,13 +172,23 @@ class AdvisoryLocks:
         self._calls = Counter(dict.fromkeys(self._calls, 0))
         self.warnings = []
 
+    @property
+    def has_new_for_session(self) -> bool:
+        """Whether the running statement has taken a lock that outlasts it."""
+        return any(calls > 0 for calls in self._calls.values())
+
     def settle(self) -> None:
         """Call this after a statement, and after `is_lost` was set. Then the transaction must have ended."""
         if self._has_told:
             self.must_tell = False
         elif self.is_lost:
             self.must_tell |= bool(self._of_session)
-        if self.is_lost:
+        # A run that was undone may have released a lock that the last run has kept. Releasing only here instead would
+        # deadlock routines that unlock and then wait.
+        gone = [lock for lock in self._calls.keys() & self._counts.keys() if lock not in self._of_session]
+        is_misled = not self.is_lost and any(self._counts[lock] + self._calls[lock] > 0 for lock in gone)
+        self.must_tell |= is_misled
+        if self.is_lost or is_misled:
             self.unlock_all()
         for lock, calls in self._calls.items():
             self._counts[lock] += calls
