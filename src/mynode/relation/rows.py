@@ -17,7 +17,7 @@ from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
-from mynode.mvcc.locks import FOR_KEY_SHARE
+from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import encode_table
@@ -97,6 +97,8 @@ class TableRows:
         if transaction.get(key) is not None:
             transaction.notes.need(key, FOR_KEY_SHARE)  # The row may be about to go.
             raise self._duplicate(row)
+        if transaction.writes.find(key):  # The write will no longer show that a row was deleted here.
+            transaction.notes.need(key, FOR_UPDATE)
         transaction.writes.put(key, self.encode(row))
         for index in self.indexes:
             index.add(transaction, row, key)

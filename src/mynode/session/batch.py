@@ -73,7 +73,7 @@ from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.steps import Steps, WriteResult, encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
-from mynode.transactions.gate import implied_locks, keys_for_asked, with_asked
+from mynode.transactions.gate import implied_locks, keys_for_asked, locks_are_implied, with_asked
 from mynode.transactions.guards import Guard
 from mynode.transactions.lock_table import Held
 from mynode.values.packing import unpack_value
@@ -414,6 +414,8 @@ class Batch:
             result = encode_result(error)
         if len(result) > SHORT_RESULT_BYTES:
             raise NeedsSessionError("the statement returns too much")
+        if not locks_are_implied(transaction) and transaction.writes.written_since(savepoint):
+            transaction.notes.is_explicit = True
         if result == _INSERTED and self._may_repeat and not transaction.notes.is_explicit:
             self._repeatable = general
         return result

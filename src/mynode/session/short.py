@@ -29,6 +29,7 @@ from mynode.sql.engine import PreparedStatement, SqlEngine
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
+from mynode.transactions.gate import locks_are_implied
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import REGISTERED, python_types
 
@@ -246,7 +247,8 @@ class Shortcut:
         finally:
             unowned.give_back()
         notes = transaction.notes
-        if unowned.last or notes.is_explicit or notes.predicates or transaction.writes.size_bytes > most_bytes:
+        has_locks = notes.is_explicit or notes.predicates or not locks_are_implied(transaction)
+        if unowned.last or has_locks or transaction.writes.size_bytes > most_bytes:
             raise NeedsSessionError("a constraint takes numbers, or the rows ask for locks or are too long")
 
     def _prepare(self, request: StatementRequest, transaction: Transaction, key: object) -> ShortPlan:

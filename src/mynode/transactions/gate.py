@@ -40,6 +40,7 @@ from mynode.mvcc.locks import (
     Locks,
     covers,
 )
+from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
@@ -78,6 +79,19 @@ def implied_locks(writes: Iterable[Write], present: Iterable[bytes], staged: Ite
         starts.add(key[:TABLE_BYTES])
     tables.update((table_of(start), ROW_EXCLUSIVE) for start in sorted(starts) if start[:1] in (ROWS, INDEXES))
     return tables | rows | dict.fromkeys(fences(starts), ROW_EXCLUSIVE)
+
+
+def locks_are_implied(transaction: Transaction) -> bool:
+    """Whether `implied_locks` covers all that the running statement has noted."""
+    notes, values = transaction.notes, transaction.writes.values
+    for key, modes in notes.wanted.items():
+        if key in values:
+            implied = FOR_UPDATE if values[key] is None else FOR_NO_KEY_UPDATE
+        else:
+            implied = FOR_KEY_SHARE if key in transaction.reads.present else 0
+        if not covers(implied, modes & ~NOWAIT):
+            return False
+    return not notes.whole
 
 
 def with_asked(needed: Locks, asked: Locks) -> Locks:
