@@ -116,6 +116,18 @@ class Predicate(Frozen):
     matters: Callable[[bytes, bytes | None], bool]
 
 
+class Among(Frozen):
+    """A `Predicate.matters` for the records with certain values. COMMIT checks those of one `kind` together."""
+
+    kind: object
+    values_of: Callable[[bytes], object]
+    wanted: Set[object]
+
+    def __call__(self, _key: bytes, record: bytes | None) -> bool:
+        """See `Predicate.matters`."""
+        return record is not None and self.values_of(record) in self.wanted
+
+
 class LockNotes(Struct):
     """What one run of a statement has noted.
 

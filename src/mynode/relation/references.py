@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
-from functools import partial
 from itertools import compress
 from typing import Final
 
@@ -21,6 +20,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
+from mynode.mvcc.locks import Among
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.indexes import IndexEntries, shown_columns
 from mynode.relation.paths import AccessPath, access_paths, path_of
@@ -189,7 +189,7 @@ class Reference:
             return
         path, order = self._path
         if len(order) < len(self.child_columns):  # The ranges also have children of parents that are not locked.
-            refers = partial(self._refers, frozenset(wanted))
+            refers = self._among(frozenset(wanted))
             transaction = transaction.for_search_in(self.child.low, self.child.high, refers)
         encode = path.encoder()
         for values in wanted:
@@ -200,7 +200,7 @@ class Reference:
     def _scanned(self, transaction: Transaction, wanted: frozenset[Row]) -> Iterator[tuple[bytes, Row]]:
         """Without an index. Only the rows that match are decoded in full."""
         rows, values_of = self.child, self._in_child
-        search = transaction.for_search_in(rows.low, rows.high, partial(self._refers, wanted))
+        search = transaction.for_search_in(rows.low, rows.high, self._among(wanted))
         decoder = scan_decoder(rows.table, set(range(len(rows.table.columns))).difference(self.child_columns))
         runs = search.scan_runs(rows.low, rows.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH, decoder=decoder)
         for keys, batch in runs:
@@ -209,8 +209,9 @@ class Reference:
             for key in compress(keys, map(wanted.__contains__, map(values_of, arranged))):
                 yield key, rows.read_again(transaction, key)
 
-    def _refers(self, wanted: frozenset[Row], _key: bytes, record: bytes | None) -> bool:
-        return record is not None and self.of_child(self.child.decode(record)) in wanted
+    def _among(self, wanted: frozenset[Row]) -> Among:
+        kind = id(self.child.table), self.child_columns
+        return Among(kind, lambda record: self.of_child(self.child.decode(record)), wanted)
 
     def _matching(self, items: Iterable[Item], wanted: Mapping[Row, object]) -> Iterator[tuple[bytes, Row]]:
         decode = self.child.decode

@@ -30,6 +30,7 @@ Why they run exactly once:
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import chain, count
@@ -223,7 +224,8 @@ class Autocommit:
         except SqlError as error:
             for build in () if isinstance(error, LockNotAvailableError | DeadlockError) else write.builds:
                 self._runner.data.locks.release_all()
-                yield from build.abandon()
+                with suppress(LockNotAvailableError):  # The client needs the first error.
+                    yield from build.abandon()
             raise
 
     def _settle(self, write: Write, view: ReadView) -> Steps[_Done | Committed | Refused]:

@@ -58,14 +58,13 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import CATALOG_END, row_prefix
-from mynode.transactions import lock_order
+from mynode.transactions import loads, lock_order
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.effects import OpenFreshView, OpenView, Steps, offer, open_view
 from mynode.transactions.gate import FENCE, fences, implied_locks
-from mynode.transactions.guards import Guard
+from mynode.transactions.guards import Guard, all_hold
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
-from mynode.transactions.loads import check_duplicates, own_keys
 from mynode.transactions.lock_messages import Busy, TurnedAway
 from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
 from mynode.transactions.schema_locks import SchemaGuard
@@ -437,11 +436,11 @@ class Coordinator:
     def _load(self, tables: Set[bytes], statement: Transaction) -> None:
         """A loaded table can get another unique index, once a rollback to a savepoint has released its lock."""
         known = shared_tables(self._committed_catalog(statement))
-        loads = self._loads or Guard(statement.version, ReadSet())
-        guarded = {each.low for each in loads.predicates}
-        needed = (each for table in sorted(tables) for each in own_keys(known[table][0], statement.writes))
+        before = self._loads or Guard(statement.version, ReadSet())
+        guarded = {each.low for each in before.predicates}
+        needed = (each for table in sorted(tables) for each in loads.own_keys(known[table][0], statement.writes))
         if added := [each for each in needed if each.low not in guarded]:
-            self._loads = replace(loads, predicates=[*loads.predicates, *added])
+            self._loads = replace(before, predicates=[*before.predicates, *added])
             self._loaded, self._room = self._loaded | tables, max(self._room, MAX_ROW_LOCKS // 16)
 
     def _why_not(self, work: Callable[[Transaction], T], needs: Needs, newest: ReadView) -> SqlError:
@@ -474,7 +473,7 @@ class Coordinator:
             view = yield from open_view(OpenFreshView())
             newest = Transaction(view)
             newest.database = self.transaction.database
-            check_duplicates(self._all_guards(), self.transaction.writes, view, self._committed_catalog(newest))
+            loads.check_duplicates(self._all_guards(), self.transaction.writes, view, self._committed_catalog(newest))
 
     def validates_at_most(self, items: int) -> bool:
         """Whether the commit needs no fences, and validates at most this many keys and ranges."""
@@ -512,10 +511,10 @@ class Coordinator:
                 if not Guard(self.transaction.version, self.transaction.reads).holds(view):
                     raise serialization_failure(self.level, _DEPENDENCIES)
                 final.reads.add_all(self.transaction.reads)
+            if not all_hold(guards, view):
+                yield from self.check_duplicates()
+                raise serialization_failure(self.level)
             for guard in guards:
-                if not guard.holds(view):
-                    yield from self.check_duplicates()
-                    raise serialization_failure(self.level)
                 final.reads.add_all(guard.reads)
                 for predicate in guard.predicates:
                     final.reads.add_range(predicate.low, predicate.high)

@@ -8,12 +8,12 @@ statement's view. At COMMIT all are checked against the newest view, and the ent
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.mvcc.locks import Predicate
+from mynode.mvcc.locks import Among, Predicate
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
 from mynode.mvcc.validation import conflict
@@ -63,3 +63,33 @@ class Guard(Frozen):
             ):
                 if version > since and predicate.matters(key, value):
                     yield key
+
+
+def all_hold(guards: Sequence[Guard], view: ReadView) -> bool:
+    """Whether each guard holds. A changed row is decoded once, however many statements have searched for its like."""
+    searches: dict[object, tuple[bytes, bytes, Callable[[bytes], object], dict[object, Version]]] = {}
+    for guard in guards:
+        others = []
+        for each in guard.predicates:
+            if isinstance(each.matters, Among):
+                *_, since = searches.setdefault(each.matters.kind, (each.low, each.high, each.matters.values_of, {}))
+                for values in with_pauses(each.matters.wanted):
+                    since[values] = min(guard.version, since.get(values, guard.version))
+            else:
+                others.append(each)
+        if not Guard(guard.version, guard.reads, others).holds(view):
+            return False
+    return all(_none_is_newer(view, *search) for search in searches.values() if search[-1])
+
+
+def _none_is_newer(
+    view: ReadView, low: bytes, high: bytes, values_of: Callable[[bytes], object], since: dict[object, Version]
+) -> bool:
+    """Whether no record in the range is newer than the version at which its values were searched for."""
+
+    def matters(key: bytes, record: bytes | None) -> bool:
+        if record is None or (version := since.get(values_of(record))) is None:
+            return False
+        return (found := view.tree.get(key, False)) is not None and found[0] > version
+
+    return Guard(min(since.values()), ReadSet(), [Predicate(low, high, matters)]).holds(view)

@@ -17,8 +17,8 @@
 A writer relies on the whole definition of its table until COMMIT. Everybody else relies only on the table's rows and
 indexes not becoming garbage, and so survives a new index.
 
-Nobody else sees a table that is not committed yet, so it needs neither locks nor guards. A temporary table has guards
-but no locks: others reach it only rarely, as when they change a type or a function that it uses.
+Nobody else sees a table that is not committed yet, so it needs neither locks nor guards. A temporary table has no
+locks, and one guard: others reach it only rarely, as when they change a type or a function that it uses.
 
 The memory for locks and guards is bounded. Once a transaction has more than `limits.MAX_ROW_LOCKS` of them, the tables
 with the most become *large*: it locks each as a whole, EXCLUSIVE or SHARE, and guards it as a whole. A table into
@@ -122,7 +122,11 @@ def shared_tables(catalog: Catalog) -> _TablesByLock:
 
 
 def _lock_keys(table: Table) -> Iterable[bytes]:
-    return (row_prefix(table.id),)
+    return () if is_temporary(table.schema) else (row_prefix(table.id),)
+
+
+def _temporary_keys(table: Table) -> Iterable[bytes]:
+    return (row_prefix(table.id),) if is_temporary(table.schema) else ()
 
 
 def needs_of(
@@ -199,6 +203,10 @@ def needs_of(
     for table in sorted(large):
         tables[table] = tables.get(table, 0) | _on_table(in_whole.get(table, FOR_SHARE))
         reads.add_table(table)
+    for table in [table for table in (*tables, *in_whole) if table not in known]:
+        for definition in committed.memory.by_term(committed.tables, _temporary_keys).get(table, ()):
+            reads.add_key(table_record_key(definition.key, committed.database))
+            reads.add_table(table)
     tables = {table: modes for table, modes in sorted(tables.items()) if table in known}
     definitions = ReadSet(is_exact=True)
     for table, modes in tables.items():
@@ -220,13 +228,6 @@ def needs_of(
     for key in keys:
         pause_if_due()
         locks[key] = rows[key]
-    if temporary := {table for table in tables if is_temporary(known[table][0].schema)}:
-        locks = {
-            key: modes
-            for key, modes in with_pauses(locks.items())
-            if key in on_schema or table_of(key) not in temporary
-        }
-        other = [key for key in other if key in locks]
     guard = Guard(statement.version, reads, predicates)
     return Needs(locks, other, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
 

@@ -241,12 +241,13 @@ class Frame:
     """
 
     __slots__ = (
-        "_effects", "_instance", "_known", "activation", "context", "doing", "line",
+        "_effects", "_instance", "_is_volatile", "_known", "activation", "context", "doing", "line",
         "may_write", "tables", "types", "values",
     )  # fmt: skip
 
     def __init__(self, caller: ExecutionContext, running: Running, instance: Instance, *, is_volatile: bool) -> None:
         activation = self.activation = running.activation
+        self._is_volatile = is_volatile
         self.may_write: bool = is_volatile and (not activation.frames or activation.frames[-1].may_write)
         transaction = activation.context.transaction if self.may_write else caller.before or caller.transaction
         self.context = replace(
@@ -431,8 +432,10 @@ class Frame:
             transaction.postponed = postponed
 
     def _check_may_run(self, sql: Sql, prepared: PreparedStatement) -> None:
-        if sql.parsed.locks_rows and not self.may_write and isinstance(sql.parsed.ast, ast.Query):
-            raise FeatureNotSupportedError("SELECT FOR UPDATE is not allowed in a non-volatile function")
+        if sql.parsed.locks_rows and isinstance(sql.parsed.ast, ast.Query):
+            if not self._is_volatile:
+                raise FeatureNotSupportedError("SELECT FOR UPDATE is not allowed in a non-volatile function")
+            self.activation.context.transaction.check_may_change_rows("SELECT FOR UPDATE")
         if sql.parsed.is_read_only or isinstance(sql.parsed.ast, ast.Query):
             return  # A function in a query checks for itself.
         if sql.command in ("CALL", "DO"):
