@@ -271,7 +271,7 @@ BUGS = {
             "a lost lock goes unnoticed at COMMIT",
             Coordinator,
             "final",
-            "if not guard.holds(view)",
+            "if not all_hold(guards, view)",
             "if False",
             faulty("counter"),
         ),
