@@ -4,6 +4,7 @@ import pytest
 import trio
 
 from mynode.relation.references import Reference
+from tests.integration.test_schema_beside_others import small_batches  # noqa: F401
 from tests.support.waiting import users
 
 WEAKER = "read committed", "repeatable read"
@@ -26,13 +27,6 @@ LOCKING = (
 def few_locks(monkeypatch):
     for module in ("mvcc.locks", "mvcc.readset", "mvcc.writeset", "transactions.coordinator"):
         monkeypatch.setattr(f"mynode.{module}.MAX_ROW_LOCKS", 160)
-
-
-@pytest.fixture
-def small_batches(monkeypatch):
-    monkeypatch.setattr("mynode.relation.index_build.ROWS_INDEXED_AT_ONCE", 20)
-    monkeypatch.setattr("mynode.relation.sorted_run.INDEX_CHUNK_ROWS", 10)
-    monkeypatch.setattr("mynode.session.index_build.INDEX_BATCH_ROWS", 10)
 
 
 @pytest.mark.parametrize("level", [*WEAKER, "serializable"])
@@ -97,7 +91,8 @@ async def test_plain_query_cannot_lock_rows_in_the_check_of_a_domain(nursery, au
         assert (await user(sql), await user("BEGIN", sql)) == ("25006", "25006")
 
 
-async def test_error_of_a_build_beside_a_writer(nursery, autojump_clock, small_batches):
+@pytest.mark.usefixtures("small_batches")
+async def test_error_of_a_build_beside_a_writer(nursery, autojump_clock):
     async with users(nursery, *PARTITIONS) as (cluster, (other, user, writer)):
         for clock in cluster.clocks.values():
             clock.disk_delay_s = 0.05

@@ -89,6 +89,14 @@ _FORGOTTEN: Final = Refused.of(
 )
 
 
+def is_forgotten(outcome: object) -> bool:
+    """Whether the entry was refused because the outcome table may have forgotten an earlier attempt.
+
+    Nothing was written.
+    """
+    return isinstance(outcome, Refused) and outcome.sqlstate == OutcomeUnknownError.sqlstate
+
+
 def outcome_key(session: SessionId) -> bytes:
     """The key of the session's last outcome."""
     return _SESSIONS + session

@@ -50,7 +50,7 @@ from mynode.base.sql_errors import (
     SqlError,
     UniqueViolationError,
 )
-from mynode.machine.outcomes import Committed, Refused, stored_outcome
+from mynode.machine.outcomes import Committed, Refused, is_forgotten, stored_outcome
 from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -63,7 +63,7 @@ from mynode.session.effects import OpenFreshView, OpenView
 from mynode.session.fence_queues import FenceQueues
 from mynode.session.runner import Collected, Runner, as_of
 from mynode.session.settings import HISTORY_RETENTION
-from mynode.session.steps import Steps, Write, WriteResult, conclusively, encode_result, is_forgotten, open_view
+from mynode.session.steps import Steps, Write, WriteResult, conclusively, encode_result, open_view
 from mynode.session.system_settings import alter_retention
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.functions.system import Segment
@@ -265,7 +265,7 @@ class Autocommit:
                 if (deadlocks := deadlocks + 1) == _MOST_DEADLOCKS:
                     raise
                 outcome = None
-            if isinstance(outcome, Refused) and is_forgotten(outcome) and not write.is_retry:
+            if is_forgotten(outcome) and not write.is_retry:
                 raise SessionForgottenError("the session was idle for so long that the cluster has forgotten it")
             if outcome is not None:
                 return outcome

@@ -25,14 +25,14 @@ from mynode.base.sql_errors import (
     SerializationFailureError,
     SqlError,
 )
-from mynode.machine.outcomes import Committed, Conflicted, Refused, stored_outcome
+from mynode.machine.outcomes import Committed, Conflicted, Refused, is_forgotten, stored_outcome
 from mynode.mvcc.transaction import Transaction
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
 from mynode.session.cursors import Cursor
 from mynode.session.effects import Backoff, Emit, OpenView
 from mynode.session.runner import Runner, as_of
 from mynode.session.settings import Settings
-from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, is_forgotten, open_view, store_error
+from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view, store_error
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.syntax import ast

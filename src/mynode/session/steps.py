@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 import msgpack
 
-from mynode.base.errors import ErrorSubject, MyNodeError, OutcomeUnknownError, QueryCanceledError
+from mynode.base.errors import ErrorSubject, MyNodeError, QueryCanceledError
 from mynode.base.frozen import Frozen
 from mynode.base.remote_errors import RemoteError, error_from_wire
 from mynode.base.sql_errors import SqlError
@@ -165,11 +165,3 @@ def _completion(tag: str, counts: int | tuple[int, int] | tuple[int, int, list[l
             return Completion(tag, rows_affected, runs)
         case [rows_affected, runs, notices]:
             return Completion(tag, rows_affected, runs, tuple(Notice(*notice) for notice in notices))
-
-
-def is_forgotten(outcome: Outcome) -> bool:
-    """Whether the entry was refused because the outcome table may have forgotten an earlier attempt.
-
-    Nothing was written.
-    """
-    return isinstance(outcome, Refused) and outcome.sqlstate == OutcomeUnknownError.sqlstate

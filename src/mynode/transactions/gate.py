@@ -218,7 +218,10 @@ class Unapplied:
         if applied.version > batch.view and conflict(applied.tree, batch.view, batch.reads) is not None:
             return True
         earlier = (each.command() for each in self._entries if each.index > batch.view)
-        return any(each.view <= self._inherited if isinstance(each, BatchCommand) else each for each in earlier)
+        return any(
+            isinstance(each, TransactionCommand) or (each is not None and each.view <= self._inherited)
+            for each in earlier
+        )
 
     def index_for(self, locks: Locks) -> LogIndex:
         """The index that a view must have reached before the new holder of these locks relies on it."""

@@ -183,16 +183,18 @@ def needs_of(
     is_load = notes.is_copy and len(statement.writes) > MAX_COPIED_LOCKS
     if loaded or in_whole or is_load or len(rows) > room:
         inserted = set() if records else _only_inserted(statement, rows, tables, known, max(room, 0)) - large
-        validated: Set[bytes] = frozenset()
-        if guarded is None:  # Its read set has the new keys. They still count, so that the read set stays bounded.
-            validated, inserted = inserted if is_load else validated, set()
+        validated = inserted if is_load and guarded is None else set()
+        if guarded is None:  # No table is loaded, since the read set has the new keys.
+            inserted = set()
         counts = Counter(filter(known.__contains__, map(table_of, with_pauses(rows))))
         grown = large | in_whole.keys() | (inserted if is_load else loaded & inserted)
         grown |= crowded(Counter({table: counts[table] for table in counts.keys() - grown}), max(room, 0))
         large, loads = grown - inserted, grown & inserted
         if unlocked := loads or validated - large:
             kept = {key: modes for key, modes in rows.items() if modes & FOR_KEY_SHARE or table_of(key) not in unlocked}
-            rows, spared = kept, 0 if loads else len(rows) - len(kept)
+            if validated:  # These keys still count, so that the read set stays bounded.
+                spared = len(rows) - len(kept)
+            rows = kept
     reads, predicates = ReadSet(is_exact=True), notes.predicates
     if guarded is not None:
         _add_rows(reads, guarded, known, large | loads if loads else large)

@@ -31,7 +31,7 @@ from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.base.measures import Measures
 from mynode.base.versions import PARTS_FORMAT
 from mynode.machine.commands import Command, PartCommand, encode_command
-from mynode.machine.outcomes import Outcome, Refused, horizon
+from mynode.machine.outcomes import Outcome, horizon, is_forgotten
 from mynode.mvcc.view import ReadView
 from mynode.transactions.effects import Lock
 from mynode.transactions.lock_messages import Announce, Busy, Release, TurnedAway
@@ -148,8 +148,7 @@ class StateAccess:
                 await outcome.arrived(shield=True)
         self.commits.add(trio.current_time() - began)
         answer = outcome.take()
-        is_forgotten = isinstance(answer, Refused) and answer.sqlstate == OutcomeUnknownError.sqlstate
-        if is_forgotten and horizon(self._newest.value.tree) > applied:  # A snapshot may hide an earlier copy.
+        if is_forgotten(answer) and horizon(self._newest.value.tree) > applied:  # A snapshot may hide an earlier copy.
             raise OutcomeUnknownError("the write may have been applied, but its outcome has been forgotten since")
         return answer
 
