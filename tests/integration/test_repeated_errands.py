@@ -1,5 +1,6 @@
 """A link between nodes can deliver a message twice."""
 
+import pytest
 import trio
 
 from mynode.actors.plumbing.errand_messages import ErrandRequest
@@ -30,3 +31,17 @@ async def test_numbers_that_are_given_back_twice_are_handed_out_once(nursery, au
         await trio.sleep(0.5)
         given += await leader("SELECT nextval('s')")
         assert len(set(given)) == len(given), given
+
+
+@pytest.mark.parametrize("fails_over", [False, True])
+async def test_setval_whose_answer_is_lost_takes_effect_once(nursery, autojump_clock, fails_over):
+    async with users(nursery, "CREATE SEQUENCE s") as (cluster, (leader, follower, other)):
+        setting = follower.begins("SELECT setval('s', 100)")
+        errands = cluster.nodes[leader.node].errands
+        errands._respond = lambda *_: delattr(errands, "_respond")
+        await trio.sleep(0.2)
+        assert await leader("SELECT nextval('s')") + await other("SELECT nextval('s')") == [101, 102]
+        if fails_over:
+            await cluster.kill(leader.node)
+        assert await setting.result(10) == [100]
+        assert await other("SELECT nextval('s')") == [133 if fails_over else 103]

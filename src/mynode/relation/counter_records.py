@@ -32,6 +32,7 @@ _COUNT: Final = Struct(">BQ")
 _UINT64: Final = 0xCF
 _Counter: TypeAlias = Annotated[int, Meta(ge=0, lt=2**32)]
 _Number: TypeAlias = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
+_Natural: TypeAlias = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 _Count: TypeAlias = Annotated[int, Meta(ge=0, le=LARGEST_COUNTER_BLOCK)]
 
 
@@ -128,11 +129,15 @@ class WriteState(Errand, tag="write"):
     """Stores a state durably, or else the present one, which then no longer depends on the numbering.
 
     Result: that `SequenceState`.
+
+    Attributes:
+        call: the session, sequence number and floor under which the outcome table notes that it has been done.
     """
 
     counter: _Counter
     numbering: Numbering
     state: SequenceState | None
+    call: tuple[Annotated[bytes, Meta(min_length=16, max_length=16)], _Natural, _Natural] | None = None
 
 
 class ReturnNumbers(Errand, tag="return"):

@@ -17,11 +17,11 @@ from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import SessionId
+from mynode.base.ids import SessionId, Version
 from mynode.base.limits import COUNTERS_IN_MEMORY, FIRST_COUNTER_BLOCK, MAX_PEERS, MAX_SESSIONS
 from mynode.base.sql_errors import SerializationFailureError
 from mynode.machine.commands import Command, DrawCommand, TransactionCommand
-from mynode.machine.outcomes import Committed, Conflicted, Outcome
+from mynode.machine.outcomes import Committed, Conflicted, Outcome, stored_outcome
 from mynode.mvcc.transaction import Transaction
 from mynode.raft.effects import LeaderChange, Role
 from mynode.relation.counter_records import (
@@ -152,13 +152,16 @@ class NumbersActor:
         keeper = self.keeper()
         if keeper is not None and isinstance(errand, ReadState):
             await self._access.open_fresh_view()
+        call, state = (errand.call, errand.state) if isinstance(errand, WriteState) else (None, None)
         while keeper is not None and keeper is self.keeper():
+            if call and state and isinstance(stored_outcome(self._access.newest_view, *call[:2]), Committed):
+                return state
             decided = keeper.decide(errand, self._access.newest_view)
             if not isinstance(decided, Reservation):
                 return decided
             outcome = None
             try:
-                outcome = await self._commit(decided.transaction, OUTCOME_PATIENCE_S)
+                outcome = await self._commit(decided.transaction, OUTCOME_PATIENCE_S, call)
             finally:
                 if not isinstance(outcome, Committed):
                     keeper.forget(errand.counter)
@@ -186,9 +189,12 @@ class NumbersActor:
                 result = Grant(numbers[0] if numbers else 0, len(numbers), 0)
         task.answer(result or _NOT_HERE)
 
-    async def _commit(self, transaction: Transaction, patience_s: float) -> Outcome:
+    async def _commit(
+        self, transaction: Transaction, patience_s: float, call: tuple[SessionId, int, Version] | None = None
+    ) -> Outcome:
         view, writes = transaction.version, transaction.writes.in_order()
-        command = TransactionCommand(*self._next_statement(), view, view, transaction.reads, writes, b"")
+        session, sequence, floor = call or (*self._next_statement(), view)
+        command = TransactionCommand(session, sequence, floor, view, transaction.reads, writes, b"")
         return await self._propose(command, patience_s)
 
     def _next_statement(self) -> tuple[SessionId, int]:
