@@ -8,10 +8,13 @@ import trio
 from mynode.base.errors import MyNodeError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
+from mynode.rpc.session_codec import decode_replies, encode_replies, pack_batch
+from mynode.session.api import StatementReply
 from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.waiting import users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 0)"
+FILL = "INSERT INTO t SELECT g, 0 FROM generate_series(2, 201) g RETURNING repeat('x', 100000)"
 CHANGE = "UPDATE t SET n = n + 1 WHERE id = 1"
 
 
@@ -53,14 +56,32 @@ async def test_retry_of_execute_whose_argument_fails_now(nursery, autojump_clock
         assert (answer, await other("SELECT n FROM t")) == ([1], [1])
 
 
-async def test_stream_of_a_write_whose_node_died(nursery, autojump_clock):
-    sql = "INSERT INTO t SELECT g, 0 FROM generate_series(2, 201) g RETURNING repeat('x', 100000)"
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        (FILL, ("40003", [201])),
+        ("SELECT * FROM fill()", ("40003", [201])),
+        ("SELECT repeat('returning', 10000) FROM generate_series(1, 2000)", ("08001", [1])),
+    ],
+    ids=["returning", "function", "query"],
+)
+async def test_stream_whose_node_died(nursery, autojump_clock, sql, expected):
+    function = f"CREATE FUNCTION fill() RETURNS SETOF text LANGUAGE sql AS $${FILL}$$"
     async with (
-        users(nursery, *TABLE) as (cluster, (other, user, _)),
+        users(nursery, *TABLE, function) as (
+            cluster,
+            (other, user, _),
+        ),
         open_client([cluster.transports()[user.node - 1]], ClientOptions(), random=Random(2)) as client,
         client.stream(sql) as rows,
     ):
         await cluster.kill(user.node)
         with pytest.raises(MyNodeError) as raised:
             _ = [batch async for batch in rows]
-        assert (raised.value.sqlstate, await other("SELECT count(*) FROM t")) == ("40003", [201])
+        assert (raised.value.sqlstate, await other("SELECT count(*) FROM t")) == expected
+
+
+@pytest.mark.parametrize("is_of_write", [False, True])
+def test_part_of_an_answer_says_whether_its_statement_has_committed(is_of_write):
+    part = StatementReply(bytes(16), 1, 7, rows=((1,),), is_of_write=is_of_write)
+    assert decode_replies(pack_batch(encode_replies([part]))) == [part]

@@ -140,7 +140,7 @@ class Statement:
         self._attempts = 0
         self._tried: set[int] = set()
         self._attempt: Attempt | None = None
-        self._is_question = False
+        self._is_question = self._has_committed = False
         self._changed_columns: Sequence[int] = ()
         """The indexes of the result columns whose values `as_python` converts."""
         self.link: Link | None = None
@@ -190,8 +190,8 @@ class Statement:
         try:
             return await self._take_reply()
         except (trio.TooSlowError, ConnectionFailedError) as error:
-            if not self._origin.transaction and "RETURNING" in self._call.sql.upper():
-                lost = "the remaining rows did not arrive; if the statement writes, it was committed"
+            if self._has_committed:
+                lost = "the statement was committed, but its remaining rows did not arrive"
                 raise OutcomeUnknownError(lost, hint="Do not run it again. Query the table for its rows.") from error
             if isinstance(error, ConnectionFailedError):
                 raise
@@ -333,6 +333,7 @@ class Statement:
         if reply is None:
             raise trio.TooSlowError
         link.took_reply()
+        self._has_committed = reply.is_of_write
         if reply.is_final and not self._is_question:
             self.reply = reply
         if reply.error is not None:

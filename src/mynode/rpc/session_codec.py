@@ -26,8 +26,8 @@
 | state       | bin, the session's settings and prepared statements; opaque to clients                |
 
 A reply with the sequence number 0 answers no statement; it carries notifications (`session.signals`).
-The last reply to a statement has a completion or an error. Decoding checks all of this and raises
-`ProtocolViolationError`.
+The last reply to a statement has a completion or an error. An earlier one has no status, or 0 if the statement has
+committed. Decoding raises `ProtocolViolationError` for a malformed item.
 """
 
 from __future__ import annotations
@@ -275,7 +275,7 @@ def _parts(reply: StatementReply) -> tuple[object, ...]:
         done and (_counts(done) if done.notices or done.runs != 1 else (done.tag, done.rows_affected)),
         None if error is None else _error_parts(error),
         reply.version,
-        reply.transaction,
+        TransactionStatus.IDLE if reply.is_of_write and not reply.is_final else reply.transaction,
     )
     if reply.state is not None or reply.timeout_ms is not None:
         parts += (reply.state, reply.timeout_ms)
@@ -301,6 +301,7 @@ def _reply(item: object) -> StatementReply:
     sent = _checked(item, _Reply)
     if sent.completion is not None and sent.completion.runs < 1:
         raise ProtocolViolationError("a reply has an invalid completion")
+    is_final = sent.completion is not None or sent.error is not None
     return StatementReply(
         sent.session_id,
         sent.sequence,
@@ -309,9 +310,10 @@ def _reply(item: object) -> StatementReply:
         rows=sent.rows or (),
         completion=sent.completion,
         error=sent.error,
-        transaction=sent.status,
+        transaction=sent.status if is_final else None,
         state=sent.state,
         timeout_ms=sent.timeout_ms,
+        is_of_write=not is_final and sent.status is TransactionStatus.IDLE,
     )
 
 
