@@ -51,3 +51,12 @@ async def test_unlock_in_an_argument(nursery, autojump_clock):
         assert (await user("EXECUTE p(pg_advisory_unlock(1)::text)"), await user("COMMIT")) == (["true"], [])
         await trio.sleep(0.1)
         assert await other("SELECT pg_try_advisory_lock(1)") == [True]
+
+
+async def test_deadlock_in_an_argument_is_40001_at_serializable(nursery, autojump_clock):
+    async with users(nursery, *TABLE, PUT, level="serializable") as (_, (other, user, _)):
+        await user("PREPARE p(int) AS INSERT INTO t VALUES (3, $1)")
+        await other("BEGIN", "SELECT n FROM t WHERE id = 1 FOR UPDATE")
+        await user("BEGIN", "SELECT n FROM t WHERE id = 2 FOR UPDATE")
+        await other.waits("SELECT n FROM t WHERE id = 2 FOR UPDATE")
+        assert await user("EXECUTE p(put(1))") == "40001"

@@ -330,12 +330,17 @@ class Runner:
 
     # --- EXECUTE -----------------------------------------------------------------------------------------------------
 
-    def called(self, request: StatementRequest, call: ast.Execute) -> Steps[tuple[StatementRequest, ParsedStatement]]:
+    def called(
+        self,
+        request: StatementRequest,
+        call: ast.Execute,
+        locked: Callable[[Coordinator, ParsedStatement, Callable[[Transaction], Row], TransactionBlock], Steps[Row]],
+    ) -> Steps[tuple[StatementRequest, ParsedStatement]]:
         """The request that the client would have sent without EXECUTE: the prepared statement, with the arguments as
         parameters.
 
         After `PREPARE add AS INSERT INTO t VALUES ($1, $2)`, `EXECUTE add(1 + 1, 'x')` becomes this INSERT with (2,
-        'x').
+        'x'). In a transaction block, `locked` computes the arguments.
         """
         self.data.check_usable()
         prepare, block = self._prepare(call), self.data.block
@@ -350,7 +355,7 @@ class Runner:
         if block is None:
             self._late_arguments = request.sequence, arguments
         else:
-            values = yield from self.locked((yield from self.opened(block)), arguments, block)
+            values = yield from locked((yield from self.opened(block)), statement, arguments, block)
             if self.data.advisory.is_used:  # The runs of the statement would forget these calls.
                 self.data.settle_advisory_locks()
         return replace(request, sql=statement.text, parameters=values, parameter_types=(), more=()), statement

@@ -243,7 +243,7 @@ class Session:
             if data.tracing is not None:
                 data.tracing.mark(Point.PARSED)
             if isinstance(parsed.control, ast.Execute) and request.declared is None:
-                request, parsed = yield from self._runner.called(request, parsed.control)
+                request, parsed = yield from self._runner.called(request, parsed.control, self._explicit.locked)
             if request.declared is None:
                 yield from self._run(request, parsed)
             else:
