@@ -101,3 +101,13 @@ async def test_error_of_a_build_beside_a_writer(nursery, autojump_clock):
             await trio.sleep(0.01)
         assert await writer("BEGIN", "INSERT INTO t1 VALUES (0)") == []
         assert await building.result(20) == "23505"
+
+
+async def test_only_its_session_writes_a_temporary_table(nursery, autojump_clock):
+    body = "BEGIN INSERT INTO own VALUES (2); END"
+    adding = f"CREATE FUNCTION add() RETURNS void LANGUAGE plpgsql SET search_path = '' AS '{body}'"
+    async with users(nursery, adding) as (_, (user, other, _)):
+        (schema,) = await user("CREATE TEMP TABLE own (id INTEGER)", "SELECT pg_my_temp_schema()::regnamespace::text")
+        for sql in ("INSERT INTO {} VALUES (1)", "UPDATE {} SET id = 1", "DELETE FROM {}", "TRUNCATE {}"):
+            assert (await user(sql.format(f"{schema}.own")), await other(sql.format(f"{schema}.own"))) == ([], "0A000")
+        assert await user("SELECT add()", "SELECT id FROM own") == [2]

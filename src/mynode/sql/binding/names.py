@@ -36,7 +36,7 @@ from mynode.relation.names import (
     search_path,
 )
 from mynode.relation.names import TEMPORARY as PG_TEMP
-from mynode.relation.roles import CREATE, TEMPORARY, USAGE
+from mynode.relation.roles import CREATE, DELETE, INSERT, TEMPORARY, TRUNCATE, UPDATE, USAGE
 from mynode.relation.schema import Index, Schema, Sequence, Table, UserType, View, ViewUse
 from mynode.sql.binding.late import collations
 from mynode.sql.binding.privileges import Need, Object
@@ -64,6 +64,7 @@ from mynode.values.types import (
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
+_WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
 
 
 _STAND_INS: Final = {
@@ -159,6 +160,8 @@ class TableNames:
 
     def need(self, privilege: str, on: Object | UserType) -> None:
         """Note that the statement needs a privilege on an object, and USAGE on its schema."""
+        if isinstance(on, Table) and privilege in _WRITING and is_temporary(on.schema) and on.schema not in self.path:
+            raise FeatureNotSupportedError("cannot access temporary tables of other sessions")
         self.needs[id(on), privilege, self.reader] = Need(on, privilege, self.reader)
         if isinstance(on, Table | View | Sequence) and on.schema in self.catalog.schemas:
             self.need(USAGE, self.catalog.schemas[on.schema])
