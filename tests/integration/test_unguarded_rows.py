@@ -128,3 +128,22 @@ async def test_new_page_of_a_large_object_that_is_cut(nursery, autojump_clock, s
         writing = other.begins("SELECT lo_put(77, 5000, 'Y')")
         await trio.sleep(0.5)
         assert (await user("COMMIT"), await writing.result()) == ([], expected)
+
+
+@pytest.mark.parametrize("deletes_first", [False, True])
+async def test_deferred_duplicate_whose_other_row_is_deleted(nursery, autojump_clock, deletes_first):
+    table = "CREATE TABLE t (id INTEGER PRIMARY KEY, u INTEGER UNIQUE DEFERRABLE INITIALLY DEFERRED)"
+    async with users(nursery, table, "INSERT INTO t VALUES (1, 5)") as (_, (user, other, _)):
+        assert await user("BEGIN", "INSERT INTO t VALUES (2, 5)") == []
+        assert await other("BEGIN", "DELETE FROM t WHERE id = 1", *["COMMIT"] * deletes_first) == []
+        assert await user("COMMIT") == ([] if deletes_first else "23505")
+        assert await user("SELECT id FROM t") == [1 + deletes_first]
+
+
+async def test_deferred_reference_that_was_deleted_again(nursery, autojump_clock):
+    child = "CREATE TABLE c (id INTEGER PRIMARY KEY, p INTEGER REFERENCES p INITIALLY DEFERRED)"
+    async with users(nursery, *PARENT, child, "CREATE INDEX ON c (p)") as (_, (user, other, _)):
+        assert await user("BEGIN", "INSERT INTO c VALUES (1, 7)", "DELETE FROM c") == []
+        assert await user("SET CONSTRAINTS ALL IMMEDIATE") == []
+        assert await other("INSERT INTO p VALUES (7)", "INSERT INTO c VALUES (2, 7)") == []
+        assert await user("COMMIT", "SELECT id FROM c") == [2]

@@ -87,8 +87,11 @@ class IndexEntries:
         """Whether the index has every row whose columns with these ordinals are not NULL."""
         return self._expressions.has_all_rows(self._table, self.index, not_null)
 
-    def check(self, transaction: Transaction, values: Row) -> None:
-        """For a deferrable constraint: do the check that `add` has put into `Transaction.postponed`."""
+    def check(self, transaction: Transaction, values: Row, *, is_final: bool = True) -> None:
+        """For a deferrable constraint: do the check that `add` has put into `Transaction.postponed`.
+
+        Unless it is final, the caller checks again later if it fails.
+        """
 
     def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:
         """The keys of a row's entries, of which there can be any number. Raises `ProgramLimitExceededError`."""
@@ -318,9 +321,9 @@ class DeferrableEntries(IndexEntries):
         else:
             transaction.postponed[self, values] = None
 
-    def check(self, transaction: Transaction, values: Row) -> None:
+    def check(self, transaction: Transaction, values: Row, *, is_final: bool = True) -> None:
         """Raises `UniqueViolationError` if several rows have these values in the index's columns."""
-        if self._count(transaction, values) > 1:
+        if self._count(transaction, values, is_final=is_final) > 1:
             raise _duplicate(self._table, self.index.name, shown_columns(self._table, self._columns, values))
 
     def keep(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
@@ -335,12 +338,14 @@ class DeferrableEntries(IndexEntries):
     def _values(self, row: Row) -> Row:
         return tuple([row[ordinal] for ordinal in self._columns])
 
-    def _count(self, transaction: Transaction, values: Row) -> int:
-        """The number of entries with these values, but at most 2."""
+    def _count(self, transaction: Transaction, values: Row, *, is_final: bool = True) -> int:
+        """The number of entries with these values, but at most 2. Unless it is final, others may delete them."""
         if None in values and not self.index.nulls_are_equal:
             return 0
         low = self.prefix + b"".join([encode(value) for (_, encode), value in zip(self._encoders, values, strict=True)])
         transaction.notes.ask(low, FOR_NO_KEY_UPDATE)
+        if not is_final:
+            transaction = transaction.for_search_in(low, low + ABOVE, lambda _, entry: entry is not None)
         return len(list(islice(transaction.scan(low, low + ABOVE), 2)))
 
 

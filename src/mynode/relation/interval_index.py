@@ -138,7 +138,7 @@ class IntervalEntries(IndexEntries):
             transaction.put(key, row_key)
             self._check_row(transaction, row, row_key, is_new=False)
 
-    def check(self, transaction: Transaction, values: Row) -> None:
+    def check(self, transaction: Transaction, values: Row, *, is_final: bool = True) -> None:
         """Check the row whose key `add` has postponed, as it is now."""
         (key,) = values
         if isinstance(key, bytes) and (record := transaction.read_again(key)) is not None:

@@ -192,5 +192,9 @@ def reference_of(foreign_key: ForeignKey, child: TableRows, parent: TableRows, c
 
 
 def _check_reference(transaction: Transaction, reference: Reference, values: Row) -> None:
-    if not reference.has_parent(transaction, values) and any(reference.children(transaction, {values: 0})):
+    if reference.has_parent(transaction, values):
+        return
+    if not reference.has_parent(Transaction(transaction.view), values):  # Then new children come with a new parent.
+        transaction = transaction.for_search()
+    if any(reference.children(transaction, {values: 0})):
         raise nothing_referred_to(reference, values)

@@ -82,10 +82,11 @@ def checking_unique(execute: Execute, tables: Iterable[TableRows]) -> Execute:
         finally:
             transaction.postponed = None
         for entries, values in with_pauses(added):
+            is_final = deferral is None or not deferral.is_deferred(entries.index)
             try:
-                entries.check(transaction, values)
+                entries.check(transaction, values, is_final=is_final)
             except (UniqueViolationError, ExclusionViolationError):
-                if deferral is None or not deferral.is_deferred(entries.index):
+                if deferral is None or is_final:
                     raise
                 deferral.note(entries.table, entries.index, values)
         if isinstance(first, Completion):
