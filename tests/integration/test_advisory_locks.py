@@ -118,3 +118,16 @@ async def test_a_holder_that_was_paused_cannot_commit(nursery, autojump_clock, p
         cluster.network.resume(holder.node)
         assert await holder("COMMIT") in ("40001", LOST, "57014")
         assert await other("SELECT id FROM t") == [1]
+
+
+@pytest.mark.parametrize(("timeout_ms", "first_error"), [(0, "57P03"), (300, "57014")])
+async def test_another_error_does_not_hide_the_loss(nursery, autojump_clock, timeout_ms, first_error):
+    async with users(nursery, *TABLE) as (cluster, (a, b, c)):
+        await b(f"SET statement_timeout = {timeout_ms}", "SELECT pg_advisory_lock(1)")
+        cluster.network.partition([b.node], [a.node, c.node])
+        assert await c("SELECT pg_advisory_lock(1)") == [""]
+        assert await b("UPDATE t SET n = 1") == first_error
+        cluster.network.heal()
+        await b("SET statement_timeout = 0")
+        assert await b("UPDATE t SET n = 2") == LOST
+        assert await b("SELECT n FROM t") == [0]

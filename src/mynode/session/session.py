@@ -18,7 +18,7 @@ from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldE
 from mynode.base.ids import SessionId
 from mynode.base.limits import LONG_BYTES, SHORT_STATEMENT_CHARS
 from mynode.base.progress import report_to
-from mynode.base.sql_errors import ActiveTransactionError, IdleInTransactionTimeoutError
+from mynode.base.sql_errors import ActiveTransactionError, AdvisoryLocksLostError, IdleInTransactionTimeoutError
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
@@ -262,6 +262,8 @@ class Session:
             if self._runner.is_unsure(request) and not isinstance(error, OutcomeUnknownError):
                 message = f"the statement was not confirmed and may still be applied: {error.message}"
                 error = OutcomeUnknownError(message, hint="Check whether it took effect before you run it again.")
+            if error.sqlstate == AdvisoryLocksLostError.sqlstate:
+                data.advisory.note_told()
             yield self._runner.error(request, error, retryable=error.retryable and not was_in_block)
 
     def _run(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:

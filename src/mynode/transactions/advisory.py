@@ -152,8 +152,11 @@ class AdvisoryLocks:
         if self.since is not None and is_revoked(view, self._node, self.since) and self._has_any():
             self.is_lost = True
         if self.is_lost or self.must_tell:
-            self._has_told = True
             raise locks_lost()
+
+    def note_told(self) -> None:
+        """The statement ends with the error of `check`. Raising it is not enough: another error can replace it."""
+        self._has_told = self.is_used
 
     def view_of_grant(self) -> Steps[ReadView]:
         """A view with everything that the earlier holders of the granted locks have committed."""
