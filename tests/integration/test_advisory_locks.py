@@ -1,8 +1,12 @@
 """Advisory locks across nodes, and through faults."""
 
+from dataclasses import replace
+
 import pytest
 import trio
 
+from mynode.session.state import EMPTY_STATE
+from tests.support.crowd import INSERT, crowd_on
 from tests.support.waiting import users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 0)"
@@ -131,3 +135,10 @@ async def test_another_error_does_not_hide_the_loss(nursery, autojump_clock, tim
         await b("SET statement_timeout = 0")
         assert await b("UPDATE t SET n = 2") == LOST
         assert await b("SELECT n FROM t") == [0]
+
+
+async def test_a_lock_whose_reply_was_missed_is_released_silently(autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, "SELECT pg_advisory_lock(1)")
+        assert await crowd.run([replace(crowd.request(0, INSERT, 1), state=EMPTY_STATE.encoded())]) == [[]]
+        assert await crowd.both("SELECT pg_try_advisory_lock_shared(1)") == [[(True,)]] * 2

@@ -41,3 +41,12 @@ async def test_unlock_before_a_timeout(nursery, autojump_clock):
         await owner("SELECT pg_advisory_lock(1)", "SET statement_timeout = 100")
         assert await owner("DO $$BEGIN PERFORM pg_advisory_unlock(1); PERFORM pg_sleep(1); END$$") == "57014"
         assert await other("SELECT pg_try_advisory_lock(1)") == [True]
+
+
+async def test_unlock_all_in_a_statement_that_runs_again(nursery, autojump_clock):
+    work = "DO $$BEGIN UPDATE t SET n = n + 1; PERFORM pg_advisory_unlock_all(); END$$"
+    async with users(nursery, *TABLE) as (_, (other, owner, _)):
+        await owner("SELECT pg_advisory_lock(1)")
+        await other("BEGIN", "UPDATE t SET n = 1")
+        working = await owner.waits(work, "SELECT sum(n) FROM t")
+        assert (await other("COMMIT"), await working.result()) == ([], [4])

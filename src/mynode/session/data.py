@@ -550,6 +550,7 @@ class SessionData:
             state = replace(state, settings=replace(state.settings, channels=channels))
         if not state.has_locks:
             self.advisory.unlock_all()
+            self.advisory.settle()  # The runs of the statement would forget this call.
         elif not self.advisory.outlast_transactions:
             self.advisory.must_tell = self.advisory.is_used = True
         self.state = self.told_state = state

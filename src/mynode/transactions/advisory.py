@@ -136,7 +136,7 @@ class AdvisoryLocks:
 
     def unlock_all(self) -> None:
         """Release all locks of the session level."""
-        for lock in sorted(self._of_session):
+        for lock in sorted(self._of_session | self._counts.keys()):  # An earlier run may have released them.
             self._calls[lock] = -self._counts[lock]
             self._release(lock)
 
