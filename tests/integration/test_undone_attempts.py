@@ -42,9 +42,8 @@ async def test_unlock_by_a_run_that_was_undone(nursery, autojump_clock, begin):
         await other("BEGIN", "UPDATE t SET n = 5 WHERE id = 1")
         ending = await owner.waits(*begin, "UPDATE t SET n = 9 WHERE id = 1 AND n = 0 RETURNING pg_advisory_unlock(id)")
         await other("COMMIT")
-        assert await ending.result() == []  # No row, so the client believes that it still has the lock.
+        assert await ending.result() == "55L01"  # No row, so the client would believe that it still has the lock.
         assert await third("SELECT pg_try_advisory_lock(1)") == [True]
-        assert await owner("SELECT n FROM t") == "55L01"
 
 
 async def test_argument_of_execute_that_writes(nursery, autojump_clock):

@@ -1,5 +1,7 @@
 """A routine that has released an advisory lock must not keep others waiting for it."""
 
+import pytest
+
 from tests.support.waiting import users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 0), (2, 0)"
@@ -50,3 +52,15 @@ async def test_unlock_all_in_a_statement_that_runs_again(nursery, autojump_clock
         await other("BEGIN", "UPDATE t SET n = 1")
         working = await owner.waits(work, "SELECT sum(n) FROM t")
         assert (await other("COMMIT"), await working.result()) == ([], [4])
+
+
+@pytest.mark.parametrize("begin", [(), ("BEGIN",)], ids=["alone", "in_block"])
+async def test_no_commit_after_an_undone_run_has_unlocked(nursery, autojump_clock, begin):
+    work = "UPDATE t SET n = n + 10 WHERE id = 1 RETURNING CASE WHEN n = 10 THEN pg_advisory_unlock(1) END"
+    async with users(nursery, *TABLE) as (_, (other, owner, third)):
+        await owner("SELECT pg_advisory_lock(1)")
+        await other("BEGIN", "UPDATE t SET n = 1 WHERE id = 1")
+        working = await owner.waits(*begin, work, *("COMMIT" for _ in begin))
+        assert await third("SELECT pg_try_advisory_lock(1)") == [True]
+        assert (await other("COMMIT"), await working.result()) == ([], "55L01")
+        assert await owner("ROLLBACK", "SELECT sum(n) FROM t") == [1]

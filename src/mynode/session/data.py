@@ -385,6 +385,7 @@ class SessionData:
 
     def settle_advisory_locks(self) -> None:
         """Call this after a statement, if `advisory.is_used`. A transaction does not go on without its locks."""
+        self.advisory.note_undone_unlocks()
         if self.block is None:
             self.locks.release_all()
         elif self.advisory.is_lost:

@@ -180,18 +180,28 @@ class AdvisoryLocks:
         """Whether the running statement has taken a lock that outlasts it."""
         return any(calls > 0 for calls in self._calls.values())
 
+    def note_undone_unlocks(self) -> bool:
+        """Set `is_lost`, and return True, if a run that was undone has released a lock that the last run has kept.
+
+        Releasing only at the end of the statement instead would deadlock routines that unlock and then wait.
+        """
+        gone = (lock for lock in self._calls if lock not in self._of_session)
+        is_misled = any(self._counts[lock] and self._counts[lock] + self._calls[lock] > 0 for lock in gone)
+        self.is_lost |= is_misled
+        return is_misled
+
+    def check_runs(self) -> None:
+        """Raises `AdvisoryLocksLostError` if the last run has worked without a lock that it relies on."""
+        if self.note_undone_unlocks():
+            raise locks_lost()
+
     def settle(self) -> None:
         """Call this after a statement, and after `is_lost` was set. Then the transaction must have ended."""
         if self._has_told:
             self.must_tell = False
         elif self.is_lost:
-            self.must_tell |= bool(self._of_session)
-        # A run that was undone may have released a lock that the last run has kept. Releasing only here instead would
-        # deadlock routines that unlock and then wait.
-        gone = [lock for lock in self._calls.keys() & self._counts.keys() if lock not in self._of_session]
-        is_misled = not self.is_lost and any(self._counts[lock] + self._calls[lock] > 0 for lock in gone)
-        self.must_tell |= is_misled
-        if self.is_lost or is_misled:
+            self.must_tell |= bool(self._of_session) or self.note_undone_unlocks()
+        if self.is_lost:
             self.unlock_all()
         for lock, calls in self._calls.items():
             self._counts[lock] += calls

@@ -235,11 +235,15 @@ class Coordinator:
             self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
-            return (yield from self._run_until_valid(work, savepoint, mark, waits))
+            result = yield from self._run_until_valid(work, savepoint, mark, waits)
+            if self._advisory is not None and self._advisory.is_used:
+                self._advisory.check_runs()
         except BaseException:
             writes.rollback_to(savepoint)
             self.locks.release_to(mark)
             raise
+        else:
+            return result
         finally:
             writes.release(savepoint)
 
