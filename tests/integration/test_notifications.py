@@ -64,6 +64,14 @@ async def test_notifications_follow_their_transactions(nursery, autojump_clock):
                 await run(first, f"SELECT pg_notify({arguments})")
 
 
+async def test_a_stable_function_notifies_from_a_cursor(nursery, autojump_clock):
+    tell = "CREATE FUNCTION tell() RETURNS text STABLE LANGUAGE plpgsql AS $$BEGIN RETURN pg_notify('a', 'x'); END$$"
+    async with sessions(nursery) as (_, (sender, listener, _)):
+        await run(listener, tell, "LISTEN a")
+        await run(sender, "BEGIN", "DECLARE c CURSOR FOR SELECT tell()", "FETCH ALL c", "COMMIT")
+        assert await heard(listener) == ["a x"]
+
+
 async def test_a_sender_hears_itself_before_each_reply(nursery, autojump_clock):
     async with sessions(nursery) as (_, (_, session, _)):
         await run(session, "LISTEN a")
