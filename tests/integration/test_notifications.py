@@ -146,6 +146,14 @@ async def test_a_listener_is_told_when_it_may_miss_something(nursery, autojump_c
         assert await heard(listener) == ["a again"]
 
 
+async def test_no_savepoint_restores_the_channels_of_a_listener_that_has_ended(nursery, autojump_clock):
+    async with sessions(nursery) as (cluster, (_, listener, _)):
+        await run(listener, "LISTEN a", "BEGIN", "SAVEPOINT s")
+        for node in cluster.nodes.values():
+            node.registry.backends.listeners.end_all("the node fell behind")
+        assert await run(listener, "SELECT 1", "ROLLBACK TO s", "COMMIT", "SELECT pg_listening_channels()") == []
+
+
 async def test_notify_waits_for_the_upgrade_of_all_nodes(nursery, autojump_clock):
     async with sessions(nursery) as (cluster, (session, _, _)):
         for node in cluster.nodes.values():

@@ -323,7 +323,7 @@ class Backend:
         """A listener that has ended takes the session's channels with it, also those that a rollback restores."""
         if self.listener is not None and self.listener.has_ended:
             if self._data.block is not None:
-                self._data.block.settings = replace(self._data.block.settings, channels=frozenset())
+                self._data.block.forget_channels()
             self.listener = None
             self.unlisten(None)
 

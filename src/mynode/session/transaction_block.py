@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime
 from typing import Final
 
@@ -221,6 +222,14 @@ class TransactionBlock:
         self.status = _OPEN
         self.deferral = deferral.snapshot()
         return settings
+
+    def forget_channels(self) -> None:
+        """Let no rollback restore the channels on which the session has listened."""
+        self.settings = replace(self.settings, channels=frozenset())
+        self._savepoints = [
+            (name, replace(settings, channels=frozenset()), deferral, marks)
+            for name, settings, deferral, marks in self._savepoints
+        ]
 
     def release(self, name: str) -> None:
         """Remove the savepoint and all later ones. The writes stay."""
