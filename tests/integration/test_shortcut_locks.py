@@ -41,19 +41,19 @@ async def outcomes(connection):
     return [reply.error and reply.error.to_error().sqlstate for reply in replies]
 
 
-@pytest.mark.parametrize("runs", [0, 5], ids=["in_block", "in_a_batch"])
+@pytest.mark.parametrize("way", ["in_block", "alone", "in_a_batch"])
 @pytest.mark.parametrize(
     ("mode", "sql"),
     [("KEY SHARE", "UPDATE p SET u = u + 10 WHERE id = 1"), ("UPDATE", "INSERT INTO c (u) VALUES (1)")],
     ids=["unique_column", "reference"],
 )
-async def test_lock_that_no_write_implies(nursery, autojump_clock, runs, mode, sql):
+async def test_lock_that_no_write_implies(nursery, autojump_clock, way, mode, sql):
     child = "CREATE TABLE c (id SERIAL PRIMARY KEY, u INTEGER REFERENCES p (u))"
     async with users(nursery, *PARENT, child) as (_, (user, other, _)):
-        for _ in range(runs):  # Only statements that have run before join a batch.
+        for _ in range(5 if way == "in_a_batch" else 0):  # Only statements that have run before join a batch.
             assert await user(sql) == []
         assert await other("BEGIN", f"SELECT id FROM p WHERE id = 1 FOR {mode}") == [1]
-        writing = await user.waits(*([sql] if runs else ["BEGIN", sql, "COMMIT"]))
+        writing = await user.waits(*(["BEGIN", sql, "COMMIT"] if way == "in_block" else [sql]))
         assert (await other("COMMIT"), await writing.result()) == ([], [])
 
 

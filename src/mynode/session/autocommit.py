@@ -41,6 +41,7 @@ from mynode.base.errors import MyNodeError, OutcomeUnknownError, SessionForgotte
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
+from mynode.base.limits import OPTIMISTIC_WRITES
 from mynode.base.remote_errors import RemoteError
 from mynode.base.sql_errors import (
     DeadlockError,
@@ -70,7 +71,7 @@ from mynode.sql.functions.system import Segment
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level
-from mynode.transactions.gate import fences
+from mynode.transactions.gate import fences, locks_are_implied
 from mynode.transactions.guards import Guard
 
 _MOST_DEADLOCKS: Final = 10
@@ -289,7 +290,7 @@ class Autocommit:
         answer: Collected | SqlError
         try:
             coordinator.skips_locks = is_first
-            answer = yield from runner.locked(coordinator, partial(self._run, write), None)
+            answer = yield from runner.locked(coordinator, partial(self._run, write, coordinator), None)
         except IndexTooBigError as needed:
             runner.data.locks.release_all()
             build = index_build.IndexBuild(needed, transaction, submission, self._random, runner.data.locks)
@@ -316,7 +317,7 @@ class Autocommit:
             raise answer
         return _Done(answer, transaction.version)
 
-    def _run(self, write: Write, transaction: Transaction) -> Collected:
+    def _run(self, write: Write, coordinator: Coordinator, transaction: Transaction) -> Collected:
         write.runs += 1
         if (segment := self._runner.data.segment) is not None:
             segment.end = None
@@ -324,7 +325,10 @@ class Autocommit:
             # One transaction is much faster, but it must lock the table if somebody has written to it meanwhile.
             is_concurrent = isinstance(tree, ast.CreateIndex) and tree.is_concurrent
             transaction.notes.builds_online = is_concurrent or write.runs > 1 or transaction.writes.files is None
-        return self._runner.collect(write.request, write.parsed, self._runner.now(), transaction)
+        collected = self._runner.collect(write.request, write.parsed, self._runner.now(), transaction)
+        if coordinator.skips_locks and 0 < len(transaction.writes) <= OPTIMISTIC_WRITES:  # More take locks anyway.
+            coordinator.skips_locks = locks_are_implied(transaction)
+        return collected
 
     def _propose(
         self, write: Write, coordinator: Coordinator, answer: Collected | SqlError
