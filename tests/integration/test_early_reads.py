@@ -141,3 +141,14 @@ async def test_what_a_dropped_run_has_set_is_undone(opening, runs, autojump_cloc
         assert await crowd.answers(3) == [[("x1",)]] * 3
         assert len(runs) == 6
         assert await crowd.both("SHOW a.b") == [[("x1",)]] * 2
+
+
+async def test_a_write_reports_no_limit_that_only_an_outdated_view_exceeds(autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, f"INSERT INTO t VALUES (1, 2000000000); {COUNT}")
+        crowd.isolate()
+        await crowd.other.execute("UPDATE t SET n = 1")
+        crowd.connection.submit([crowd.request(0, "DO $$BEGIN PERFORM repeat('x', n::int) FROM t; END$$")])
+        await trio.sleep(LATENCY_S)
+        crowd.cluster.network.heal()
+        assert await crowd.answers(1) == [[]]

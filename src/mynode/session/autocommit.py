@@ -47,12 +47,13 @@ from mynode.base.sql_errors import (
     DeadlockError,
     LockNotAvailableError,
     PartlyCommittedError,
+    ProgramLimitExceededError,
     SerializationFailureError,
     SqlError,
     UniqueViolationError,
 )
 from mynode.machine.outcomes import Committed, Refused, is_forgotten, stored_outcome
-from mynode.mvcc.keyspace import CATALOG
+from mynode.mvcc.keyspace import CATALOG, COUNTERS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.index_build import IndexTooBigError
@@ -305,6 +306,8 @@ class Autocommit:
             raise
         except SqlError as error:
             answer = error
+            if is_first and isinstance(error, ProgramLimitExceededError):  # The coordinator has dropped its reads.
+                transaction.reads.add_range(CATALOG, COUNTERS)
         if not write.is_fresh and is_first:  # Plans note no types or functions, and the view may lack the newest.
             for low, high in (routines_range(transaction.database), *shared_schemas_ranges(transaction.database)):
                 transaction.reads.add_range(low, high)
