@@ -123,3 +123,11 @@ async def test_attempt_that_is_given_up_leaves_no_deferred_trigger(nursery, auto
         assert await pipeline("BEGIN ISOLATION LEVEL READ COMMITTED") is await pipeline(*statements) is None
         assert await pipeline("COMMIT") is None
         assert await user("SELECT n, (SELECT count(*) FROM item) FROM total WHERE id = 1") == [(2, 2)]
+
+
+async def test_unique_column_of_a_row_that_was_read_before(nursery, autojump_clock):
+    async with users(nursery, *PARENT, level="serializable") as (_, (user, other, _)):
+        assert await other("BEGIN", "SELECT id FROM p WHERE id = 1 FOR KEY SHARE") == [1]
+        assert await user("BEGIN", "SELECT id FROM p WHERE id = 1") == [1]
+        writing = await user.waits("UPDATE p SET u = u + 10 WHERE id = 1", "COMMIT")
+        assert (await other("COMMIT"), await writing.result()) == ([], [])

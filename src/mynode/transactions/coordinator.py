@@ -61,7 +61,7 @@ from mynode.relation.keys import CATALOG_END, row_prefix
 from mynode.transactions import loads, lock_order
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.effects import OpenFreshView, OpenView, Steps, offer, open_view
-from mynode.transactions.gate import FENCE, fences, implied_locks
+from mynode.transactions.gate import FENCE, fences, implied_locks, locks_are_implied
 from mynode.transactions.guards import Guard, all_hold
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
@@ -270,7 +270,7 @@ class Coordinator:
             whole = self._large | self._loaded if self._loaded and not statement.notes.intents else self._large
             written = transaction.writes.written_since(savepoint, whole)
             is_plain = self._is_plain(statement, written)
-            if is_plain and not isinstance(answer, SqlError) and not self._gains_from_locks(written):
+            if is_plain and not isinstance(answer, SqlError) and not self._gains_from_locks(statement, written):
                 return self._without_locks(statement, answer, mark, written)
             catalog = self._committed_catalog(statement)
             escalates = restarts >= _RUNS_WITH_ROW_LOCKS
@@ -335,12 +335,12 @@ class Coordinator:
         """Whether the statement can do without locks: its reads are validated, and the gate can derive its locks."""
         return self.is_lenient and not (statement.notes.is_explicit or min(written, default=ROWS)[:1] == CATALOG)
 
-    def _gains_from_locks(self, written: Collection[bytes]) -> bool:
+    def _gains_from_locks(self, statement: Transaction, written: Collection[bytes]) -> bool:
         """Whether a plain statement asks for locks. They cannot save a write of a row that was read before."""
         if len(written) > OPTIMISTIC_WRITES or self.transaction.writes.spill is not None:
             return True
         is_unread = self.transaction.reads.keys.keys().isdisjoint(written)
-        return not self.skips_locks and (is_unread or bool(self.locks.held))
+        return not self.skips_locks and (is_unread or bool(self.locks.held) or not locks_are_implied(statement))
 
     def _acquire(self, statement: Transaction, needs: Needs, waits: bool) -> Steps[ReadView | Busy | None]:
         """Get the statement's locks. The view has all that their earlier holders committed; None if none was new."""
