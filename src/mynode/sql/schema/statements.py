@@ -24,8 +24,17 @@ from mynode.sql.planning import with_changes
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
 from mynode.sql.planning.queries import QueryPlanner
-from mynode.sql.schema import alter_relation, alter_table, comments, foreign_keys, like, schemas, types
-from mynode.sql.schema.analyze import plan_analyze
+from mynode.sql.schema import (
+    alter_relation,
+    alter_table,
+    analyze,
+    comments,
+    foreign_keys,
+    like,
+    schemas,
+    truncate,
+    types,
+)
 from mynode.sql.schema.indexes import plan_create_index, plan_drop_index, unique_indexes
 from mynode.sql.schema.sequences import (
     alter_sequence,
@@ -35,7 +44,6 @@ from mynode.sql.schema.sequences import (
     without_defaults,
 )
 from mynode.sql.schema.tables import define_table, table_of_query, with_free_key_name
-from mynode.sql.schema.truncate import plan_truncate
 from mynode.sql.schema.views import create_view, drop_view, still_needed, views_to_drop
 from mynode.sql.syntax import ast
 
@@ -60,7 +68,7 @@ class Planner:
             case ast.ShowTables():
                 return plan.ShowTables()
             case ast.Maintain() if statement.analyzed is not None:
-                return plan_analyze(statement, self._tables)
+                return analyze.plan_analyze(statement, self._tables)
             case ast.Maintain(command, tables):
                 for name in tables:
                     self._tables.find_stored(name)
@@ -120,7 +128,7 @@ class Planner:
             case ast.AlterTable():
                 return alter_table.plan_alter_table(statement, self._tables, self.ids)
             case ast.Truncate():
-                return plan_truncate(statement, self._tables)
+                return truncate.plan_truncate(statement, self._tables)
             case ast.DropTable():
                 return self._drop_table(statement)
             case ast.CreateView():
