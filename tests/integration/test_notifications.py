@@ -154,6 +154,18 @@ async def test_no_savepoint_restores_the_channels_of_a_listener_that_has_ended(n
         assert await run(listener, "SELECT 1", "ROLLBACK TO s", "COMMIT", "SELECT pg_listening_channels()") == []
 
 
+async def test_a_listener_ends_with_its_database(nursery, autojump_clock):
+    async with sessions(nursery) as (_, (sender, listener, bystander)):
+        await run(sender, "CREATE DATABASE old", "CREATE DATABASE kept")
+        await run(listener, "SET database = old", "LISTEN a")
+        await run(bystander, "SET database = kept", "LISTEN a")
+        await run(sender, "DROP DATABASE old", "CREATE DATABASE other", "SET database = other", "NOTIFY a, 'secret'")
+        with trio.fail_after(1), pytest.raises(ConnectionFailedError, match="database was dropped"):
+            await listener.notifications()
+        await run(sender, "SET database = kept", "NOTIFY a, 'kept'")
+        assert await heard(bystander) == ["a kept"]
+
+
 async def test_notify_waits_for_the_upgrade_of_all_nodes(nursery, autojump_clock):
     async with sessions(nursery) as (cluster, (session, _, _)):
         for node in cluster.nodes.values():

@@ -14,7 +14,10 @@ from typing import Final, TypeAlias
 
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_UNREAD_NOTIFICATION_BYTES
+from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
+from mynode.relation.catalog import databases
+from mynode.relation.keys import DATABASES, DATABASES_END, database_key
 from mynode.relation.notifications import Channel, Notification, notifications_in
 from mynode.session.signals import Signal, lost, size_of
 
@@ -105,6 +108,15 @@ class Listeners:
                     arrived.setdefault(listener, []).append(each)
         for listener, its_own in arrived.items():
             listener.take(its_own)
+
+    def end_in_dropped(self, before: ReadView, after: ReadView) -> None:
+        """End the listeners of the databases that were dropped between these views. New databases get their ids."""
+        if not after.newest_exceeds(DATABASES, DATABASES_END, before.version):
+            return
+        ids = {database_key(name): number for name, number in databases(before).items()}
+        dropped = {ids[key] for key in after.tree.newer(ids, before.version)}
+        for listener in [each for channel, found in self.by_channel.items() if channel[0] in dropped for each in found]:
+            listener.end(lost("the database was dropped"))
 
     def end_all(self, why: str) -> None:
         """The node cannot deliver all notifications."""
