@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import Catalog
+from mynode.relation.catalog import FIRST_NAME, Catalog, databases
 from mynode.relation.indexes import IndexEntries
 from mynode.relation.keys import ABOVE
 from mynode.relation.rows import TableRows, rows_in
@@ -15,14 +15,18 @@ MOST_PROBLEMS = 10
 
 
 def check_indexes(view: ReadView) -> list[str]:
-    """A description of each problem in the indexes of all tables; empty if there are none."""
-    catalog = Catalog.load(view)
-    return [problem for table in catalog.tables.values() for problem in _check_table(view, rows_in(catalog, table))]
+    """A description of each problem in the indexes of all databases; empty if there are none."""
+    problems: list[str] = []
+    for name, number in databases(view).items():
+        catalog, place = Catalog.load(view, number), "" if name == FIRST_NAME else f' in database "{name}"'
+        for table in catalog.tables.values():
+            problems += _check_table(view, rows_in(catalog, table), place)
+    return problems
 
 
-def _check_table(view: ReadView, rows: TableRows) -> Iterator[str]:
+def _check_table(view: ReadView, rows: TableRows, place: str) -> Iterator[str]:
     for entries in rows.indexes:
-        name = f'index "{entries.index.name}" of table "{rows.table.name}"'
+        name = f'index "{entries.index.name}" of table "{rows.table.name}"{place}'
         count = 0
         for problem in (*_missing(view, rows, entries), *_superfluous(view, rows, entries)):
             if count < MOST_PROBLEMS:

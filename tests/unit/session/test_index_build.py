@@ -16,6 +16,8 @@ from mynode.base.sql_errors import (
     UniqueViolationError,
 )
 from mynode.machine.commands import TransactionCommand
+from mynode.mvcc.keyspace import COUNTERS, INDEXES
+from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.index_check import check_indexes
 from mynode.relation.schema import Index
@@ -334,3 +336,18 @@ def test_in_a_transaction_an_index_is_built_at_once(database: SessionDatabase) -
     session.execute("COMMIT")
     assert check_indexes(database.machine.view()) == []
     assert session.execute("SELECT count(*) FROM small WHERE a = 2") == [(3,)]
+
+
+@pytest.mark.parametrize(("name", "place"), [("mynode", ""), ("other", ' in database "other"')])
+def test_a_missing_entry_is_found_in_any_database(name: str, place: str) -> None:
+    database = SessionDatabase()
+    session = database.session()
+    for sql in ("CREATE DATABASE other", f"SET database = {name}", "CREATE TABLE t (a INTEGER UNIQUE)"):
+        session.execute(sql)
+    session.execute("INSERT INTO t VALUES (1)")
+    view = database.machine.view()
+    assert check_indexes(view) == []
+    editor = view.tree.edit()
+    editor.remove(next(view.scan(INDEXES, COUNTERS))[0])
+    (problem,) = check_indexes(ReadView(view.version, editor.commit()))
+    assert problem.startswith(f'index "t_a_key" of table "t"{place}: the row at')
