@@ -56,6 +56,16 @@ async def test_transaction_in_a_dropped_database_does_not_read_the_next(nursery,
         assert await reader("SELECT count(*) FROM t") == "3D000"
 
 
+@pytest.mark.parametrize("begin", [(), ("BEGIN",)], ids=["alone", "in_block"])
+@pytest.mark.parametrize("lock", ["LOCK TABLE t", "UPDATE t SET a = 0"])
+async def test_waiter_in_a_dropped_database_does_not_read_the_next(nursery, autojump_clock, begin, lock):
+    async with users(nursery, "CREATE DATABASE old") as (_, (admin, reader, holder)):
+        assert await holder("SET database = old", *TABLE, "BEGIN", lock) == []
+        reading = await reader.waits("SET database = old", *begin, "SELECT a FROM t WHERE id = 1 FOR UPDATE")
+        assert await admin("DROP DATABASE old", "CREATE DATABASE other", "SET database = other", *TABLE) == []
+        assert (await holder("ROLLBACK"), await reading.result()) == ([], "40001")
+
+
 async def test_failed_build_leaves_no_index_on_another_partition(nursery, autojump_clock, small_batches):
     async with users(
         nursery,

@@ -18,9 +18,11 @@ from typing import Final
 
 import msgpack
 
+from mynode.base.ids import Version
 from mynode.base.sql_errors import DuplicateDatabaseError, InvalidCatalogNameError, ObjectInUseError
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import (
     FIRST_NAME,
     Catalog,
@@ -38,7 +40,7 @@ from mynode.relation.catalog import (
 )
 from mynode.relation.defaults import drop_defaults, mark_if_new
 from mynode.relation.extensions import NO_ADDITIONS
-from mynode.relation.keys import database_key, routines_range, schemas_range
+from mynode.relation.keys import DATABASES, DATABASES_END, database_key, routines_range, schemas_range
 from mynode.relation.roles import old_defaults
 from mynode.relation.schema import Database, Schema
 
@@ -57,6 +59,14 @@ def find_database(transaction: Transaction, name: str) -> DatabaseId:
         )
     found: DatabaseId = msgpack.unpackb(record)
     return found
+
+
+def was_dropped(view: ReadView, database: DatabaseId, since: Version) -> bool:
+    """Whether the database that had this id at an older version is gone. Another one may have the id now."""
+    if database == FIRST_DATABASE or not view.newest_exceeds(DATABASES, DATABASES_END, since):
+        return False
+    keys = [database_key(name) for name, number in databases(view).items() if number == database]
+    return all(view.newest_exceeds(key, key + b"\0", since) for key in keys)
 
 
 def create_database(transaction: Transaction, name: str) -> DatabaseId:

@@ -57,6 +57,7 @@ from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
+from mynode.relation.databases import was_dropped
 from mynode.relation.keys import CATALOG_END, row_prefix
 from mynode.transactions import loads, lock_order
 from mynode.transactions.advisory import AdvisoryLocks
@@ -353,7 +354,13 @@ class Coordinator:
         else:
             granted = yield from self.locks.acquire(wanted if waits else {key: wanted[key] | NOWAIT for key in wanted})
         if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
-            return (yield from self._advisory.view_of_grant())
+            granted = yield from self._advisory.view_of_grant()
+        return self._in_same_database(granted) if statement.database else granted
+
+    def _in_same_database(self, granted: ReadView | Busy | None) -> ReadView | Busy | None:
+        """DROP DATABASE waits for no lock, and a statement must not go on in the next database with the same id."""
+        if isinstance(granted, ReadView) and was_dropped(granted, self.transaction.database, self.transaction.version):
+            raise serialization_failure(self.level, "a concurrent DROP DATABASE")
         return granted
 
     def _waits_for_tables(self, needs: Needs, busy: Busy) -> Steps[bool]:
@@ -363,7 +370,8 @@ class Coordinator:
         """
         tables = {key: modes for key in busy.keys if len(key) == TABLE_BYTES and (modes := needs.locks.get(key))}
         tables = {key: modes for key, modes in tables.items() if not modes & NOWAIT}
-        if tables and isinstance(view := (yield from self.locks.acquire(tables)), ReadView) and not self.move_to(view):
+        view = self._in_same_database((yield from self.locks.acquire(tables))) if tables else None
+        if isinstance(view, ReadView) and not self.move_to(view):
             raise serialization_failure(self.level)
         return bool(tables)
 
