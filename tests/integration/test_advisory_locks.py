@@ -142,3 +142,25 @@ async def test_a_lock_whose_reply_was_missed_is_released_silently(autojump_clock
         await crowd.script(0, "SELECT pg_advisory_lock(1)")
         assert await crowd.run([replace(crowd.request(0, INSERT, 1), state=EMPTY_STATE.encoded())]) == [[]]
         assert await crowd.both("SELECT pg_try_advisory_lock_shared(1)") == [[(True,)]] * 2
+
+
+@pytest.mark.parametrize("name", ["old", "other"])
+@pytest.mark.parametrize("lock", [("SELECT pg_advisory_lock(1)",), ("BEGIN", "SELECT pg_advisory_xact_lock(1)")])
+async def test_locks_end_with_their_database(nursery, autojump_clock, name, lock):
+    async with users(nursery, "CREATE DATABASE old", "CREATE DATABASE kept") as (_, (admin, holder, bystander)):
+        assert await holder("SET database = old", *lock) == [""]
+        await bystander("SET database = kept", "SELECT pg_advisory_lock(1)", "SET database = old")
+        assert await bystander("SELECT pg_advisory_lock(2), pg_advisory_unlock(2)", "SET database = kept") == []
+        assert await admin("DROP DATABASE old", f"CREATE DATABASE {name}", f"SET database = {name}") == []
+        assert await admin("SELECT pg_try_advisory_lock(1)") == [True]
+        await trio.sleep(0.5)
+        listed = "SELECT datname FROM pg_locks JOIN pg_database d ON d.oid = database WHERE locktype = 'advisory'"
+        assert sorted(await admin(listed)) == ["kept", name]
+        assert await bystander("SELECT pg_advisory_unlock(1)") == [True]
+
+
+async def test_holder_is_told_at_once_that_its_database_is_a_new_one(nursery, autojump_clock):
+    async with users(nursery, "CREATE DATABASE d") as (_, (admin, holder, _)):
+        assert await holder("SET database = d", "SELECT pg_advisory_lock(1)") == [""]
+        assert await admin("DROP DATABASE d", "CREATE DATABASE d") == []
+        assert (await holder(*TABLE), await holder(*TABLE)) == (LOST, [])

@@ -69,9 +69,14 @@ def table_of(key: bytes) -> bytes:
     return ROWS + key[1:TABLE_BYTES]
 
 
-def advisory_key(database: DatabaseId, numbers: Sequence[int]) -> bytes:
+def advisory_prefix(database: DatabaseId, created: int) -> bytes:
+    """The start of the keys of a database's advisory locks. Ids are reused, so it has the version of its creation."""
+    return ADVISORY + pack(">II", created % 2**32, database)
+
+
+def advisory_key(prefix: bytes, numbers: Sequence[int]) -> bytes:
     """The key of the advisory lock with one BIGINT or two INTEGERs. It ends with how many numbers there are."""
-    return ADVISORY + pack(">QqB" if len(numbers) == 1 else ">QiiB", database, *numbers, len(numbers))
+    return prefix + pack(">qB" if len(numbers) == 1 else ">iiB", *numbers, len(numbers))
 
 
 def revocation_key(node: int) -> bytes:

@@ -14,6 +14,7 @@ from mynode.base.pausing import Errand
 from mynode.base.progress import CopyProgress, Progress
 from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
 from mynode.relation.notifications import Channel, Notification, notify
 from mynode.session.api import DriverStatements, TransactionStatus, short_id
 from mynode.session.listeners import Listener, Listeners, SendSignal
@@ -112,10 +113,10 @@ class Backends:
         versions = (backend.oldest_version() for backend in self.by_pid.values())
         return min((version for version in versions if version is not None), default=None)
 
-    def lose_advisory_locks(self, before: float) -> None:
+    def lose_advisory_locks(self, before: float, view: ReadView) -> None:
         """See `Backend.lose_advisory_locks`."""
         for backend in list(self.by_pid.values()):
-            backend.lose_advisory_locks(before)
+            backend.lose_advisory_locks(before, view)
 
 
 class Backend:
@@ -196,14 +197,20 @@ class Backend:
             )
         return self._data.advisory
 
+    def advisory_prefix(self, transaction: Transaction) -> bytes:
+        """See `AdvisoryLocks.prefix_in`."""
+        return self._data.advisory.prefix_in(transaction, self._data.database)
+
     def unlock_all(self) -> None:
         """See `AdvisoryLocks.unlock_all`."""
         self._data.advisory.unlock_all()
 
-    def lose_advisory_locks(self, before: float) -> None:
-        """Terminate the session if it holds advisory locks for which it has asked before this version."""
+    def lose_advisory_locks(self, before: float, view: ReadView) -> None:
+        """Terminate the session if it holds advisory locks from before this version, or in a dropped database."""
         advisory = self._data.advisory
-        if advisory.since is not None and advisory.since < before and advisory.is_holding and not advisory.is_lost:
+        if advisory.since is None or advisory.is_lost:
+            return
+        if (advisory.since < before or advisory.has_in_dropped_database(view)) and advisory.is_holding:
             self.cancel()
             self.terminate("terminating connection because the session has lost its advisory locks")
 

@@ -19,10 +19,12 @@ from typing import Final, TypeAlias
 
 from mynode.base.ids import NodeId, Version
 from mynode.base.sql_errors import AdvisoryLocksLostError
-from mynode.mvcc.keyspace import revocation_key
+from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, advisory_prefix, revocation_key
 from mynode.mvcc.locks import ALL_MODES, NOWAIT, SESSION_EXCLUSIVE, SESSION_MODES, Modes, covers
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.relation.databases import was_dropped
+from mynode.relation.keys import database_key
 from mynode.transactions.effects import Lock, OpenFreshView, OpenView, Steps, open_view
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.lock_messages import Busy, Release
@@ -64,6 +66,8 @@ class AdvisoryLocks:
         self._of_session: set[_Lock] = set()
         self._counts: Counter[_Lock] = Counter()
         self._calls: Counter[_Lock] = Counter()
+        self._databases: dict[bytes, tuple[DatabaseId, Version]] = {}
+        """By prefix, the databases in which it may have locks, with the versions of their creation."""
         self._has_told = self._is_first_request = False
         self.since: Version | None = None
         self.is_used = self.is_lost = self.must_tell = self.is_granted = False
@@ -85,7 +89,21 @@ class AdvisoryLocks:
     def _keys(self) -> set[bytes]:
         return (self._of_transaction & self._locks.held.keys()) | {key for key, _ in self._of_session}
 
+    def has_in_dropped_database(self, view: ReadView) -> bool:
+        """Whether the database of one of its locks is gone."""
+        dropped = tuple(prefix for prefix, database in self._databases.items() if was_dropped(view, *database))
+        return bool(dropped) and any(key.startswith(dropped) for key in self._keys())
+
     # --- the functions of SQL -----------------------------------------------------------------------------------------
+
+    def prefix_in(self, transaction: Transaction, name: str) -> bytes:
+        """The start of the keys for `lock` and `unlock` in the transaction's database, which has this name."""
+        if transaction.database == FIRST_DATABASE:
+            return advisory_prefix(FIRST_DATABASE, 0)
+        key = database_key(name)
+        database = transaction.database, transaction.view.newest_in(key, key + b"\0")
+        self._databases[prefix := advisory_prefix(*database)] = database
+        return prefix
 
     def lock(self, key: bytes, modes: Modes) -> Steps[bool]:
         """Take a lock. False if it is taken and `modes` has NOWAIT. Raises the errors of `Lock` and `check`."""
@@ -151,6 +169,8 @@ class AdvisoryLocks:
         """Raises `AdvisoryLocksLostError` if the client relies on locks that it has lost."""
         if self.since is not None and is_revoked(view, self._node, self.since) and self._has_any():
             self.is_lost = True
+        if self._databases and self.has_in_dropped_database(view):
+            self.is_lost = True
         if self.is_lost or self.must_tell:
             raise locks_lost()
 
@@ -211,5 +231,5 @@ class AdvisoryLocks:
         self._calls, self.warnings, self.is_lost, self._has_told = Counter(), [], False, False
         self._of_transaction = {key for key in self._of_transaction if key in self._locks.held}
         if not (self._of_session or self._of_transaction):
-            self.since = None
+            self.since, self._databases = None, {}
         self.is_used = self.since is not None or self.must_tell

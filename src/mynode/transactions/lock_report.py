@@ -65,7 +65,7 @@ def _listed(pid: int, keys: Locks, *, is_granted: bool) -> Iterator[Lock]:
     for (type_, table), modes in sorted(subjects.items(), key=lambda item: (item[0][1] or 0, item[0][0])):
         yield from (Lock(pid, type_, name, is_granted, table) for name in _names(modes))
     for key in [key for key in keys if key[:1] == ADVISORY]:
-        numbers = unpack(">xQIIB", key)
+        numbers = unpack(">5xIIIB", key)
         yield from (Lock(pid, "advisory", name, is_granted, None, numbers) for name in _names(keys[key]))
 
 

@@ -91,7 +91,8 @@ class LocksActor:
     Args:
         has_locks: whether a node's release of MyNode takes part in locking. While the leader's does not, every lock is
             granted at once, and validation alone keeps transactions apart.
-        lose_advisory_locks: terminates the sessions that have asked for theirs before a version.
+        lose_advisory_locks: terminates the sessions that have asked for theirs before a version, or in a database
+            that a view no longer has.
 
     Invariant: `_asks` has the requests that are neither answered nor withdrawn.
     """
@@ -108,7 +109,7 @@ class LocksActor:
         alarms: Alarms,
         gate: ClearGate,
         has_locks: Callable[[NodeId], bool],
-        lose_advisory_locks: Callable[[float], None],
+        lose_advisory_locks: Callable[[float, ReadView], None],
         random: Random,
     ) -> None:
         self._node_id = node_id
@@ -317,9 +318,9 @@ class LocksActor:
         if self._manager is not None:
             self._manager.tick()
         if self._client.advisory_locks():
-            key = revocation_key(self._node_id)
-            revoked_at = self._access.newest_view.newest_in(key, key + b"\0")
-            self._lose_advisory_locks(inf if self._client.silence >= PATIENCE_TICKS else revoked_at)
+            key, view = revocation_key(self._node_id), self._access.newest_view
+            revoked_at = view.newest_in(key, key + b"\0")
+            self._lose_advisory_locks(inf if self._client.silence >= PATIENCE_TICKS else revoked_at, view)
         self._leaderless_ticks += self._leader is None
         if self._leaderless_ticks >= PATIENCE_TICKS:
             self._leaderless_ticks = 0

@@ -17,14 +17,18 @@ from mynode.values.types import BIGINT, BOOLEAN, INTEGER, VOID
 _VOLATILE: Final = partial(Function, takes_context=True, volatile=True)
 
 
+def _key(context: BackendContext, numbers: tuple[int, ...]) -> bytes:
+    return advisory_key(context.backend().advisory_prefix(context.transaction), numbers)
+
+
 def _lock(modes: Modes, context: BackendContext, *numbers: int) -> bool | str:
     context.transaction.notes.is_explicit = True
-    is_held = in_place(context.backend().advisory().lock(advisory_key(context.transaction.database, numbers), modes))
+    is_held = in_place(context.backend().advisory().lock(_key(context, numbers), modes))
     return is_held if modes & NOWAIT else ""
 
 
 def _unlock(mode: Modes, context: BackendContext, *numbers: int) -> bool:
-    return context.backend().advisory().unlock(advisory_key(context.transaction.database, numbers), mode)
+    return context.backend().advisory().unlock(_key(context, numbers), mode)
 
 
 def _unlock_all(context: BackendContext) -> str:

@@ -94,6 +94,9 @@ class SessionBackend(Protocol):
     def advisory(self) -> Advisory:
         """The session's advisory locks."""
 
+    def advisory_prefix(self, transaction: Transaction) -> bytes:
+        """The start of the keys of advisory locks in the session's database."""
+
     def unlock_all(self) -> None:
         """Release those of the session level."""
 
