@@ -28,7 +28,7 @@ from mynode.mvcc import keyspace
 from mynode.mvcc.overlay import overlaid
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
-from mynode.relation.catalog import Catalog
+from mynode.relation.catalog import Catalog, databases
 from mynode.relation.names import PUBLIC
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
@@ -97,16 +97,22 @@ def _describe_node(node: Node) -> str:
 
 
 def _dump_tables(view: ReadView, rows: int) -> Iterator[str]:
-    catalog = Catalog.load(view)
-    yield f"catalog: version {catalog.version}, {len(catalog.tables)} tables"
+    for name, database in databases(view).items():
+        catalog = Catalog.load(view, database)
+        place = "" if database == keyspace.FIRST_DATABASE else f" of database {name}"
+        yield f"catalog{place}: version {catalog.version}, {len(catalog.tables)} tables"
+        yield from _dump_catalog(view, catalog, rows)
+    outcomes = sum(1 for _ in view.scan(keyspace.MACHINE, None))
+    yield f"machine: {outcomes} records of sessions' outcomes"
+
+
+def _dump_catalog(view: ReadView, catalog: Catalog, rows: int) -> Iterator[str]:
     for _, table in sorted(catalog.tables.items()):
         columns = ", ".join(f"{column.name} {column.type.name}" for column in table.columns)
         key = ", ".join(table.columns[at].name for at in table.primary_key.columns) if table.primary_key else "none"
         name = table.name if table.schema == PUBLIC else f"{table.schema}.{table.name}"
         yield f"table {name} (id {table.id}): {columns}; primary key: {key}"
         yield from _dump_rows(view, table, rows)
-    outcomes = sum(1 for _ in view.scan(keyspace.MACHINE, None))
-    yield f"machine: {outcomes} records of sessions' outcomes"
 
 
 def _dump_rows(view: ReadView, table: Table, rows: int) -> Iterator[str]:

@@ -167,6 +167,20 @@ def test_dump_shows_metas_tables_and_entries(tmp_path: Path, mynode: Mynode) -> 
     assert "entry 150" not in out
 
 
+def test_dump_shows_the_tables_of_every_database(tmp_path: Path, mynode: Mynode) -> None:
+    with (
+        closing(DataDirectory.open(tmp_path, 1, "test")) as directory,
+        closing(PageEngine.open(directory.disk)) as tree,
+    ):
+        session = SessionDatabase(machine=Machine(tree)).session()
+        for sql in ("CREATE DATABASE d", "SET database = d", "CREATE TABLE t AS SELECT 'elsewhere' AS a"):
+            session.execute(sql)
+        tree.checkpoint()
+    code, out, err = mynode("dump", str(tmp_path))
+    assert (code, err) == (0, "")
+    assert "('elsewhere'," in out.partition("catalog of database d: ")[2]
+
+
 def test_dump_shows_a_change_of_the_retention(tmp_path: Path, mynode: Mynode) -> None:
     write_node(tmp_path)
     retain = RetainCommand(bytes(16), ROWS + 4, 0, 5_000, b"done")
