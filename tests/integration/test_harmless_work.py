@@ -110,4 +110,5 @@ async def test_only_its_session_writes_a_temporary_table(nursery, autojump_clock
         (schema,) = await user("CREATE TEMP TABLE own (id INTEGER)", "SELECT pg_my_temp_schema()::regnamespace::text")
         for sql in ("INSERT INTO {} VALUES (1)", "UPDATE {} SET id = 1", "DELETE FROM {}", "TRUNCATE {}"):
             assert (await user(sql.format(f"{schema}.own")), await other(sql.format(f"{schema}.own"))) == ([], "0A000")
+        assert await other(f"SET search_path = {schema}", f"INSERT INTO {schema}.own VALUES (1)") == "0A000"
         assert await user("SELECT add()", "SELECT id FROM own") == [2]

@@ -94,7 +94,8 @@ def for_role(path: SearchPath, role: str) -> SearchPath:
 def read_path(text: str, user: str = SUPERUSER) -> SearchPath:
     """The schemas that a value of the setting `search_path` names. Raises `InvalidParameterValueError`.
 
-    `user` is the current role, whose name replaces `"$user"`.
+    `user` is the current role, whose name replaces `"$user"`. Only `with_temporary` adds a temporary schema, so the one
+    on a path is always the session's own.
     """
     found: list[str] = []
     start = 0
@@ -107,7 +108,7 @@ def read_path(text: str, user: str = SUPERUSER) -> SearchPath:
         quoted, plain = part.groups()
         found.append(plain.lower() if quoted is None else quoted.replace('""', '"'))
         start = part.end()
-    return for_role(tuple(filter(None, found)), user)
+    return for_role(tuple(name for name in found if name and not is_temporary(name)), user)
 
 
 DEFAULT_SEARCH_PATH: Final = read_path(DEFAULT_PATH)
