@@ -449,7 +449,8 @@ async def test_serializable_writers_need_to_know_only_40001(nursery, autojump_cl
 
 
 async def test_a_serializable_write_of_a_row_that_was_read_waits_at_commit(nursery, autojump_clock):
-    async with users(nursery, *TABLE, level="serializable") as (_, (a, b, _)):
+    table = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 10)"
+    async with users(nursery, *table, level="serializable") as (_, (a, b, _)):
         await a("BEGIN", "UPDATE t SET n = 11 WHERE id = 1")
         assert await b("BEGIN", "SELECT n FROM t WHERE id = 1", "UPDATE t SET n = 12 WHERE id = 1") == []
         waiting = await b.waits("COMMIT")
