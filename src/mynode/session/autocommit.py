@@ -58,9 +58,9 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.index_build import IndexTooBigError
 from mynode.relation.keys import routines_range, shared_schemas_ranges
+from mynode.session import as_of as old_views
 from mynode.session import index_build
 from mynode.session.api import StatementRequest
-from mynode.session.as_of import view_as_of
 from mynode.session.effects import OpenFreshView, OpenView
 from mynode.session.fence_queues import FenceQueues
 from mynode.session.runner import Collected, Runner, as_of
@@ -122,7 +122,7 @@ class Autocommit:
         if request.is_retry and stored_outcome(view, runner.session_id, request.sequence) is not None:
             return (yield from self.write(request, parsed))  # It has written, whatever its functions would do now.
         if (when := as_of(parsed)) is not None:
-            newest, view = view, view_as_of(view, when, now)
+            newest, view = view, old_views.view_as_of(view, when, now)
             runner = runner.for_past(request, parsed, view, newest)
         transaction = self._runner.transaction(view, record_reads=False)
         request = self._runner.with_arguments(request, transaction)

@@ -36,6 +36,7 @@ from mynode.relation.databases import find_database
 from mynode.relation.keys import CATALOG_END
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
+from mynode.session import as_of as old_views
 from mynode.session import databases, repeated
 from mynode.session.api import (
     ColumnInfo,
@@ -48,7 +49,6 @@ from mynode.session.api import (
     TransactionStatus,
     check_columns,
 )
-from mynode.session.as_of import view_again, view_as_of
 from mynode.session.cursors import Cursor, query_of
 from mynode.session.data import SessionData
 from mynode.session.effects import Emit, OpenFreshView
@@ -149,7 +149,7 @@ class Runner:
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
             self.move_to(block, (yield from open_view(OpenFreshView())))
         elif not block.holds_view:
-            block.see((yield from view_again(coordinator.transaction)))
+            block.see((yield from old_views.view_again(coordinator.transaction)))
         coordinator.may_move = not (block.has_snapshot and self.data.cursors.by_name)
         if self.data.advisory.is_granted:
             view = yield from self.data.advisory.view_of_grant()
@@ -180,7 +180,7 @@ class Runner:
         if not (name.isascii() and name.isdecimal() and len(name) < _VERSION_DIGITS):
             raise InvalidParameterValueError(f'invalid snapshot identifier: "{shortened(name)}"')
         newest = yield from open_view(OpenFreshView())
-        past = view_as_of(newest, ast.IntegerLiteral(int(name), 0), self.now())
+        past = old_views.view_as_of(newest, ast.IntegerLiteral(int(name), 0), self.now())
         is_superuser = current_role(self._engine.catalog(self.transaction(newest))).is_superuser
         if not is_superuser and newest.newest_exceeds(CATALOG, CATALOG_END, past.version):
             raise serialization_failure(level, "a change of the schema or of privileges since the snapshot")
