@@ -9,10 +9,12 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from mynode.actors.auxiliary.checkpointer import CHECKPOINT_INTERVAL_S
 from mynode.base.errors import MyNodeError, NotLeaderError, NotYetError, OperationRefusedError
 from mynode.base.ids import NodeId
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
+from mynode.inspect.check import check_disk
 from mynode.node import Node
 from mynode.raft.effects import Role
 from mynode.raft.membership import ChangeKind, MembershipChange
@@ -83,6 +85,19 @@ async def test_an_address_is_changed_only_if_no_setting_contradicts_it(autojump_
         await leader.change_members(MembershipChange(ChangeKind.MOVE, 4, "elsewhere:1"))
         await trio.sleep(1)
         assert {node.raft.membership.voters[4] for node in cluster.nodes.values()} == {"elsewhere:1"}
+
+
+async def test_the_members_must_fit_into_a_checkpoint(autojump_clock: MockClock) -> None:
+    async with cluster_of(3) as cluster:
+        await SqlClient(cluster.nodes[1]).execute(CREATE)
+        leader = cluster.nodes[await cluster.leader()]
+        await leader.change_members(MembershipChange(ChangeKind.ADD_LEARNER, 4, "a" * 2_100 + ":1"))
+        for kind, node_id, length in ((ChangeKind.ADD_LEARNER, 5, 2_100), (ChangeKind.MOVE, 4, 4_000)):
+            assert "too much room" in await refused(cluster, kind, node_id, address="b" * length + ":1")
+        await trio.sleep(3 * CHECKPOINT_INTERVAL_S)
+        for node_id in (1, 2, 3):
+            await cluster.crash(node_id)
+            assert check_disk(cluster.disks[node_id]).problems == []
 
 
 async def test_from_one_node_to_seven_and_back_under_load(autojump_clock: MockClock) -> None:

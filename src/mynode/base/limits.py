@@ -305,6 +305,8 @@ PROPOSAL_ID_BYTES: Final = 12
 MAX_TIME_MS: Final = 253_402_300_799_999
 """The end of the year 9999, in ms since 1970. Python has no later dates."""
 MAX_PEERS: Final = 8
+MAX_MEMBERSHIP_BYTES: Final = 3_700
+"""An encoded configuration. It must fit into a checkpoint's meta page, even with incarnations that are added later."""
 MAX_NODE_ID: Final = 65_535
 
 # --- raft log on disk -----------------------------------------------------------------------------------------------

@@ -66,6 +66,7 @@ class ChangeRefusal(Enum):
     ADDRESS_TAKEN = "another member has this address"
     ELSEWHERE = "its own settings name another address; change `advertise` or `members` there, and restart it"
     TOO_MANY = "the cluster has the maximum number of members"
+    TOO_LONG = "the members' addresses and the ids of removed nodes would take too much room"
     OVERTAKEN = "another leader overwrote its log entry"
 
 
@@ -131,7 +132,7 @@ class Membership:
                     return ChangeRefusal.NOT_MEMBER
                 if any(at == change.address for other, at in self.members.items() if other != node_id):
                     return ChangeRefusal.ADDRESS_TAKEN
-                return self.moved({node_id: change.address})
+                return _if_it_fits(self.moved({node_id: change.address}))
             case ChangeKind.REMOVE:
                 if node_id not in self.members:
                     return ChangeRefusal.NOT_MEMBER
@@ -141,7 +142,8 @@ class Membership:
                 learners.pop(node_id, None)
                 removed |= {node_id}
         incarnations = {known: each for known, each in self.incarnations.items() if known not in removed}
-        return Membership(_ascending(voters), _ascending(learners), removed, incarnations)
+        after = Membership(_ascending(voters), _ascending(learners), removed, incarnations)
+        return _if_it_fits(after) if change.kind is ChangeKind.ADD_LEARNER else after
 
     def _refusal_to_add(self, change: MembershipChange) -> ChangeRefusal | None:
         if change.node_id in self.members:
@@ -151,6 +153,11 @@ class Membership:
         if change.address and change.address in self.members.values():
             return ChangeRefusal.ADDRESS_TAKEN
         return ChangeRefusal.TOO_MANY if len(self.members) > limits.MAX_PEERS else None
+
+
+def _if_it_fits(membership: Membership) -> Membership | ChangeRefusal:
+    fits = len(encode_membership(membership)) <= limits.MAX_MEMBERSHIP_BYTES
+    return membership if fits else ChangeRefusal.TOO_LONG
 
 
 def _ascending(nodes: Mapping[NodeId, str]) -> dict[NodeId, str]:

@@ -356,6 +356,7 @@ def encode_meta(meta: Meta) -> bytes:
             meta.free_list,
         )
     )
+    invariant(pages_of(len(content)) == 1, "a meta takes one page, or it would overwrite the next")
     return encode_run(meta.checkpoint % META_PAGES, Kind.META, content)[0]
 
 
