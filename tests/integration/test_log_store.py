@@ -1,6 +1,10 @@
-"""log_store cuts the log where raft says, and further only when it is too long."""
+"""log_store cuts the log where raft says, and further only when it is too long. A failed sync ends it."""
 
 from __future__ import annotations
+
+import errno
+import os
+from pathlib import Path
 
 import pytest
 import trio
@@ -9,8 +13,11 @@ from trio.testing import MockClock
 from mynode.actors import log_store
 from mynode.actors.log_store import LogStoreActor, inline
 from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.protocol import LOG_INBOX, RAFT_INBOX, CutLog, LogMessage, RaftMessage
+from mynode.actors.protocol import LOG_INBOX, RAFT_INBOX, AppendPersists, CutLog, LogMessage, RaftMessage
+from mynode.base.disk import durable
 from mynode.base.disk.memory import MemoryDisk
+from mynode.base.disk.real import RealDisk
+from mynode.base.errors import DiskError
 from mynode.raft.events import Compacted
 from mynode.storage.raft_log import RaftLog
 from tests.support.raft_log import make_entries, persist
@@ -51,3 +58,19 @@ async def test_of_a_log_that_is_too_long_goes_all_that_this_node_can_do_without(
     log, told = await cut(CutLog(first_wanted=1, first_kept=80))
     assert 70 < log.first_index <= 80
     assert told == [Compacted(log.first_index)]
+
+
+async def test_a_sync_that_finds_no_space_is_not_waited_out(
+    autojump_clock: MockClock, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail_once(_descriptor: int) -> None:
+        monkeypatch.undo()
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    log = RaftLog.open(RealDisk(tmp_path))
+    monkeypatch.setattr(durable, "sync_data", fail_once)
+    inbox: Inbox[LogMessage] = Inbox(LOG_INBOX)
+    inbox.post(AppendPersists((persist(make_entries(1, 2, 1), term=1),)))
+    with pytest.raises(DiskError, match="cannot sync"), trio.fail_after(60):
+        await LogStoreActor(log, inbox=inbox, raft=Inbox(RAFT_INBOX), run_blocking=inline).run()
+    log.close()

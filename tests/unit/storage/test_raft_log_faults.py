@@ -162,3 +162,16 @@ def test_a_new_log_on_a_full_disk() -> None:
         RaftLog.open(disk)
     disk.capacity_bytes = None
     assert RaftLog.open(disk).last_index == 0
+
+
+def test_a_failure_for_good_is_not_reported_as_a_full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+    def find_no_space(name: str) -> None:
+        raise DiskFullError(f"cannot delete {name}: No space left on device")
+
+    disk = MemoryDisk()
+    log = RaftLog.open(disk)
+    monkeypatch.setattr(disk, "delete", find_no_space)
+    for _ in range(2):
+        with pytest.raises(DiskError) as caught:
+            log.reset(100, 3)
+        assert type(caught.value) is DiskError, "callers would wait for space, which cannot help"

@@ -12,7 +12,8 @@ What is durable, and when:
 
 A disk is one flat directory, so names contain no slash. Errors are `DiskFullError` (no space left; a part may have been
 written) and `DiskError` (everything else). After a failed `sync`, unsynced data may be lost although reads still return
-it, and a second sync may report success. So after that error, the file must not be used any more.
+it, and a second sync may report success. So after that error, the file must not be used any more, and it is a plain
+`DiskError` even if the cause is a lack of space.
 """
 
 from __future__ import annotations

@@ -28,6 +28,11 @@ def _typed_errors(action: str, name: str) -> Iterator[None]:
         raise disk_error(error, action, name) from error
 
 
+def _sync_error(error: OSError, name: str) -> DiskError:
+    """Never a `DiskFullError`: callers wait for space after that, but a failed sync must not be repeated."""
+    return DiskError(disk_error(error, "sync", name).message)
+
+
 class RealFile:
     """An open file of a `RealDisk`; see `mynode.base.disk.File`. It is closed in forked children."""
 
@@ -83,7 +88,7 @@ class RealFile:
         try:
             durable.sync_data(self._open_fd())
         except OSError as error:
-            raise disk_error(error, "sync", self._name) from error
+            raise _sync_error(error, self._name) from error
 
     def close(self) -> None:
         if self._fd is not None:
@@ -142,5 +147,7 @@ class RealDisk:
             (self._root / name).unlink()
 
     def sync_directory(self) -> None:
-        with _typed_errors("sync", str(self._root)):
+        try:
             durable.sync_path(self._root)
+        except OSError as error:
+            raise _sync_error(error, str(self._root)) from error

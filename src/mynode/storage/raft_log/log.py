@@ -352,9 +352,10 @@ class RaftLog:
         try:
             yield
         except DiskFullError as error:
-            if also_full:
-                self._failure = error
-            raise
+            if not also_full:
+                raise
+            self._failure = DiskError(error.message)  # Otherwise callers would wait for space, forever.
+            raise self._failure from error
         except DiskError as error:
             self._failure = error
             raise
