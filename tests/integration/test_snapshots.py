@@ -10,7 +10,14 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.base.errors import ConnectionFailedError, NoQuorumError, OutcomeUnknownError, ShuttingDownError
+from mynode.base.disk.memory import Operation
+from mynode.base.errors import (
+    ConnectionFailedError,
+    DiskFullError,
+    NoQuorumError,
+    OutcomeUnknownError,
+    ShuttingDownError,
+)
 from mynode.base.ids import NodeId
 from mynode.base.limits import SNAPSHOT_IDLE_S, TICK_MS
 from mynode.base.sql_errors import UniqueViolationError
@@ -263,3 +270,26 @@ async def test_the_sender_dies_in_the_middle_of_a_transfer(autojump_clock: MockC
             await cluster.start(node_id)
         await write(cluster, 60, 5, value=HUGE)
         await assert_all_agree(cluster, 65, value=HUGE)
+
+
+@pytest.mark.parametrize("failing", [Operation.CREATE, Operation.RENAME])
+async def test_a_snapshot_waits_for_room_for_its_name(
+    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, failing: Operation
+) -> None:
+    async with small_logs(1) as cluster:
+        down = await a_follower(cluster)
+        behind = (await cluster.nodes[down].status()).last_log_index
+        await cluster.crash(down)
+        await trio.sleep(PATIENCE_S)
+        await write(cluster, 0, 60)
+        await wait_until_cut_beyond(cluster, behind)
+        refusals = [DiskFullError("No space left on device") for _ in range(4)]
+
+        def meet_faults(operation: Operation, name: str) -> None:
+            if operation is failing and is_part(name) and refusals:
+                raise refusals.pop()
+
+        monkeypatch.setattr(cluster.disks[down], "meet_faults", meet_faults)
+        await cluster.start(down)
+        await assert_all_agree(cluster, 60)
+        assert not refusals

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Final, TypeVar, assert_never
 
 import structlog
@@ -289,12 +290,13 @@ class CheckpointerActor:
     # --- receiving ---------------------------------------------------------------------------------------------------
 
     async def _store(self, chunk: StoreSnapshotChunk) -> None:
-        self._last_part_s = trio.current_time()
+        self._last_part_s, size = trio.current_time(), 0
         try:
             size = await self._run_blocking(lambda: self._store_part(chunk, chunk.data))
         except DiskFullError as error:
             self._warn_full("receiving a snapshot", error)
-            size = await self._run_blocking(lambda: self._store_part(chunk, b""))
+            with suppress(DiskFullError):  # There may be no room even for an empty file.
+                size = await self._run_blocking(lambda: self._store_part(chunk, b""))
         await self._raft.send(SnapshotStored(chunk.index, chunk.term, size))
 
     def _store_part(self, chunk: StoreSnapshotChunk, data: bytes) -> int:
@@ -303,15 +305,18 @@ class CheckpointerActor:
         )
 
     async def _install(self, snapshot: Snapshot) -> bool:
-        """Install the stored snapshot; returns False if it is damaged. Open views of the old state stay readable.
+        """Install the stored snapshot; returns False if it is damaged, or if the disk is too full to begin.
 
-        `mynode.storage.incoming_snapshot` describes the steps.
+        Open views of the old state stay readable. `mynode.storage.incoming_snapshot` describes the steps.
         """
         membership = encode_membership(snapshot.membership)
         try:
             await self._run_blocking(lambda: self._incoming.prepare_install(snapshot.index, snapshot.term, membership))
         except CorruptionError as error:
             log.warning("the received snapshot is damaged and was not installed", reason=str(error))
+            return False
+        except DiskFullError as error:
+            self._warn_full("installing a snapshot", error)
             return False
         finished = trio.Event()
         await self._log_store.send(FinishInstall(lambda raft_log: finish_install(self._disk, raft_log), finished))
