@@ -58,6 +58,8 @@ class Leadership:
         self.newest_round = 0
         """The number of the last heartbeat round that has begun."""
         self._next_heartbeat = state.now + state.config.heartbeat_ticks
+        self._next_sends = self._next_heartbeat
+        """When followers that are not needed get entries again. Waiting reads postpone `_next_heartbeat` each tick."""
         self._commit_at_tick = state.commit
         self._transfer_to: NodeId | None = None
         self._transfer_until = 0
@@ -78,7 +80,10 @@ class Leadership:
         """
         state = self._state
         is_stalled, self._commit_at_tick = state.commit == self._commit_at_tick, state.commit
-        if is_stalled or state.now >= self._next_heartbeat:
+        is_due = state.now >= min(self._next_heartbeat, self._next_sends)
+        if is_due:
+            self._next_sends = state.now + state.config.heartbeat_ticks
+        if is_stalled or is_due:
             most = state.config.unhurried_sends
             is_busy = any(progress.sends > most for progress in self.progress.values())
             for progress in self.progress.values():
