@@ -145,6 +145,25 @@ async def test_a_write_returns_an_object_with_its_oid(value, autojump_clock) -> 
         assert written == read
 
 
+@pytest.mark.parametrize(
+    ("setting", "value", "is_short"),
+    [
+        ("timezone = 'UTC'", "ROW(timestamptz '2026-01-01')", True),
+        ("timezone = 'Asia/Tokyo'", "timestamptz '2026-01-01'", True),
+        ("timezone = 'Asia/Tokyo'", "ROW(timestamptz '2026-01-01')", False),
+        ("intervalstyle = iso_8601", "ARRAY[ROW(interval '1 day')]", False),
+        ("bytea_output = escape", "ROW('a'::bytea)", False),
+        ("timezone = 'UTC'", "pair()", False),
+    ],
+)
+async def test_a_write_returns_a_row_as_text_only_if_nothing_is_lost(short, setting, value, is_short, autojump_clock):
+    """An outcome has the text in the usual styles. The binary format needs the types of the entries."""
+    async with crowd_on(1) as crowd:
+        await crowd.script(0, f"CREATE FUNCTION pair() RETURNS record LANGUAGE sql AS 'SELECT 1, 2'; SET {setting}")
+        assert len((await crowd.script(0, sql := f"INSERT INTO t VALUES (1) RETURNING {value}"))[0]) == 1
+        assert (sql in short) == is_short
+
+
 async def test_a_result_that_cannot_be_encoded_does_not_stop_the_node(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:

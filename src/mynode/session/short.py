@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 from random import Random
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
@@ -30,8 +30,11 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.transactions.gate import locks_are_implied
+from mynode.values.interval_texts import USUAL_STYLE, interval_style
 from mynode.values.sizes import estimated_bytes
-from mynode.values.types import REGISTERED, python_types
+from mynode.values.styles import USUAL_STYLES, styles
+from mynode.values.time_zones import session_zone
+from mynode.values.types import RECORD, REGISTERED, SqlType, python_types
 
 if TYPE_CHECKING:
     from mynode.session.data import SessionData
@@ -86,7 +89,7 @@ class ShortPlan:
         key: everything on which it depends, except the catalog and its `assumptions`.
         catalog: the version of the catalog for which it was prepared.
         records: the keys of the definitions on which it relies.
-        returns_objects: whether it is a write that returns values such as `regclass`. An outcome has only their names.
+        is_lossy: whether it is a write that returns values which a stored outcome would change.
         valid: versions of the data for which it is known to be valid, unless a transaction changes the catalog.
     """
 
@@ -94,7 +97,7 @@ class ShortPlan:
     prepared: PreparedStatement
     catalog: CatalogVersion
     records: tuple[bytes, ...]
-    returns_objects: bool
+    is_lossy: bool
     valid: range = range(0)
 
 
@@ -205,7 +208,7 @@ class Shortcut:
         if block is not None:
             context.deferral = block.deferral
             block.note_run(prepared)
-        elif may_write and plan.returns_objects:
+        elif may_write and plan.is_lossy:
             raise NeedsSessionError("a batch answers with the stored outcome")
         if transaction.record_reads:
             transaction.rely_on(plan.records)
@@ -263,6 +266,13 @@ class Shortcut:
             del self._plans[next(iter(self._plans))]
         version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)
         returned = () if prepared.is_read_only else prepared.column_types
-        returns_objects = any(part in REGISTERED for each in returned for part in each.parts())
-        plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, returns_objects)
+        is_lossy = any(_is_lossy(part) for each in returned for part in each.parts())
+        plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, is_lossy)
         return plan
+
+
+def _is_lossy(type_: SqlType) -> bool:
+    """An outcome has only the name of a value such as a `regclass`, and only the text of a row, in the usual styles."""
+    if type_.fields:
+        return (session_zone(), interval_style(), styles()) != (UTC, USUAL_STYLE, USUAL_STYLES)
+    return type_ is RECORD or type_ in REGISTERED
