@@ -264,10 +264,12 @@ class SessionData:
         return self._context[1]
 
     @classmethod
-    def of_context(cls, context: bytes) -> SessionData:
-        """Data that belongs to no session, with the user and the settings of `context`."""
+    def of_context(cls, context: bytes, all_upgraded: Callable[[], bool]) -> SessionData:
+        """Data that belongs to no session, with the user and the settings of `context`. See also `Backends`."""
         user, user_id, settings = msgpack.unpackb(context)
-        data = cls(SessionRegistry(), user, user_id)
+        registry = SessionRegistry()
+        registry.backends.all_upgraded = all_upgraded
+        data = cls(registry, user, user_id)
         data.use(Settings(settings))
         data.for_short = short_settings(data, is_copy=True)
         return data
