@@ -147,6 +147,14 @@ def test_nothing_new_is_created_while_old_nodes_run(database, monkeypatch):
     assert sqlstate(session, "DO 'BEGIN CREATE TABLE t (a integer); END'") is None
 
 
+def test_a_variable_checks_its_domain_in_the_time_zone_of_its_session(database, session):
+    session.execute("CREATE DOMAIN recent AS timestamptz CHECK (VALUE >= date '2026-01-01')")
+    session.execute("CREATE FUNCTION f(at timestamptz) RETURNS recent LANGUAGE plpgsql AS 'BEGIN RETURN at; END'")
+    other, call = database.session(), "SELECT f('2026-01-01 00:00+00')"
+    other.execute("SET timezone = 'America/Lima'")
+    assert [sqlstate(each, call) for each in (session, other, session)] == [None, "23514", None]
+
+
 def test_no_infinite_time_is_stored_while_old_nodes_run(database):
     session = database.session()
     session.execute("CREATE TABLE t (day date, at timestamptz)")

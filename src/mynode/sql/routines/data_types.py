@@ -28,6 +28,7 @@ from mynode.sql.binding.domains import in_domain
 from mynode.sql.binding.names import TableNames, domain_named, resolve_type, shown, use_types, user_type_with_schema
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.types import format_type
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
@@ -107,7 +108,7 @@ class DataType:
         self.exact = declared if domain is None and declared is not RECORD else None
         self.names = tuple(name for name, _ in declared.fields)
         self.fields = fields or [DataType(field) for _, field in declared.fields]
-        self._converters: dict[SqlType, _Convert] = {}
+        self._converters: dict[object, _Convert] = {}
 
     def convert(self, value: Value, source: SqlType, context: ExecutionContext) -> Value:
         """The value after an assignment: by a cast if there is one, otherwise through its text."""
@@ -120,10 +121,11 @@ class DataType:
             source = self.type
         if self.type is RECORD:
             raise DatatypeMismatchError("cannot assign non-composite value to a record variable")
-        convert = self._converters.get(source)
+        key = source if self.domain is None else (source, session_context())  # A check can have computed constants.
+        convert = self._converters.get(key)
         if convert is None:
             use_types(context.unrecorded_catalog())
-            convert = self._converters[source] = self._converter(source)
+            convert = self._converters[key] = self._converter(source)
         return convert(value, context)
 
     def row(self, values: Row, types: Sequence[SqlType], context: ExecutionContext) -> Record:
