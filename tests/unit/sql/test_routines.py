@@ -155,6 +155,26 @@ def test_a_variable_checks_its_domain_in_the_time_zone_of_its_session(database, 
     assert [sqlstate(each, call) for each in (session, other, session)] == [None, "23514", None]
 
 
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT aggtransfn::text FROM pg_aggregate WHERE aggfnoid::text LIKE '%total'",
+        "SELECT oprcode::text FROM pg_operator WHERE oprcode::text LIKE '%plus' AND oprname = '@@'",
+        "SELECT tgqual FROM pg_trigger",
+        "SELECT action_condition FROM information_schema.triggers",
+    ],
+)
+def test_system_tables_name_functions_by_the_path_of_each_session(database, session, query):
+    session.execute("CREATE FUNCTION plus(int, int) RETURNS int LANGUAGE sql RETURN $1 + $2")
+    session.execute("CREATE AGGREGATE total(int) (SFUNC = plus, STYPE = int)")
+    session.execute("CREATE OPERATOR @@ (FUNCTION = plus, LEFTARG = int, RIGHTARG = int)")
+    session.execute("CREATE FUNCTION g() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN END'")
+    session.execute("CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW WHEN (plus(new.id, 1) > 0) EXECUTE FUNCTION g()")
+    other = database.session()
+    other.execute("SET search_path = ''")
+    assert ["public.plus" in each.execute(query)[0][0] for each in (session, other, session)] == [False, True, False]
+
+
 def test_no_infinite_time_is_stored_while_old_nodes_run(database):
     session = database.session()
     session.execute("CREATE TABLE t (day date, at timestamptz)")
