@@ -210,6 +210,12 @@ def test_a_statement_that_needs_its_literals_keeps_them(database: SqlDatabase) -
     assert [database.rows(text.format(name)) for name in "bcx"] == [[(False, 2), (True, 1)]] * 2 + [[(False, 3)]]
 
 
+def test_an_expression_stays_the_key_of_its_grouping_set(database: SqlDatabase) -> None:
+    """In the subtotals, HAVING sees the key, which is NULL there."""
+    text = "SELECT id + {0} FROM t GROUP BY id, ROLLUP (1) HAVING id + {0} > 0"
+    assert [len(database.rows(text.format(number))) for number in range(3)] == [3] * 3
+
+
 def test_literals_still_find_a_partial_index(database: SqlDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
     database.execute("CREATE TABLE job (id INTEGER PRIMARY KEY, status TEXT, tries INTEGER)")
     database.execute("INSERT INTO job VALUES (1, 'open', 0), (2, 'done', 1)")

@@ -16,14 +16,15 @@ def replaceable_literals(tree: ast.Statement) -> tuple[set[int], set[int]]:
     """The positions of the literals that are compared or written as they are, and of the other ones.
 
     An expression of GROUP BY, ORDER BY or DISTINCT ON is looked up in the select list, which works only while their
-    literals are equal. So if it has a literal, those of the select lists and of HAVING stay, too.
+    literals are equal. So if it has a literal, those of the select lists and of HAVING stay, too. They also
+    stay with grouping sets, where an expression that is not recognized as a key would silently miss its NULLs.
     """
     nodes = list(walk(tree))
     selects = [node for node in nodes if isinstance(node, ast.Select)]
     orders = [node.order_by for node in nodes if isinstance(node, ast.Query | ast.FunctionCall)]
     keys = list(walk((*orders, *[(each.group_by, each.distinct_on) for each in selects])))
     staying = set().union(*_positions(keys))
-    if staying:
+    if staying or any(each.grouping_sets for each in selects):
         staying.update(*_positions(list(walk(tuple([(each.items, each.having) for each in selects])))))
     whole, nested = _positions(nodes)
     return whole - staying, nested - whole - staying
