@@ -15,7 +15,7 @@ from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import EachRow, Pending
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.plan.expression_text import describe_list
+from mynode.sql.plan import expression_text
 from mynode.sql.plan.expressions import (
     Call,
     Coalesce,
@@ -128,7 +128,8 @@ class SubqueryResults:
             )
             subquery = plan.Project(subquery, values, converted)
         nullable = any(map(is_nullable, typed)) or any(column.nullable for column in subquery.columns)
-        shown = describe_list(typed) if len(typed) == 1 else f"({describe_list(typed)})"
+        listed = expression_text.describe_list(typed)
+        shown = listed if len(typed) == 1 else f"({listed})"
         around = f"({shown} {symbol} ANY (", "))"
         return self.column_for(subquery, plan.AnyMatch(typed, compare), around, BOOLEAN, nullable=nullable)
 
