@@ -8,8 +8,6 @@ import trio
 from mynode.base.errors import MyNodeError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.rpc.session_codec import decode_replies, encode_replies, pack_batch
-from mynode.session.api import StatementReply
 from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.waiting import users
 
@@ -79,9 +77,3 @@ async def test_stream_whose_node_died(nursery, autojump_clock, sql, expected):
         with pytest.raises(MyNodeError) as raised:
             _ = [batch async for batch in rows]
         assert (raised.value.sqlstate, await other("SELECT count(*) FROM t")) == expected
-
-
-@pytest.mark.parametrize("is_of_write", [False, True])
-def test_part_of_an_answer_says_whether_its_statement_has_committed(is_of_write):
-    part = StatementReply(bytes(16), 1, 7, rows=((1,),), is_of_write=is_of_write)
-    assert decode_replies(pack_batch(encode_replies([part]))) == [part]

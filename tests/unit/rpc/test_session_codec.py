@@ -82,7 +82,7 @@ replies = st.builds(
     ),
     transaction=st.none() | st.sampled_from(TransactionStatus),
     state=states,
-)
+).map(lambda reply: reply if reply.is_final else replace(reply, transaction=None, is_of_write=bool(reply.transaction)))
 anything = st.recursive(
     st.one_of(st.none(), st.booleans(), st.integers(-(2**63), 2**64 - 1), st.floats(), texts, st.binary(max_size=20)),
     lambda inner: st.lists(inner, max_size=9) | st.dictionaries(texts, inner, max_size=2),
