@@ -200,6 +200,7 @@ def main(arguments: argparse.Namespace) -> None:
             targets["READ COMMITTED"] = replace(weak, options=r"-c default_transaction_isolation=read\ committed")
             other = running.enter_context(mynode(arguments.source, port + 25))[0]
             targets["at a follower"] = replace(other, port=port + 25 + (other.port == port + 25))
+            targets["one node"] = running.enter_context(mynode(arguments.source, port + 30, nodes=1))[0]
         for target in targets.values():
             target.load(set(map(program_of, workloads)))
         rates = {}
@@ -220,9 +221,9 @@ if __name__ == "__main__":
     parser.add_argument("workloads", nargs="*", default=WORKLOADS, help="each as NAME:CLIENTS")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=3, help="the length of one run")
-    parser.add_argument("--variants", action="store_true", help="add leases, READ COMMITTED, and clients at a follower")
+    parser.add_argument("--variants", action="store_true", help="add leases, READ COMMITTED, a follower, and one node")
     parser.add_argument("--source", type=Path, default=SOURCE, help="the directory src of the MyNode to run")
     parser.add_argument("--before", type=Path, help="the directory src of another MyNode to run beside it")
     parser.add_argument("--chart", type=Path, help="where to write a chart in SVG")
-    parser.add_argument("--port", type=int, default=9701, help="the first of 30 free ports")
+    parser.add_argument("--port", type=int, default=9701, help="the first of 31 free ports")
     main(parser.parse_args())
