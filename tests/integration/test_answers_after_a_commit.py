@@ -8,6 +8,8 @@ import trio
 from mynode.base.errors import MyNodeError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
+from mynode.rpc.execute import _collect
+from mynode.session.api import StatementRequest
 from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.waiting import users
 
@@ -77,3 +79,24 @@ async def test_stream_whose_node_died(nursery, autojump_clock, sql, expected):
         with pytest.raises(MyNodeError) as raised:
             _ = [batch async for batch in rows]
         assert (raised.value.sqlstate, await other("SELECT count(*) FROM t")) == expected
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        (f"{CHANGE} RETURNING repeat('x', 4000000)", ("40003", [1])),
+        (f"WITH c AS ({CHANGE}) SELECT repeat('x', 100000) FROM generate_series(1, 50)", ("40003", [1])),
+        (f"{CHANGE} RETURNING set_config('a.b', 'c', false)", ("40003", [1])),
+        ("SELECT repeat('x', 4000000)", ("54000", [0])),
+        ("SELECT set_config('a.b', 'c', false)", ("0A000", [0])),
+        ("LISTEN a", ("0A000", [0])),
+    ],
+    ids=["long_value", "many_rows", "setting", "long_query", "only_setting", "listen"],
+)
+async def test_result_that_a_unary_call_refuses(nursery, autojump_clock, sql, expected):
+    async with users(nursery, *TABLE) as (cluster, (user, _, _)):
+        connection = cluster.nodes[user.node].front.connect()
+        connection.submit([StatementRequest(bytes(16), 1, sql, (), 30_000, False, 0, transaction=0)])
+        with pytest.raises(MyNodeError) as raised:
+            await _collect(connection)
+        assert (raised.value.sqlstate, await user("SELECT n FROM t")) == expected

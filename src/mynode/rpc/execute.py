@@ -21,7 +21,7 @@ from mynode.rpc.generated.mynode.v1 import Column, ExecuteRequest, ExecuteRespon
 from mynode.rpc.generated.mynode.v1 import Value as ProtoValue
 from mynode.rpc.protobuf import FIXED64, VARINT, Encoded, ProtoMessage, delimited, field_tag, varint
 from mynode.rpc.session_codec import MAX_NUMBER, SESSION_ID_BYTES
-from mynode.session.api import Completion, Row, StatementRequest, TransactionStatus, Value
+from mynode.session.api import Row, StatementReply, StatementRequest, TransactionStatus, Value
 from mynode.session.signals import UNASKED
 from mynode.values.citext import Citext
 from mynode.values.documents import Json
@@ -102,19 +102,20 @@ async def _collect(connection: ClientConnection) -> Encoded:
     """Combine all replies to the statement in one message."""
     columns: list[Column] = []
     rows = bytearray()
+    is_listening = False
     while replies := await connection.replies():
         for reply in replies:
             if reply.error is not None:
                 raise reply.error.to_error()
-            if reply.state is not None or reply.sequence == UNASKED:
-                raise FeatureNotSupportedError(
-                    "SET, PREPARE and LISTEN have no lasting effect in a single call",
-                    hint="Use the streaming call SqlService.Session.",
-                )
+            if reply.sequence == UNASKED:
+                is_listening = True
+                continue
+            if reply.state is not None or (is_listening and reply.is_final):
+                raise _not_lasting(reply)
             columns.extend(Column(name=column.name, type=column.type_name) for column in reply.columns or ())
             rows += encode_rows(reply.rows)
             if len(rows) > MAX_EXECUTE_BYTES:
-                raise _too_large(reply.completion)
+                raise _too_large(reply)
             if reply.transaction is TransactionStatus.OPEN:
                 raise FeatureNotSupportedError(
                     "a single call cannot begin a transaction", hint="Use the streaming call SqlService.Session."
@@ -130,9 +131,17 @@ async def _collect(connection: ClientConnection) -> Encoded:
     raise OutcomeUnknownError("the node stopped before the statement was answered: it may have been executed")
 
 
-def _too_large(completion: Completion | None) -> MyNodeError:
+def _not_lasting(reply: StatementReply) -> MyNodeError:
+    problem = "SET, PREPARE and LISTEN have no lasting effect in a single call"
+    hint = "Use the streaming call SqlService.Session."
+    if reply.is_of_write:
+        return OutcomeUnknownError(f"the statement was executed, but {problem}", hint=hint)
+    return FeatureNotSupportedError(problem, hint=hint)
+
+
+def _too_large(reply: StatementReply) -> MyNodeError:
     problem = f"the result exceeds {MAX_EXECUTE_BYTES} bytes, the limit for one message"
-    if completion is not None and completion.tag.startswith(("INSERT", "UPDATE", "DELETE")):
+    if reply.is_of_write:
         return OutcomeUnknownError(f"the statement was executed, but {problem}", hint="Return fewer rows.")
     return ProgramLimitExceededError(problem, hint="Use LIMIT, or a client that streams.")
 
