@@ -5,6 +5,7 @@ from random import Random
 import pytest
 import trio
 
+from mynode.actors.plumbing.state_access import StateAccess
 from mynode.base.errors import MyNodeError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
@@ -100,3 +101,23 @@ async def test_result_that_a_unary_call_refuses(nursery, autojump_clock, sql, ex
         with pytest.raises(MyNodeError) as raised:
             await _collect(connection)
         assert (raised.value.sqlstate, await user("SELECT n FROM t")) == expected
+
+
+async def test_retry_of_a_query_that_cannot_be_planned_now(nursery, autojump_clock, monkeypatch):
+    """The entry of the first attempt reaches the leader after the retry has failed for lack of a temporary table."""
+    function = f"CREATE FUNCTION change() RETURNS int LANGUAGE sql AS '{CHANGE} RETURNING n'"
+    async with users(nursery, *TABLE, function) as (cluster, (other, user, _)):
+        await user("CREATE TEMPORARY TABLE once AS SELECT 1")
+        user.session._placement.is_pinned = False
+        propose = StateAccess.propose
+
+        def pause_and_propose(*arguments):
+            monkeypatch.undo()
+            cluster.network.pause(user.node)
+            return propose(*arguments)
+
+        monkeypatch.setattr(StateAccess, "propose", pause_and_propose)
+        answer = await user("SELECT change() FROM once")
+        cluster.network.resume(user.node)
+        await trio.sleep(1)
+        assert (answer, await other("SELECT n FROM t")) == ("42P01", [0])

@@ -125,9 +125,15 @@ class Autocommit:
             newest, view = view, old_views.view_as_of(view, when, now)
             runner = runner.for_past(request, parsed, view, newest)
         transaction = self._runner.transaction(view, record_reads=False)
-        request = self._runner.with_arguments(request, transaction)
         may_write = when is None and not self._runner.data.state.settings.effective.is_read_only
-        if may_write and not self._runner.only_reads(request, parsed, transaction):
+        try:
+            request = self._runner.with_arguments(request, transaction)
+            is_write = may_write and not self._runner.only_reads(request, parsed, transaction)
+        except SqlError:
+            if not (may_write and request.is_retry):
+                raise
+            is_write = True  # The error must keep an older attempt from committing.
+        if is_write:
             yield from self.write(request, parsed, is_fresh=True)
         else:
             yield from runner.stream(request, parsed, transaction, now)
