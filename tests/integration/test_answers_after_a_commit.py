@@ -121,3 +121,20 @@ async def test_retry_of_a_query_that_cannot_be_planned_now(nursery, autojump_clo
         cluster.network.resume(user.node)
         await trio.sleep(1)
         assert (answer, await other("SELECT n FROM t")) == ("42P01", [0])
+
+
+@pytest.mark.parametrize(
+    ("end", "expected"), [("COMMIT AND CHAIN", [1]), ("ROLLBACK WORK AND CHAIN", [0])], ids=["commit", "rollback"]
+)
+async def test_chained_transaction_whose_connection_broke(nursery, autojump_clock, end, expected):
+    async with users(nursery, *TABLE) as (cluster, (other, user, _)):
+        await user("BEGIN", CHANGE)
+        cluster.muted.add(user.node)
+        ending = await user.waits(end)
+        cluster.hang_up(user.node)
+        cluster.muted.clear()
+        assert await ending.result() == []
+        assert await user(CHANGE) == "25P02"
+        assert await user("ROLLBACK AND CHAIN", CHANGE) == "25P02"
+        assert await user("ROLLBACK", "SELECT 1") == [1]
+        assert await other("SELECT n FROM t") == expected

@@ -15,6 +15,9 @@ state, and what the caller learns about the statement, whatever the node did wit
 | LOST               | COMMIT                    | IDLE       | not executed: the transaction is rolled back      |
 | LOST               | DATA, SESSION             | LOST       | not executed: ROLLBACK comes first                |
 
+If a COMMIT or ROLLBACK with AND CHAIN succeeds in this way, the next state is LOST instead of IDLE. The caller expects
+a new transaction, so its next statements must not commit by themselves.
+
 For example, a transaction whose node dies:
 
     BEGIN       answered                              IDLE → OPEN

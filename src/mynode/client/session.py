@@ -46,7 +46,7 @@ from mynode.client.phases import ANSWERED, UNANSWERED, Fate, Phase
 from mynode.client.result import Result
 from mynode.client.rows import RowStream
 from mynode.client.statement import ANSWER_MARGIN_S, Limit, Origin, Placement, Statement
-from mynode.client.statement_kind import kind_of
+from mynode.client.statement_kind import chains, kind_of
 from mynode.client.subscription import Subscription
 from mynode.session.api import TransactionStatus
 from mynode.session.signals import Notification
@@ -173,17 +173,18 @@ class Session:
         sql = call.sql
         if self._phase is Phase.LOST:
             self._phase, fate = UNANSWERED[self._phase, kind_of(sql)]
-            return self._told(fate, _lost())
+            return self._ended_unanswered(sql, self._told(fate, _lost()))
         statement = self._statement(limit, call)
         self._is_busy = True
         try:
             return await (statement.result() if self._link is None else statement.result_from(self._link))
         except (MyNodeError, trio.TooSlowError) as error:
-            return await self._result_after(error, statement, sql)
+            result = await self._result_after(error, statement, sql)
         finally:
             statement.release()
             self._follow(statement, sql)
             self._is_busy = False
+        return self._ended_unanswered(sql, result)
 
     def cancel(self) -> bool:
         """Ask the node to cancel the running statement. Its call then raises `QueryCanceledError`, unless it was done.
@@ -280,6 +281,12 @@ class Session:
                 self._node, self._link, self._transaction = statement.node, statement.link, statement.sequence
             elif self._phase is Phase.IDLE and not was_idle:
                 self._node, self._link, self._transaction = None, None, 0
+
+    def _ended_unanswered(self, sql: str, result: Result) -> Result:
+        """The result of a COMMIT or ROLLBACK that its node did not answer. No node has the transaction of AND CHAIN."""
+        if chains(sql):
+            self._phase = Phase.LOST
+        return result
 
     @trio.lowlevel.enable_ki_protection
     def _let_go(self, phase: Phase, node: Node | None) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from enum import Enum, auto
-from itertools import islice
+from itertools import islice, pairwise
 from typing import Final
 
 from mynode.base.sql_errors import SqlError
@@ -46,6 +46,11 @@ def kind_of(sql: str) -> StatementKind:
     return StatementKind.DATA
 
 
+def chains(sql: str) -> bool:
+    """Whether the statement is COMMIT AND CHAIN or ROLLBACK AND CHAIN, in any spelling."""
+    return any(pair == ("AND", "CHAIN") for pair in pairwise(_first_words(sql, 4)))
+
+
 def is_control(sql: str) -> bool:
     """Whether the statement begins, ends or structures a transaction, so that it needs no implicit BEGIN."""
     plain = _PLAIN.match(sql)
@@ -54,11 +59,11 @@ def is_control(sql: str) -> bool:
     return not _TRANSACTION.isdisjoint(_first_words(sql)[:1])
 
 
-def _first_words(sql: str) -> list[str]:
-    """Up to three leading words, in upper case."""
+def _first_words(sql: str, count: int = 3) -> list[str]:
+    """Up to `count` leading words, in upper case."""
     from mynode.sql.syntax.tokens import tokenize  # a slow import, which few clients need
 
     try:
-        return [token.text.upper() for token in islice(tokenize(sql), 3)]
+        return [token.text.upper() for token in islice(tokenize(sql), count)]
     except SqlError:
         return []
