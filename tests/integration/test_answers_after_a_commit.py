@@ -7,6 +7,7 @@ import trio
 
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.base.errors import MyNodeError
+from mynode.base.sql_errors import NotRepeatableError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.rpc.execute import _collect
@@ -138,3 +139,13 @@ async def test_chained_transaction_whose_connection_broke(nursery, autojump_cloc
         assert await user("ROLLBACK AND CHAIN", CHANGE) == "25P02"
         assert await user("ROLLBACK", "SELECT 1") == [1]
         assert await other("SELECT n FROM t") == expected
+
+
+async def test_execute_many_of_statements_that_write_and_return_rows(nursery, autojump_clock):
+    function = f"CREATE FUNCTION change(int) RETURNS int LANGUAGE sql AS '{CHANGE} RETURNING n'"
+    async with users(nursery, *TABLE, function) as (_, (user, _, _)):
+        with pytest.raises(NotRepeatableError):
+            await user.session.execute_many("SELECT change(?)", [(1,), (1,)])
+        assert await user("SELECT n FROM t") == [0]
+        sql = "WITH c AS (UPDATE t SET n = n + ? RETURNING n) SELECT n FROM c"
+        assert (await user.session.execute_many(sql, [(1,), (2,)])).rows == [(1,), (3,)]

@@ -17,6 +17,7 @@ request's first row. For example, with rows 1 to 1,500, of which row 700 violate
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -30,7 +31,7 @@ from mynode.client.result import Result
 from mynode.session.api import Row
 
 ROWS_PER_REQUEST: Final = 1_000
-_CHANGES: Final = ("INSERT", "UPDATE", "DELETE")
+_QUERY: Final = re.compile(r"[\s(]*(SELECT|VALUES|TABLE|SHOW)\b", re.IGNORECASE)
 
 
 class Repetition:
@@ -52,7 +53,8 @@ class Repetition:
     def next_call(self) -> Call | None:
         """The next request; None after the last.
 
-        If a row is invalid or the iterator raises, the error is raised here once all earlier rows have run.
+        If a row is invalid or the iterator raises, the error is raised here once all earlier rows have run. A query
+        raises `NotRepeatableError` before it is sent, since its functions may write.
         """
         size = sum(row_bytes for _, row_bytes in self._waiting)
         while self._end is None and len(self._waiting) < ROWS_PER_REQUEST and size < MAX_APPEND_BYTES:
@@ -65,6 +67,8 @@ class Repetition:
         if self._waiting:
             (first, _), *others = self._waiting
             call = checked(self._sql, ())
+            if _QUERY.match(call.sql):
+                raise NotRepeatableError("a query cannot run for many rows of parameters", hint="Use execute.")
             return Call(call.sql, first, call.size + size, tuple(row for row, _ in others))
         if self._end is None or isinstance(self._end, StopIteration):
             return None
@@ -72,9 +76,7 @@ class Repetition:
             raise self._end
 
     def ran(self, result: Result) -> None:
-        """Add the result of the last request. Raises `NotRepeatableError` if the statement was a query."""
-        if result.columns and not result.tag.startswith(_CHANGES):
-            raise NotRepeatableError("a query cannot run for many rows of parameters", hint="Use execute.")
+        """Add the result of the last request."""
         before = self.result
         before.rows.extend(result.rows)
         self.result = replace(

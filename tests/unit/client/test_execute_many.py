@@ -80,4 +80,4 @@ def test_so_does_an_error_of_the_iterator() -> None:
 def test_queries_are_refused() -> None:
     repetition = Repetition("SELECT", [()])
     with pytest.raises(NotRepeatableError):
-        repetition.ran(Result(done(1).columns, [(1,)], "SELECT 1", 1, 7))
+        repetition.next_call()
