@@ -149,3 +149,13 @@ async def test_execute_many_of_statements_that_write_and_return_rows(nursery, au
         assert await user("SELECT n FROM t") == [0]
         sql = "WITH c AS (UPDATE t SET n = n + ? RETURNING n) SELECT n FROM c"
         assert (await user.session.execute_many(sql, [(1,), (2,)])).rows == [(1,), (3,)]
+
+
+async def test_write_of_a_pooled_session_that_changes_a_setting(nursery, autojump_clock):
+    async with (
+        users(nursery, *TABLE) as (cluster, (other, _, _)),
+        open_client(cluster.transports(), ClientOptions(), random=Random(2)) as client,
+    ):
+        with pytest.raises(MyNodeError, match="no lasting effect") as raised:
+            await client.execute(f"DO $$BEGIN SET timezone = 'Asia/Tokyo'; {CHANGE}; END$$")
+        assert (raised.value.sqlstate, await other("SELECT n FROM t")) == ("40003", [1])

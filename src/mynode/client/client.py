@@ -15,6 +15,7 @@ from mynode.base.errors import (
     NodeBusyError,
     NodeSilentError,
     NoQuorumError,
+    OutcomeUnknownError,
     ShuttingDownError,
 )
 from mynode.base.invariant import unreachable
@@ -28,6 +29,7 @@ from mynode.client.retry import MAX_SILENT_NODES, SILENT_HINT
 from mynode.client.rows import RowStream
 from mynode.client.session import Session
 from mynode.client.statement import Limit, Placement
+from mynode.client.statement_kind import StatementKind, kind_of
 from mynode.client.status import StatusReport
 from mynode.client.transport import Transport
 from mynode.session.api import TransactionStatus
@@ -47,6 +49,17 @@ _WORTH_ANOTHER_RUN: Final = (
     NodeBusyError,
     ShuttingDownError,
 )
+
+
+class _ExecutedWithoutStateError(OutcomeUnknownError, FeatureNotSupportedError):
+    """A statement of `Client.execute` has changed its session, and may have committed writes as well."""
+
+
+def _not_lasting(sql: str) -> FeatureNotSupportedError:
+    problem, hint = "SET and PREPARE have no lasting effect in Client.execute", "Use a session: Client.session()."
+    if kind_of(sql) is StatementKind.DATA:
+        return _ExecutedWithoutStateError(f"the statement was executed, but {problem}", hint=hint)
+    return FeatureNotSupportedError(problem, hint=hint)
 
 
 class Client:
@@ -106,10 +119,7 @@ class Client:
                     hint="Use Client.transaction, or a session.",
                 )
             if session.has_state:
-                raise FeatureNotSupportedError(
-                    "SET and PREPARE have no lasting effect in Client.execute",
-                    hint="Use a session: Client.session().",
-                )
+                raise _not_lasting(sql)
             return result
         finally:
             self._return(session)
