@@ -1,5 +1,6 @@
 """What a client is told if something goes wrong between a commit and its answer."""
 
+from io import StringIO
 from random import Random
 
 import pytest
@@ -12,6 +13,8 @@ from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.rpc.execute import _collect
 from mynode.session.api import StatementRequest
+from mynode.shell.printer import Printer
+from mynode.shell.shell import Shell
 from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.waiting import users
 
@@ -159,3 +162,15 @@ async def test_write_of_a_pooled_session_that_changes_a_setting(nursery, autojum
         with pytest.raises(MyNodeError, match="no lasting effect") as raised:
             await client.execute(f"DO $$BEGIN SET timezone = 'Asia/Tokyo'; {CHANGE}; END$$")
         assert (raised.value.sqlstate, await other("SELECT n FROM t")) == ("40003", [1])
+
+
+async def test_first_statement_of_a_shell_whose_nodes_do_not_answer(nursery, autojump_clock):
+    async with (
+        users(nursery, *TABLE) as (cluster, (other, _, _)),
+        open_client(cluster.transports(), ClientOptions(), random=Random(2)) as client,
+    ):
+        shell = Shell(client, Printer(StringIO(), StringIO(), output_format="table"))
+        cluster.muted.update(cluster.nodes)
+        await shell.run(CHANGE)
+        cluster.muted.clear()
+        assert (shell.failure.sqlstate, await other("SELECT n FROM t")) == ("40003", [1])

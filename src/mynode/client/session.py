@@ -111,6 +111,11 @@ class Session:
         """Whether the session has changed settings, prepared statements, or listens."""
         return self._state != self._first_state or self._subscription.is_listening
 
+    @property
+    def is_in_doubt(self) -> bool:
+        """Whether a statement is running that may have been executed. Abandoning it leaves its outcome unknown."""
+        return self._is_busy and self._newest is not None and self._newest.may_be_executed
+
     async def __aenter__(self) -> Session:
         return self
 

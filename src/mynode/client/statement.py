@@ -152,6 +152,11 @@ class Statement:
         """Whether the last attempt was sent, so that it may have been executed."""
         return self._attempt is not None and self._attempt.is_sent
 
+    @property
+    def may_be_executed(self) -> bool:
+        """Whether the last attempt was sent, or the outcome of an earlier one is unknown."""
+        return self.is_sent or self._retry.is_unresolved
+
     async def result(self) -> Result:
         """The whole result, from any node; retries until the deadline."""
         return await self._until_answered(self._gather)

@@ -78,6 +78,7 @@ class Shell:
             self._is_cancelling = True
             self._running.deadline = trio.current_time() + CANCEL_TIMEOUT_S
         else:
+            self._is_cancelling |= self.session.is_in_doubt
             self._running.cancel()
         return True
 
@@ -221,7 +222,8 @@ class Shell:
             try:
                 await self.require_contact()
             except ConnectionFailedError as error:
-                outcomes.append(error)
+                unknown = OutcomeUnknownError(f"{error.message}: the statement may have been executed")
+                outcomes.append(unknown if self.session.is_in_doubt else error)
             else:
                 await trio.sleep_forever()
 

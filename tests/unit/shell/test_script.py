@@ -147,6 +147,22 @@ async def test_a_second_ctrl_c_does_not_wait_for_the_node(run: Run, autojump_clo
     assert trio.current_time() < 1
 
 
+async def test_ctrl_c_between_attempts_leaves_the_outcome_unknown(run: Run, autojump_clock: MockClock) -> None:
+    async with open_client(run.cluster.nodes, ClientOptions(), random=Random(1)) as client:
+        shell = Shell(client, Printer(run.output, run.errors, output_format="table"))
+        assert await shell.run("SELECT 1;")
+        run.cluster.nodes[0].faults.append("lose reply")
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(shell.run, "INSERT 1;")
+            await wait_all_tasks_blocked()
+            for node in run.cluster.nodes:
+                node.stop()
+            await wait_all_tasks_blocked()
+            shell.cancel()
+    assert run.cluster.applied == ["INSERT 1"]
+    assert isinstance(shell.failure, OutcomeUnknownError)
+
+
 async def test_a_script_in_another_encoding_does_nothing(run: Run) -> None:
     async with open_client(run.cluster.nodes, ClientOptions(), random=Random(1)) as client:
         shell = Shell(client, Printer(run.output, run.errors, output_format="table"))
