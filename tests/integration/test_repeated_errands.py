@@ -1,10 +1,14 @@
 """A link between nodes can deliver a message twice."""
 
+from random import Random
+
 import pytest
 import trio
 
 from mynode.actors.plumbing.errand_messages import ErrandRequest
 from mynode.base.errors import ConnectionFailedError
+from mynode.client.client import open_client
+from mynode.client.options import ClientOptions
 from mynode.relation.counter_records import ReturnNumbers
 from mynode.verification.simulation import in_process
 from mynode.verification.simulation.in_process import LATENCY_S
@@ -45,3 +49,25 @@ async def test_setval_whose_answer_is_lost_takes_effect_once(nursery, autojump_c
             await cluster.kill(leader.node)
         assert await setting.result(10) == [100]
         assert await other("SELECT nextval('s')") == [133 if fails_over else 103]
+
+
+@pytest.mark.parametrize("trips", [1.1, 1.6, 2.6])
+async def test_setval_of_a_paused_node_does_not_follow_its_retry(nursery, autojump_clock, trips):
+    async with (
+        users(nursery, "CREATE SEQUENCE s") as (cluster, (leader, follower, _)),
+        open_client(cluster.transports(), ClientOptions(), random=Random(1)) as client,
+    ):
+
+        async def pause():
+            await trio.sleep(trips * LATENCY_S)
+            cluster.network.pause(follower.node)
+
+        session = client.session(node=follower.node - 1)
+        session._placement.is_pinned = False
+        await session.execute("SELECT nextval('s')")
+        nursery.start_soon(pause)
+        await session.execute("SELECT setval('s', 1000)", timeout=30)
+        assert await leader("SELECT nextval('s')") == [1001]
+        cluster.network.resume(follower.node)
+        await trio.sleep(5)
+        assert await leader("SELECT nextval('s')") == [1002]

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
+from hashlib import blake2b
 from math import inf
 from random import Random
 from typing import Final, assert_never
@@ -26,6 +28,7 @@ from mynode.base.pausing import Errand, Pause, paced
 from mynode.machine.commands import FoldCommand, StageCommand
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
+from mynode.relation.counter_records import WriteState
 from mynode.session.api import ErrorInfo, StatementReply
 from mynode.session.effects import (
     Answer,
@@ -93,7 +96,7 @@ class _Statement:
     a proposal then, raft is told to abandon the proposal, and its answer says what is known.
     """
 
-    __slots__ = ("_final", "_interruption", "_limit_ms", "_open", "_request", "_services")
+    __slots__ = ("_final", "_interruption", "_limit_ms", "_open", "_request", "_services", "_setvals")
 
     def __init__(self, job: RunAlone, services: Services) -> None:
         self._open = job.session
@@ -101,6 +104,7 @@ class _Statement:
         self._interruption = job.interruption
         self._services = services
         self._final: StatementReply | None = None
+        self._setvals: dict[bytes, int] = {}
         self._limit_ms = 1000 * job.session.timeouts.statement_s or inf
 
     async def run(self) -> None:
@@ -261,6 +265,8 @@ class _Statement:
             case Pause():
                 await services.turns.next(opened.take_seat())
             case Errand():
+                if isinstance(effect, WriteState) and effect.state is not None:
+                    effect = self._named(effect)
                 result: Answer = await services.errands.perform(effect)
                 return result
             case Backoff(attempt):
@@ -270,3 +276,10 @@ class _Statement:
             case _:
                 assert_never(effect)
         return None
+
+    def _named(self, setval: WriteState) -> WriteState:
+        """Every attempt at the statement gives this call the same name, so that no late copy sets the sequence back."""
+        request = self._request
+        name = blake2b(repr((request.session_id, request.sequence, setval)).encode(), digest_size=16).digest()
+        number = self._setvals[name] = self._setvals.get(name, 0) + 1
+        return replace(setval, call=(name, number, self._services.access.newest_view.version))

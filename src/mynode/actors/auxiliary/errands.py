@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from math import inf
@@ -45,7 +44,7 @@ from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import LocksMessage, LookAtLocks
 from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import NodeId, SessionId, Version
+from mynode.base.ids import NodeId, Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_PEERS, MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.base.pausing import Errand, wait_for
@@ -144,8 +143,6 @@ class ErrandsActor:
         self._inbox: Inbox[_Message] = Inbox(_INBOX)
         self._asked: dict[int, _Ask] = {}
         self._number = 0
-        self._idle_writers: list[tuple[SessionId, int]] = []
-        """For `WriteState.call`. They are used again, so that many calls do not fill the outcome table."""
         self._last_served: dict[NodeId, int] = {}
         self.numbers = NumbersActor(access=access, leader=leader, pool=pool, random=random)
         self.is_available = is_available
@@ -175,8 +172,6 @@ class ErrandsActor:
                 return await trio.sleep(seconds)
             case InThread(work):
                 return await trio.to_thread.run_sync(work, abandon_on_cancel=True, limiter=self._threads)
-            case WriteState(state=SequenceState()):
-                return await self._write_once(errand)
             case TakeNumbers() | ReadState() | WriteState():
                 return await self._ask_leader(errand)
             case ListLocks() | FindBlockers():
@@ -276,14 +271,6 @@ class ErrandsActor:
         if leader is not None and not self._has_locks(leader):
             return Blockers() if isinstance(question, FindBlockers) else LockList()
         return _NOT_HERE if leader is None else await self._ask(leader, question)
-
-    async def _write_once(self, errand: WriteState) -> Result:
-        """A request that is sent again must not set the sequence back after others have taken numbers."""
-        session, done = self._idle_writers.pop() if self._idle_writers else (self._random.randbytes(16), 0)
-        try:
-            return await self._ask_leader(replace(errand, call=(session, done + 1, self._access.newest_view.version)))
-        finally:
-            self._idle_writers.append((session, done + 1))
 
     async def _ask_leader(self, errand: CounterErrand | LockQuestion) -> Result:
         """Ask until a leader answers. Only the last request counts, so an earlier one cannot take effect after it."""

@@ -154,7 +154,7 @@ class NumbersActor:
             await self._access.open_fresh_view()
         call, state = (errand.call, errand.state) if isinstance(errand, WriteState) else (None, None)
         while keeper is not None and keeper is self.keeper():
-            if call and state and isinstance(stored_outcome(self._access.newest_view, *call[:2]), Committed):
+            if call and state and stored_outcome(self._access.newest_view, *call[:2]) is not None:
                 return state
             decided = keeper.decide(errand, self._access.newest_view)
             if not isinstance(decided, Reservation):
