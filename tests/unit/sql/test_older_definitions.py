@@ -61,6 +61,7 @@ def test_an_older_view_that_needs_the_search_path_leaves_the_system_tables_reada
         r"CREATE INDEX ON t (b) WHERE a ~ '[a\-c]'",
         "ALTER TABLE t ADD UNIQUE NULLS NOT DISTINCT (a)",
         "ALTER TABLE t ADD CHECK (a <> '') NOT VALID",
+        "ALTER DOMAIN d ADD CHECK (VALUE > 0) NOT VALID",
         "CREATE VIEW w WITH (security_barrier) AS SELECT 1",
         "ALTER VIEW v SET (security_barrier)",
     ],
@@ -68,6 +69,7 @@ def test_an_older_view_that_needs_the_search_path_leaves_the_system_tables_reada
 def test_what_an_older_node_cannot_read_waits_for_the_upgrade(database, statement):
     database.engine.numbers.source.is_available = lambda: False
     database.execute("CREATE VIEW v AS SELECT 1")
+    database.execute("CREATE DOMAIN d AS integer CHECK (VALUE < 9)")
     with pytest.raises(OperationRefusedError, match="needs a newer version of MyNode on all nodes"):
         database.execute(statement)
     database.engine.numbers.source.is_available = lambda: True

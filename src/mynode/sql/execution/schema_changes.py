@@ -103,6 +103,8 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
         case plan.CommentOn(Schema() as schema):
             if any(check.comment for type_ in schema.types for check in type_.checks):
                 yield "a comment on a constraint of a domain"
+        case plan.ChangeTypes():
+            parts = tuple(check for schema in node.schemas for type_ in schema.types for check in type_.checks)
         case plan.Move():
             parts = node.after
         case plan.AlterTable(alteration=plan.Alteration() as after):
