@@ -592,7 +592,7 @@ def _plan(
         if tables.notices:
             execute = _with_notices(execute, tuple(tables.notices), reads_catalog=isinstance(node, _SKIPS_UNREAD))
         execute = with_dependents(execute, parsed.ast, node, catalog)
-        if isinstance(node, plan.SchemaPlan):
+        if isinstance(node.plan if isinstance(node, plan.Explain) else node, plan.SchemaPlan):
             execute = refusing_new_forms(execute)
         if catalog.routines and isinstance(node, plan.SchemaPlan | plan.Compiled):
             execute = routines.with_rebuilt_indexes(execute, catalog)

@@ -144,6 +144,7 @@ def test_nothing_new_is_created_while_old_nodes_run(database, monkeypatch):
     assert sqlstate(session, "CREATE CAST (text AS integer) WITH INOUT AS ASSIGNMENT") == "0A000"
     assert sqlstate(session, "CREATE DOMAIN d AS integer") is None
     assert sqlstate(session, "CREATE TABLE u (a d[])") == "0A000"
+    assert sqlstate(session, "EXPLAIN ANALYZE CREATE TABLE u AS SELECT '10.0.0.0/8'::cidr") == "0A000"
     assert sqlstate(session, "DO 'BEGIN CREATE TABLE t (a integer); END'") is None
 
 
