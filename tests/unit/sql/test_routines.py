@@ -146,6 +146,8 @@ def test_nothing_new_is_created_while_old_nodes_run(database, monkeypatch):
     assert sqlstate(session, "CREATE TABLE u (a d[])") == "0A000"
     assert sqlstate(session, "EXPLAIN ANALYZE CREATE TABLE u AS SELECT '10.0.0.0/8'::cidr") == "0A000"
     assert sqlstate(session, "DO 'BEGIN CREATE TABLE t (a integer); END'") is None
+    assert sqlstate(session, "CREATE TABLE tree (id integer PRIMARY KEY, parent integer REFERENCES tree)") is None
+    assert sqlstate(session, "ALTER TABLE tree DISABLE TRIGGER ALL") == "0A000"
 
 
 def test_a_variable_checks_its_domain_in_the_time_zone_of_its_session(database, session):

@@ -63,6 +63,8 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
         case syntax.ChangeTriggers():
             if isinstance(relation, Table) and statement.ignores_references is not None:
                 relation = _with_references(relation, tables, are_ignored=statement.ignores_references)
+                if relation.ignores_references:
+                    context.require_upgrade("tables with disabled foreign keys")
             for which, fields in statement.changes:
                 for each in list(triggers) if which is None else [_existing(which, relation)]:
                     if fields.get("name") in triggers:
