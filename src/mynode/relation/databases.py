@@ -71,7 +71,6 @@ def was_dropped(view: ReadView, database: DatabaseId, since: Version) -> bool:
 
 def create_database(transaction: Transaction, name: str) -> DatabaseId:
     """Create a database and return its id. Raises `DuplicateDatabaseError`."""
-    move_old_defaults(transaction)
     known = databases(transaction)
     if name in known or name in ALSO_FIRST:
         raise DuplicateDatabaseError(f'database "{name}" already exists')
@@ -85,7 +84,8 @@ def move_old_defaults(transaction: Transaction) -> None:
     """Give each database and schema its own copy of the default privileges that an older release has stored.
 
     Those records do not say for which database they were meant, and have applied to all. So they go on applying to all
-    that exist. Call this before a change that must not reach the others, or before a name can be used again.
+    that exist. Call this before a change that must not reach the others, or before a name can be used again, but
+    only once all nodes are upgraded: older ones overlook the copies, and drop them when they change a record.
     """
     known, here = roles(transaction), transaction.database
     if not any(role.defaults for role in known.values()):

@@ -108,7 +108,7 @@ class Role:
         password: a verifier; see `base.security.scram`.
         valid_until: the time from which the password is not accepted, in ISO 8601 with the time zone.
         inherits: it has the privileges of the roles it is a member of. Otherwise, it must use SET ROLE.
-        defaults: set by ALTER DEFAULT PRIVILEGES in an older release.
+        defaults: set by ALTER DEFAULT PRIVILEGES in an older release, or while one of its nodes remains.
     """
 
     id: int

@@ -5,7 +5,7 @@ from __future__ import annotations
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidCatalogNameError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, put_database
-from mynode.relation.databases import create_database, drop_database, find_database
+from mynode.relation.databases import create_database, drop_database, find_database, move_old_defaults
 from mynode.relation.roles import OWNERSHIP, SUPERUSER_ID
 from mynode.relation.schema import Database
 from mynode.session.api import Completion, Notice
@@ -14,7 +14,9 @@ from mynode.sql.binding.privileges import current_role, denied, has_privilege, i
 from mynode.sql.syntax import ast
 
 
-def change_databases(transaction: Transaction, change: ast.DatabaseControl, catalog: Catalog) -> WriteResult:
+def change_databases(
+    transaction: Transaction, change: ast.DatabaseControl, catalog: Catalog, *, all_upgraded: bool
+) -> WriteResult:
     """Create or drop a database. Raises `MyNodeError`."""
     role = current_role(catalog)
     if isinstance(change, ast.CreateDatabase):
@@ -25,6 +27,8 @@ def change_databases(transaction: Transaction, change: ast.DatabaseControl, cata
         owner = role if change.owner is None else role_named(catalog, change.owner)
         if not is_member(catalog, role, owner, by_set_role=True):
             raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
+        if all_upgraded:
+            move_old_defaults(transaction)
         number = create_database(transaction, change.name)
         if owner.id != SUPERUSER_ID:
             put_database(transaction, Database(number, change.name, owner=owner.id))

@@ -435,7 +435,9 @@ class Runner:
                 transaction.check_writable(command)
         if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
             catalog = self._engine.catalog(transaction)
-            return Collected(databases.change_databases(transaction, parsed.control, catalog).completion)
+            all_upgraded = self._engine.numbers.source.is_available()
+            result = databases.change_databases(transaction, parsed.control, catalog, all_upgraded=all_upgraded)
+            return Collected(result.completion)
         run, prepared, _ = self._started(self.with_arguments(request, transaction), parsed, transaction, now)
         batches = KeptBatches()
         while True:

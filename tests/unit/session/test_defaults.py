@@ -75,3 +75,27 @@ def test_old_default_privileges_stay_where_they_applied(
         session.execute(f"SET database = {database}")
         session.execute("CREATE TABLE s.t ()")
         assert session.execute("SELECT has_table_privilege('ada', 's.t', 'SELECT')") == [(may_read,)]
+
+
+@pytest.mark.parametrize(
+    "change", ["SELECT 1", "DROP SCHEMA x", "ALTER SCHEMA x RENAME TO y", "CREATE DATABASE d", "DROP OWNED BY bob"]
+)
+def test_default_privileges_stay_where_old_nodes_read_them(change: str) -> None:
+    database = SessionDatabase()
+    database.engine.numbers.source.is_available = lambda: False
+    session = database.session()
+    for sql in (
+        "CREATE USER bob",
+        "CREATE SCHEMA x",
+        "ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT ON TABLES TO PUBLIC",
+        "ALTER DEFAULT PRIVILEGES REVOKE INSERT ON TABLES FROM PUBLIC",
+        "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT USAGE ON SEQUENCES TO PUBLIC",
+        change,
+    ):
+        session.execute(sql)
+    stored = catalog.Catalog.load(database.machine.view())
+    assert stored.roles["mynode"].defaults == (
+        OldDefaultGrants("r", None, (Grant(0, "r"),)),
+        OldDefaultGrants("S", "public", (Grant(0, "U"),)),
+    )
+    assert not stored.here.default_grants

@@ -342,7 +342,8 @@ def rename_schema(node: plan.RenameSchema) -> Execute:
     """ALTER SCHEMA ... RENAME TO."""
 
     def run(context: ExecutionContext) -> Completion:
-        move_old_defaults(context.transaction)
+        if context.numbers.all_upgraded():
+            move_old_defaults(context.transaction)
         schema = context.unrecorded_catalog().schemas[node.schema.name]
         drop_schema(context.transaction, schema.name)
         put_schema(context.transaction, replace(schema, name=node.new_name))
@@ -357,7 +358,8 @@ def drop_schemas(node: plan.DropSchema) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         _drop(context.transaction, node.contents)
-        move_old_defaults(context.transaction)
+        if context.numbers.all_upgraded():
+            move_old_defaults(context.transaction)
         for name in node.names:
             drop_schema(context.transaction, name)
         return Completion("DROP SCHEMA", -1)
