@@ -184,7 +184,8 @@ class Index(Frozen):
             Such an index counts as inverted, because it can only be searched.
         may_defer: the exclusion constraint is DEFERRABLE.
         routine_copies: like `searched_with`, for user-defined functions (`mynode.sql.routines.indexed`).
-        reads_escapes: it `may_have_escapes`, and reads them as PostgreSQL does (`sql.binding.older_patterns`).
+        reads_escapes: it `may_have_escapes` or turns a REAL into a text, and follows PostgreSQL in both
+            (`sql.binding.older_patterns`).
     """
 
     id: int

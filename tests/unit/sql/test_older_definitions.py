@@ -59,6 +59,7 @@ def test_an_older_view_that_needs_the_search_path_leaves_the_system_tables_reada
         "CREATE TABLE u (a INT PRIMARY KEY DEFERRABLE)",
         "CREATE UNIQUE INDEX ON t (a) NULLS NOT DISTINCT",
         r"CREATE INDEX ON t (b) WHERE a ~ '[a\-c]'",
+        "CREATE INDEX ON t ((a::real::text))",
         "ALTER TABLE t ADD UNIQUE NULLS NOT DISTINCT (a)",
         "ALTER TABLE t ADD CHECK (a <> '') NOT VALID",
         "ALTER DOMAIN d ADD CHECK (VALUE > 0) NOT VALID",
@@ -114,3 +115,24 @@ def test_an_older_index_keeps_its_reading_of_patterns_in_rows(database):
     insert = "INSERT INTO t SELECT $1, '2020-01-01' FROM generate_series(1, 2) ON CONFLICT DO NOTHING RETURNING a"
     assert len(database.rows(insert, (r"[a\-c]",))) == 1
     assert "plain" in str(database.rows("EXPLAIN SELECT FROM t WHERE regexp_replace(a, '[a-c]', '') = 'x'"))
+
+
+@pytest.mark.parametrize("key", ["n::{}::text", "n::{}::varchar(20)", "'a' || n::{}", "ARRAY[n::{}]::text"])
+def test_an_older_index_keeps_its_text_of_a_real(database, key):
+    database.execute("CREATE TABLE u (n integer)")
+    database.execute("INSERT INTO u VALUES (1000000), (2000000)")
+    database.execute(f"CREATE UNIQUE INDEX ON u (({key.format('float')}))")  # It has the entries that the release made.
+    table, key = Catalog.load(database.view).tables["u"], key.format("real")
+    (index,) = table.indexes
+    store(database, replace(table, indexes=(replace(index, columns=(replace(index.columns[0], expression=key),)),)))
+
+    database.execute("DELETE FROM u WHERE n = 2000000")
+    insert = f"INSERT INTO u VALUES (1000000), (2000000) ON CONFLICT (({key})) DO NOTHING RETURNING n"
+    assert database.rows(insert) == [(2000000,)]
+
+    ((text,),) = database.rows(f"SELECT {key} FROM u WHERE n = 1000000")
+    query = f"SELECT n FROM u WHERE {key} = '{text}'"
+    assert database.rows(query) == [(1000000,)]
+    database.execute(f"CREATE INDEX newer ON u (({key}))")
+    assert "newer" in str(database.rows(f"EXPLAIN {query}"))
+    assert database.rows(query) == [(1000000,)]

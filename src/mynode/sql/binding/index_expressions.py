@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import nullcontext
+from functools import partial
 from itertools import count
 
 from mynode.base.frozen import Frozen
@@ -43,9 +44,9 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
         )
         text = index.condition
         condition = None if text is None else bind_index_condition(parse_stored_expression(text), table, columns)
-    if index.may_have_escapes and not index.reads_escapes:
-        keys = tuple(map(older_patterns.as_released, keys))
-        condition = condition and older_patterns.as_released(condition)
+    if index.expressions and not index.reads_escapes:
+        as_released = partial(older_patterns.as_released, has_patterns=index.may_have_escapes)
+        keys, condition = tuple(map(as_released, keys)), condition and as_released(condition)
     return BoundIndex(keys, condition)
 
 

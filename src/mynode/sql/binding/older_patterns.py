@@ -1,6 +1,7 @@
-"""Keeps the meaning of the patterns in an index of d7b95e6, whose entries would otherwise become wrong.
+"""Keeps the meaning of the expressions in an index of d7b95e6, whose entries would otherwise become wrong.
 
-That release read `[a\\-z]` as `[a-z]`, and `\\d` in SIMILAR TO as `d`. See `Index.reads_escapes`.
+That release read `[a\\-z]` as `[a-z]`, and `\\d` in SIMILAR TO as `d`. It wrote the REAL 1e+06 as `1000000`.
+See `Index.reads_escapes`.
 """
 
 from __future__ import annotations
@@ -8,9 +9,11 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, Constant, Expression, rewrite
-from mynode.values.types import TEXT
+from mynode.values.text import format_text
+from mynode.values.types import REAL, TEXT, VARCHAR
 
 _OPERATORS: Final = ("~", "~*", "!~", "!~*")
 
@@ -29,9 +32,24 @@ _STANDARD: Final = Function(
 )
 
 
-def as_released(expression: Expression) -> Expression:
+def as_released(expression: Expression, *, has_patterns: bool) -> Expression:
     """The expression as that release computed it."""
-    return rewrite(expression, _with_older_pattern)
+    expression = rewrite(expression, _with_older_real)
+    return rewrite(expression, _with_older_pattern) if has_patterns else expression
+
+
+def writes_reals(expression: Expression) -> bool:
+    """Whether the expression turns a REAL into a text."""
+    return rewrite(expression, _with_older_real) is not expression
+
+
+def _with_older_real(part: Expression) -> Expression | None:
+    if not isinstance(part, Call) or not part.function.name.startswith(CAST_SYMBOL):
+        return None
+    source, target = part.function.parameters[0], part.function.result
+    if REAL not in (source, source.element) or target not in (TEXT, VARCHAR):
+        return None
+    return Call(Function("older_text", (source,), target, format_text), part.arguments)
 
 
 def _with_older_pattern(part: Expression) -> Expression | None:

@@ -115,7 +115,7 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
             case Index(nulls_are_equal=True):
                 yield "NULLS NOT DISTINCT"
             case Index(reads_escapes=True):
-                yield "an index with a pattern or substring"
+                yield "an index with a pattern, substring or the text of a REAL"
             case Index(is_primary=True):
                 yield "a deferrable primary key"
             case Index(operators=(_, *_)):

@@ -26,6 +26,7 @@ from mynode.relation.references import unique_ordinals
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
+from mynode.sql.binding import older_patterns
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
 from mynode.sql.binding.late import extensions, ranges, routines
 from mynode.sql.binding.names import TableNames, shown
@@ -85,7 +86,7 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
         )
     draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included, method=statement.method)
     draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
-    draft = replace(draft, reads_escapes=draft.may_have_escapes)
+    draft = replace(draft, reads_escapes=draft.may_have_escapes or _writes_reals(statement, table, row))
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
     if any(uses_whole_row(text, table) for text in draft.expressions):
@@ -98,6 +99,16 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
     if draft.is_inverted and any(column.descending or column.nulls_first for column in columns):
         raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')
     return draft
+
+
+def _writes_reals(statement: ast.CreateIndex, table: Table, row: Sequence[PlanColumn]) -> bool:
+    values = [column.value for column in statement.columns]
+    bound = [
+        bind_index_expression(each.expression, table, row) for each in values if not isinstance(each, ast.Identifier)
+    ]
+    if statement.where is not None:
+        bound.append(bind_index_condition(statement.where.expression, table, row))
+    return any(older_patterns.writes_reals(each) for each in bound)
 
 
 def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]) -> KeyColumn:
