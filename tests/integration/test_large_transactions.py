@@ -144,6 +144,18 @@ async def test_of_a_load_and_another_writer_of_its_key_the_second_commit_fails(a
         assert await clients[loser].execute(TOTALS) == [(ROWS if loser else 1, 0)]
 
 
+async def test_a_load_does_not_find_its_row_by_the_entry_of_another_writer_of_its_key(autojump_clock):
+    async with three_nodes("read committed") as (_, one, other):
+        for sql in ("CREATE INDEX ON t (v)", "BEGIN", "SAVEPOINT empty", LOAD):
+            await one.execute(sql)
+        await other.execute("INSERT INTO t VALUES (1, -1, 5)")
+        with pytest.raises(UniqueViolationError, match="t_pkey"):
+            await one.execute("SELECT * FROM t WHERE v = 5")
+        await one.execute("ROLLBACK TO empty")
+        assert await one.execute("UPDATE t SET v = 6 WHERE v = 5 RETURNING *") == [(1, -1, 6)]
+        await one.execute("COMMIT")
+
+
 async def test_two_loads_of_one_table_with_different_keys_both_commit(autojump_clock):
     async with three_nodes() as (_, one, other):
         for client, key in ((one, 0), (other, 2_000)):

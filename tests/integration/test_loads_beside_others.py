@@ -41,8 +41,8 @@ async def test_loaded_duplicate_that_is_deleted_again(nursery, autojump_clock):
     async with users(nursery, TABLE) as (_, (other, loader, _)):
         assert await loader("BEGIN", LOAD) == []
         assert await other("INSERT INTO t VALUES (4500, 0)") == []
-        assert await loader("DELETE FROM t WHERE id = 4500 RETURNING u") == [4500]
-        assert await loader("COMMIT") == "23505"
+        assert await loader("DELETE FROM t WHERE id = 4500", "COMMIT") == "23505"
+        assert await other("SELECT * FROM t") == [(4500, 0)]
 
 
 @pytest.mark.parametrize("sql", ["CREATE TABLE other (id INTEGER)", "CREATE TEMPORARY TABLE other (id INTEGER)"])

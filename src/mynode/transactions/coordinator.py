@@ -185,7 +185,10 @@ class Coordinator:
     # --- views and savepoints -----------------------------------------------------------------------------------------
 
     def move_to(self, view: ReadView) -> bool:
-        """Continue on a newer view, unless a read that will be validated differs there. Returns whether it does."""
+        """Continue on a newer view, unless a read that will be validated differs there. Returns whether it does.
+
+        Raises `UniqueViolationError` if that view has a key that a load has written, too; see `loads`.
+        """
         transaction, schema = self.transaction, self._schema
         if schema is not None and (schema := schema.at(view, transaction.writes)) is None:
             return False
@@ -196,6 +199,8 @@ class Coordinator:
             # Soon they could not be checked any more.
             self._guards = [replace(each, version=view.version) if each.holds(view) else each for each in self._guards]
         self._check_loads(view)
+        if self._loads is not None and self._loads.version < view.version:
+            self._check_duplicates_in(view, [self._loads])
         transaction.see(view)
         self._schema = schema
         return True
@@ -482,10 +487,12 @@ class Coordinator:
     def check_duplicates(self) -> Steps[None]:
         """After a conflict at COMMIT: raises `UniqueViolationError` if a load explains it; see `loads`."""
         if self.level is not Level.SERIALIZABLE:
-            view = yield from open_view(OpenFreshView())
-            newest = Transaction(view)
-            newest.database = self.transaction.database
-            loads.check_duplicates(self._all_guards(), self.transaction.writes, view, self._committed_catalog(newest))
+            self._check_duplicates_in((yield from open_view(OpenFreshView())), self._all_guards())
+
+    def _check_duplicates_in(self, view: ReadView, guards: Iterable[Guard]) -> None:
+        newest = Transaction(view)
+        newest.database = self.transaction.database
+        loads.check_duplicates(guards, self.transaction.writes, view, self._committed_catalog(newest))
 
     def validates_at_most(self, items: int) -> bool:
         """Whether the commit needs no fences, and validates at most this many keys and ranges."""

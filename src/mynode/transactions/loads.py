@@ -5,7 +5,8 @@ with the same keys of somebody else, and the write set knows them all. So one gu
 written a key that this transaction writes. Its cost grows with what the others have changed, and COMMIT checks it
 behind the table's fence.
 
-Of two transactions with the same unlocked key, the first to commit wins. The other gets 23505 from its COMMIT.
+Of two transactions with the same unlocked key, the first to commit wins. The other gets 23505 from its COMMIT, or
+from an earlier statement whose view has that key. There, the winner's index entries would lead to the loser's row.
 
 A lock on the table would keep loaders from working side by side, and deadlock those that have begun with row locks.
 Locks on ranges would do the same for keys that interleave, as those from one sequence do.
