@@ -147,3 +147,27 @@ def test_tables_that_stay_and_temporary_ones_do_not_depend_on_each_other(session
         'view "v" will be a temporary view'
     ]
     assert session.execute("SELECT relpersistence FROM pg_class WHERE relname = 'v'") == [("t",)]
+
+
+@pytest.mark.parametrize("has_schema", [False, True])
+@pytest.mark.parametrize("what", ["TABLE t", "SEQUENCE s", "TYPE e", "FUNCTION f"])
+def test_nothing_moves_into_the_temporary_schema(session: LocalSession, what: str, has_schema: bool) -> None:
+    session.execute("CREATE SEQUENCE s")
+    session.execute("CREATE TYPE e AS ENUM ('a')")
+    session.execute("CREATE FUNCTION f() RETURNS INTEGER RETURN 1")
+    if has_schema:
+        session.execute("CREATE TEMP TABLE n (a INTEGER)")
+    fails(session, f"ALTER {what} SET SCHEMA pg_temp", FeatureNotSupportedError)
+
+
+@pytest.mark.parametrize(
+    "what",
+    [
+        "DOMAIN pg_temp.x AS INTEGER",
+        "TYPE pg_temp.x AS RANGE (subtype = INTEGER)",
+        "EXTENSION citext SCHEMA pg_temp",
+        "MATERIALIZED VIEW pg_temp.x AS SELECT 1",
+    ],
+)
+def test_objects_that_cannot_begin_the_temporary_schema(session: LocalSession, what: str) -> None:
+    fails(session, f"CREATE {what}", FeatureNotSupportedError)

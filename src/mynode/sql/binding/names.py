@@ -210,6 +210,21 @@ class TableNames:
             self.need(TEMPORARY, self.catalog.here)
         return schema
 
+    def existing_schema_for(self, name: ast.TableName) -> Schema:
+        """Like `schema_for`, for an object that cannot begin the session's temporary schema."""
+        if (schema := self.catalog.schemas.get(self.schema_for(name))) is None:
+            raise FeatureNotSupportedError(
+                f'"{name.name}" cannot be the first object in the temporary schema', hint="Use another schema."
+            )
+        return schema
+
+    def schema_for_move(self, old: str, name: ast.TableName) -> str:
+        """Like `schema_for`, for an object that leaves the schema `old`."""
+        new = self.schema_for(name)
+        if new != old and (new == PG_TEMP or is_temporary(new) or is_temporary(old)):
+            raise FeatureNotSupportedError("cannot move objects into or out of temporary schemas")
+        return new
+
     def find(self, name: ast.TableName) -> Table:
         """The table with this name. Raises `UndefinedTableError`, `WrongObjectTypeError` or as `look_up` does."""
         table = self.find_stored(name)

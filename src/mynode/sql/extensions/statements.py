@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.catalog import FIRST_OID, new_id, put_additions
 from mynode.relation.extensions import Added, Collation, Configuration, Dictionary, Extension
 from mynode.relation.keys import additions_key
-from mynode.relation.names import is_temporary
+from mynode.relation.names import TEMPORARY, is_temporary
 from mynode.relation.roles import CREATE
 from mynode.relation.schema import NO_ID
 from mynode.sql import plan
@@ -106,7 +106,7 @@ class _Definition:
         """The schema for an object. An extension can be in `pg_catalog`, and needs no privilege on its schema."""
         is_extension = self._statement.kind == syntax.EXTENSION
         schema = BUILT_IN if is_extension and name.schema == BUILT_IN else self.tables.schema_for(name)
-        if is_temporary(schema):
+        if schema == TEMPORARY or is_temporary(schema):
             raise FeatureNotSupportedError(f"a temporary {self._statement.kind} is not supported")
         if is_extension:
             self.tables.needs.clear()

@@ -12,7 +12,7 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.relation.catalog import create_table, current_table, put_table, read_catalog
-from mynode.relation.names import is_temporary
+from mynode.relation.names import TEMPORARY, is_temporary
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Table
 from mynode.sql import plan
@@ -100,7 +100,7 @@ def _create(statement: syntax.Create, tables: TableNames, context: ExecutionCont
         tables.skip(error.message, error.sqlstate)
         return None
     view = define_view(written, schema, tables.catalog)
-    if is_temporary(schema) or uses_temporary(view):
+    if schema == TEMPORARY or is_temporary(schema) or uses_temporary(view):
         raise FeatureNotSupportedError("materialized views must not use temporary tables or views")
     context.require_upgrade("materialized views")
     ids = ColumnIds()

@@ -360,7 +360,7 @@ def _altered(statement: syntax.AlterRoutine, tables: TableNames, context: Execut
     old = _owned(statement.signature, statement.kind, tables)
     new = _with_options(old, statement.options, context)
     if (new.schema, new.name) != (old.schema, old.name):
-        new = replace(new, schema=tables.schema_for(ast.TableName(new.schema, new.name, 0)))
+        new = replace(new, schema=tables.schema_for_move(old.schema, ast.TableName(new.schema, new.name, 0)))
         check_needs(tables)
         if any(each.signature == new.signature for each in named(new.schema, new.name, catalog)):
             shown = signature_text(new, catalog)

@@ -59,7 +59,7 @@ def create_range(statement: CreateRange, tables: TableNames, context: ExecutionC
     """Carry out the statement. Returns its command tag; raises `SqlError`."""
     context.require_upgrade("range types")
     transaction, name = context.transaction, statement.name.name
-    schema = tables.catalog.schemas[tables.schema_for(statement.name)]
+    schema = tables.existing_schema_for(statement.name)
     check_needs(tables)
     subtype = _subtype(statement.subtype)
     multi_name = name.replace("range", "multirange", 1) if "range" in name else f"{name}_multirange"

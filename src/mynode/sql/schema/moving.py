@@ -8,10 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from mynode.base.sql_errors import DuplicateTableError, FeatureNotSupportedError
+from mynode.base.sql_errors import DuplicateTableError
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import RelationKey, is_temporary, name_of, real_schema, relation_key, schema_of
-from mynode.relation.roles import CREATE
+from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
 from mynode.relation.schema import Sequence, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
@@ -29,13 +28,9 @@ def move_table(table: Table | View, action: ast.RenameTable | ast.SetSchema, tab
         if tables.is_taken(table.schema, new.name):
             raise DuplicateTableError(f'relation "{new.name}" already exists', position=new.position)
         return moved("ALTER TABLE", tables.catalog, {table.key: relation_key(table.schema, new.name)})
-    schema = real_schema(action.schema.name)
-    tables.check_schema(ast.TableName(schema, table.name, action.schema.position))
-    tables.need(CREATE, tables.catalog.schemas[schema])
+    schema = tables.schema_for_move(table.schema, ast.TableName(action.schema.name, table.name, action.schema.position))
     if schema == table.schema:
         return plan.Move("ALTER TABLE", (), ())
-    if is_temporary(schema) or is_temporary(table.schema):
-        raise FeatureNotSupportedError("cannot move objects into or out of temporary schemas")
     own = tables.catalog.owned_by([table.key])
     for name in (
         table.name,

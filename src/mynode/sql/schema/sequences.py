@@ -143,14 +143,15 @@ def alter_sequence(
             _refuse_identity_owner(sequence, tables.catalog)
         return changed_sequence(sequence, change, tables, "ALTER SEQUENCE")
     if isinstance(change, ast.SetSchema):
-        tables.schema_for(ast.TableName(change.schema.name, sequence.name, change.schema.position))
+        name = ast.TableName(change.schema.name, sequence.name, change.schema.position)
+        schema = tables.schema_for_move(sequence.schema, name)
         if sequence.belongs_to is not None:
             owner = shown(sequence.belongs_to[0])
             raise FeatureNotSupportedError(
                 "cannot move an owned sequence into another schema",
                 detail=f'Sequence "{sequence.name}" is linked to table "{owner}".',
             )
-        new = relation_key(change.schema.name, sequence.name)
+        new = relation_key(schema, sequence.name)
     else:
         new = relation_key(sequence.schema, change.new_name.name)
     if new != sequence.key and tables.catalog.has_relation(new):

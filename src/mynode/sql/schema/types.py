@@ -64,7 +64,7 @@ def create_type(
 ) -> plan.ChangeTypes:
     """The plan of CREATE TYPE or CREATE DOMAIN. Raises `DuplicateObjectError`."""
     name = statement.name.name
-    schema = tables.catalog.schemas[tables.schema_for(statement.name)]
+    schema = tables.existing_schema_for(statement.name)
     _check_free(name, schema, statement.name.position)
     if isinstance(statement, ast.CreateEnum):
         tag, new = "CREATE TYPE", _with_labels(UserType(name, enum_type(name, 0, 0, ())), statement.labels)
@@ -174,7 +174,8 @@ def alter_type(statement: ast.AlterType, tables: TableNames) -> plan.ChangeTypes
         _check_free(action.new_name.name, schema, action.position)
     home = schema
     if isinstance(action, ast.SetSchema):
-        home = catalog.schemas[tables.schema_for(ast.TableName(action.schema.name, old.name, action.position))]
+        moved = ast.TableName(action.schema.name, old.name, action.position)
+        home = catalog.schemas[tables.schema_for_move(schema.name, moved)]
         if home != schema:
             _check_free(old.name, home, action.position)
     change = _Change(schema.name, old, _altered(old, action, tables), home.name)
