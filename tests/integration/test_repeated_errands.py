@@ -71,3 +71,13 @@ async def test_setval_of_a_paused_node_does_not_follow_its_retry(nursery, autoju
         cluster.network.resume(follower.node)
         await trio.sleep(5)
         assert await leader("SELECT nextval('s')") == [1002]
+
+
+@pytest.mark.parametrize(("first", "last"), [("nextval('other')", 1000), ("5", 1001)], ids=["differs", "is the same"])
+async def test_retry_that_sets_a_sequence_anew_also_makes_its_later_calls(nursery, autojump_clock, first, last):
+    async with users(nursery, "CREATE SEQUENCE s", "CREATE SEQUENCE other") as (cluster, (leader, follower, _)):
+        setting = await follower.waits(f"SELECT setval('s', {first}), setval('s', 1000), pg_sleep(1)")
+        assert await leader("SELECT nextval('s')") == [1001]
+        cluster.hang_up(follower.node)
+        assert len(await setting.result(10)) == 1
+        assert await leader("SELECT last_value FROM s") == [last]
