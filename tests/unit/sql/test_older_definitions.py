@@ -117,7 +117,9 @@ def test_an_older_index_keeps_its_reading_of_patterns_in_rows(database):
     assert "plain" in str(database.rows("EXPLAIN SELECT FROM t WHERE regexp_replace(a, '[a-c]', '') = 'x'"))
 
 
-@pytest.mark.parametrize("key", ["n::{}::text", "n::{}::varchar(20)", "'a' || n::{}", "ARRAY[n::{}]::text"])
+@pytest.mark.parametrize(
+    "key", ["n::{}::text", "n::{}::varchar(20)", "'a' || n::{}", "ARRAY[n::{}]::text", "ARRAY[n]::{}[]::text[]::text"]
+)
 def test_an_older_index_keeps_its_text_of_a_real(database, key):
     database.execute("CREATE TABLE u (n integer)")
     database.execute("INSERT INTO u VALUES (1000000), (2000000)")

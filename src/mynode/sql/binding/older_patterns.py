@@ -7,11 +7,13 @@ See `Index.reads_escapes`.
 from __future__ import annotations
 
 import re
+from functools import partial
 from typing import Final
 
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, Constant, Expression, rewrite
+from mynode.values.arrays import change_elements
 from mynode.values.text import format_text
 from mynode.values.types import REAL, TEXT, VARCHAR
 
@@ -47,9 +49,10 @@ def _with_older_real(part: Expression) -> Expression | None:
     if not isinstance(part, Call) or not part.function.name.startswith(CAST_SYMBOL):
         return None
     source, target = part.function.parameters[0], part.function.result
-    if REAL not in (source, source.element) or target not in (TEXT, VARCHAR):
+    if REAL not in (source, source.element) or (target.element or target) not in (TEXT, VARCHAR):
         return None
-    return Call(Function("older_text", (source,), target, format_text), part.arguments)
+    write = format_text if target.element is None else partial(change_elements, change=format_text)
+    return Call(Function("older_text", (source,), target, write), part.arguments)
 
 
 def _with_older_pattern(part: Expression) -> Expression | None:
