@@ -138,3 +138,11 @@ def test_an_older_index_keeps_its_text_of_a_real(database, key):
     database.execute(f"CREATE INDEX newer ON u (({key}))")
     assert "newer" in str(database.rows(f"EXPLAIN {query}"))
     assert database.rows(query) == [(1000000,)]
+
+
+@pytest.mark.parametrize(("key", "bound"), [("a::real::text", "'1e+06'"), (r"a SIMILAR TO '\d+'", "true")])
+def test_a_partition_key_does_not_have_the_meaning_of_an_older_index(database, key, bound):
+    database.execute(f"CREATE TABLE p (a text) PARTITION BY LIST (({key}))")
+    database.execute(f"CREATE TABLE part PARTITION OF p FOR VALUES IN ({bound})")
+    database.execute("INSERT INTO p VALUES ('1000000')")
+    assert database.rows(f"SELECT a FROM p WHERE ({key}) = {bound}") == [("1000000",)]

@@ -255,14 +255,14 @@ def with_partitions(table: Table, tables: TableNames) -> list[Table]:
 
 
 def key_index(table: Table, keys: Sequence[str]) -> Index:
-    """An index with the columns of a partition key."""
+    """An index with the columns of a partition key. d7b95e6 had no partitions, so it never has the older meaning."""
 
     def column(text: str) -> KeyColumn:
         tree = parse_stored_expression(text)
         ordinal = table.ordinal_of(tree.column) if isinstance(tree, ast.ColumnReference) else None
         return KeyColumn(EXPRESSION, expression=text) if ordinal is None else KeyColumn(ordinal)
 
-    return Index(NO_ID, "", tuple(map(column, keys)), searched_with=current_additions())
+    return Index(NO_ID, "", tuple(map(column, keys)), searched_with=current_additions(), reads_escapes=True)
 
 
 def ordinals_in(source: Table, target: Table) -> list[int]:
