@@ -146,3 +146,11 @@ def test_a_partition_key_does_not_have_the_meaning_of_an_older_index(database, k
     database.execute(f"CREATE TABLE part PARTITION OF p FOR VALUES IN ({bound})")
     database.execute("INSERT INTO p VALUES ('1000000')")
     assert database.rows(f"SELECT a FROM p WHERE ({key}) = {bound}") == [("1000000",)]
+
+
+def test_an_index_gets_the_present_text_of_a_column_that_becomes_a_real(database):
+    database.execute("CREATE TABLE u (n integer)")
+    database.execute("CREATE UNIQUE INDEX ON u (n) WHERE n::text = '1e+06'")
+    database.execute("ALTER TABLE u ALTER n TYPE real")
+    insert = "INSERT INTO u VALUES (1e6), (1e6) ON CONFLICT DO NOTHING RETURNING n"
+    assert database.rows(insert) == [(1e6,)]

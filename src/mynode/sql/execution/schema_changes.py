@@ -108,7 +108,8 @@ def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
         case plan.Move():
             parts = node.after
         case plan.AlterTable(alteration=plan.Alteration() as after):
-            parts = (*after.table.checks, *after.table.foreign_keys, *after.indexes, after.table)
+            indexes = (*after.indexes, *(index for index in after.table.indexes if index.reads_escapes))
+            parts = (*after.table.checks, *after.table.foreign_keys, *indexes, after.table)
     yield from (f"the type {type_}" for type_ in _types_in(node) if is_late_type(type_) or range_within(type_))
     for each in parts:
         match each:

@@ -27,7 +27,7 @@ from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
 from mynode.sql.binding import older_patterns
-from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
+from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, bound_index, column_names
 from mynode.sql.binding.late import extensions, ranges, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.notes import taking_notes
@@ -86,7 +86,7 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
         )
     draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included, method=statement.method)
     draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
-    draft = replace(draft, reads_escapes=draft.may_have_escapes or _writes_reals(statement, table, row))
+    draft = replace(draft, reads_escapes=draft.may_have_escapes)
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
     if any(uses_whole_row(text, table) for text in draft.expressions):
@@ -98,17 +98,17 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
     draft = with_checked_classes(table, draft, tables.catalog.additions)
     if draft.is_inverted and any(column.descending or column.nulls_first for column in columns):
         raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')
-    return draft
+    return with_present_reals(table, draft)
 
 
-def _writes_reals(statement: ast.CreateIndex, table: Table, row: Sequence[PlanColumn]) -> bool:
-    values = [column.value for column in statement.columns]
-    bound = [
-        bind_index_expression(each.expression, table, row) for each in values if not isinstance(each, ast.Identifier)
-    ]
-    if statement.where is not None:
-        bound.append(bind_index_condition(statement.where.expression, table, row))
-    return any(older_patterns.writes_reals(each) for each in bound)
+def with_present_reals(table: Table, index: Index) -> Index:
+    """An index that is about to be built. It must not get the older text of a REAL (`older_patterns`)."""
+    if index.reads_escapes or not index.expressions:
+        return index
+    present = replace(index, reads_escapes=True)
+    bound = bound_index(table, present, ColumnIds().of_table(table, table.name))
+    parts = (*bound.keys, bound.condition)
+    return present if any(part is not None and older_patterns.writes_reals(part) for part in parts) else index
 
 
 def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]) -> KeyColumn:
