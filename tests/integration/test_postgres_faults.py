@@ -135,6 +135,18 @@ async def test_write_whose_result_has_no_binary_format(nursery, autojump_clock, 
         assert (answer[0], await other("SELECT n FROM t WHERE id = 1")) == ("40003", [1])
 
 
+@pytest.mark.parametrize(
+    ("returned", "options"),
+    [("'€'", "ENCODING 'latin1'"), ("'(0,1)'::tid", "FORMAT binary"), ("id", "FORMAT csv, FORCE_QUOTE (other)")],
+    ids=["encoding", "binary", "column"],
+)
+async def test_copy_of_a_write_whose_rows_cannot_be_sent(nursery, autojump_clock, connect, returned, options):
+    async with users(nursery, *TABLE) as (cluster, (other, user, _)):
+        client = await connect(server_on(cluster, user.node, nursery))
+        answer = await client.sql(f"COPY (UPDATE t SET n = 1 WHERE id = 1 RETURNING {returned}) TO STDOUT ({options})")
+        assert (answer[-2:], await other("SELECT n FROM t WHERE id = 1")) == (["40003", "ZI"], [1])
+
+
 async def test_connection_closed_for_memory_while_it_writes(nursery, autojump_clock, connect):
     async with users(nursery, *TABLE) as (cluster, (other, user, _)):
         server = server_on(cluster, user.node, nursery, max_kept_bytes=400_000)

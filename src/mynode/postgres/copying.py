@@ -15,7 +15,7 @@ from functools import cached_property, partial
 from itertools import chain, islice
 from typing import Final
 
-from mynode.base.errors import ProtocolViolationError, QueryCanceledError
+from mynode.base.errors import MyNodeError, ProtocolViolationError, QueryCanceledError
 from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES
 from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import SqlError
@@ -99,27 +99,33 @@ class Copying:
                 reply = await self._session.next_reply()
             except StatementFailed as failed:
                 raise (failed.moved(copy.query_position - 1) if copy.query else failed.without_position()) from None
-            if writer is None:
-                columns = reply.columns or ()
-                writer = CopyWriter(copy.options, [column.name for column in columns])
-                _, encoders = shape(columns, (int(is_binary),))
-                out.replies += replies.copy_out(len(columns), is_binary=is_binary)
-                first = writer.first
-                if first and not is_binary:
-                    out.replies += replies.copy_data(first)
+            try:
+                if writer is None:
+                    columns = reply.columns or ()
+                    writer = CopyWriter(copy.options, [column.name for column in columns])
+                    _, encoders = shape(columns, (int(is_binary),))
+                    out.replies += replies.copy_out(len(columns), is_binary=is_binary)
+                    first = writer.first
+                    if first and not is_binary:
+                        out.replies += replies.copy_data(first)
+                        first = b""
+                rows, sent_bytes = reply.rows, 0
+                if has_long_value(rows):
+                    sent_bytes = estimated_bytes(rows)
+                    await send_long(out, b"d", partial(writer.long_row, first, encoded(encoders, rows[0])))
+                    first, rows = b"", ()
+                start = len(out.replies)
+                if plain := None if first else _at_once(writer, encoders, rows, is_binary=is_binary):
+                    out.replies += plain
+                for row in () if plain else rows:
+                    values = [
+                        None if value is None else encode(value) for encode, value in zip(encoders, row, strict=True)
+                    ]
+                    out.replies += replies.copy_data(first + writer.row(values))
                     first = b""
-            rows, sent_bytes = reply.rows, 0
-            if has_long_value(rows):
-                sent_bytes = estimated_bytes(rows)
-                await send_long(out, b"d", partial(writer.long_row, first, encoded(encoders, rows[0])))
-                first, rows = b"", ()
-            start = len(out.replies)
-            if plain := None if first else _at_once(writer, encoders, rows, is_binary=is_binary):
-                out.replies += plain
-            for row in () if plain else rows:
-                values = [None if value is None else encode(value) for encode, value in zip(encoders, row, strict=True)]
-                out.replies += replies.copy_data(first + writer.row(values))
-                first = b""
+            except MyNodeError as error:
+                self._session.check_unsent(reply, error)
+                raise
             count += len(reply.rows)
             self._advance(sent_bytes + len(out.replies) - start - _HEADER_BYTES * len(rows), count)
             if reply.is_final:

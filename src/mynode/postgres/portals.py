@@ -31,13 +31,7 @@ from typing import Final, TypeAlias
 
 from msgspec import Struct, field
 
-from mynode.base.errors import (
-    MyNodeError,
-    OperationRefusedError,
-    OutcomeUnknownError,
-    QueryMemoryError,
-    ShuttingDownError,
-)
+from mynode.base.errors import MyNodeError, OperationRefusedError, QueryMemoryError, ShuttingDownError
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
 from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
@@ -296,11 +290,9 @@ class Portals:
                 if is_long:
                     values = encoded(portal.encoders, reply.rows[0])
                     await send_long(self._exchange, b"D", partial(with_lengths, values))
-            except MyNodeError as error:  # It must not make a committed write look rolled back.
-                if self._session.is_in_transaction or not reply.is_of_write:
-                    raise
-                message = f"the statement has run, but its result cannot be sent: {error.message}"
-                raise OutcomeUnknownError(message) from error
+            except MyNodeError as error:
+                self._session.check_unsent(reply, error)
+                raise
             sent += min(room, len(reply.rows))
             portal.rows += others
             waiting_bytes += sum(map(len, others))

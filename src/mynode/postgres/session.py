@@ -27,7 +27,13 @@ import structlog
 from msgspec.structs import replace as changed
 
 from mynode.actors.plumbing.ports import SessionPort
-from mynode.base.errors import ProtocolViolationError, QueryCanceledError, ShuttingDownError
+from mynode.base.errors import (
+    MyNodeError,
+    OutcomeUnknownError,
+    ProtocolViolationError,
+    QueryCanceledError,
+    ShuttingDownError,
+)
 from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import NoActiveTransactionError, ParameterCountError, SqlError, UndefinedParameterError
 from mynode.postgres.long_work import in_turns
@@ -333,6 +339,13 @@ class PostgresSession:
                 raise ShuttingDownError.of_node()  # The connection must end, or a pool would keep using it.
             raise StatementFailed(reply.error)
         return reply
+
+    def check_unsent(self, reply: StatementReply, error: MyNodeError) -> None:
+        """Call this if a reply cannot be sent. Raises `OutcomeUnknownError` if its statement has committed a write,
+        which `error` would make look rolled back."""
+        if reply.is_of_write and not self.is_in_transaction:
+            message = f"the statement has run, but its result cannot be sent: {error.message}"
+            raise OutcomeUnknownError(message) from error
 
     async def _follow(self, settings: Mapping[str, str]) -> None:
         """This task also parses and formats values, so it must follow the session's settings, such as the time zone."""
