@@ -165,6 +165,20 @@ async def test_connection_closed_for_memory_while_it_writes(nursery, autojump_cl
         assert (answer[0], await other("SELECT n FROM t WHERE id = 1")) == ("40003", [1])
 
 
+async def test_nothing_follows_a_reply_that_was_cut_off(nursery, autojump_clock, connect):
+    async with users(nursery, *TABLE) as (cluster, (other, user, _)):
+        server = server_on(cluster, user.node, nursery, max_kept_bytes=400_000)
+        slow, small = await connect(server), await connect(server)
+        for name in "ab":
+            await slow.ask(parse(f"SELECT '{'x' * 140_000}'", name))
+        await slow.send(query("UPDATE t SET n = 1 RETURNING repeat('x', 3000000)"))
+        await trio.sleep(1)
+        await small.send(parse(f"SELECT '{'x' * 135_000}'", "c") + SYNC)  # The node closes the other connection.
+        await small.replies()
+        received = b"".join([data async for data in slow.stream])
+        assert (b"FATAL" in received, await other("SELECT sum(n) FROM t")) == (False, [9])
+
+
 async def test_arguments_of_execute_are_fresh(nursery, autojump_clock, connect):
     now = "CREATE FUNCTION n_now() RETURNS int STABLE LANGUAGE sql AS 'SELECT n FROM t WHERE id = 1'"
     async with users(nursery, *TABLE, now) as (cluster, (leader, user, _)):

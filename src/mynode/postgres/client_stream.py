@@ -29,12 +29,14 @@ class ClientStream:
     Invariant: `_unsent` is sent before anything else. It is encrypted already.
     """
 
-    __slots__ = ("_stream", "_tls", "_unsent", "descriptor")
+    __slots__ = ("_is_cut_off", "_stream", "_tls", "_unsent", "descriptor")
 
     def __init__(self, stream: trio.abc.Stream) -> None:
         self._stream = stream
         self._tls: Tls | None = None
         self._unsent: bytes | bytearray | memoryview = b""
+        self._is_cut_off = False
+        """Whether a send has not ended. The client would take any further bytes for the rest of it."""
         self.descriptor = stream.socket.fileno() if type(stream) is trio.SocketStream else -1
 
     def receive_nowait(self) -> bytes:
@@ -75,8 +77,9 @@ class ClientStream:
     async def flush(self) -> None:
         """Send what `send_nowait` has left."""
         if self._unsent:
-            data, self._unsent = self._unsent, b""
+            data, self._unsent, self._is_cut_off = self._unsent, b"", True
             await self._stream.send_all(data)
+            self._is_cut_off = False
 
     async def send_all(self, data: bytes | bytearray | memoryview) -> None:
         """Send without a task switch if the socket takes everything at once."""
@@ -88,7 +91,7 @@ class ClientStream:
     async def close(self, last: bytes = b"", *, lingers: bool = False) -> None:
         """Send the last bytes if the client still reads, end TLS with its close_notify, and close the connection.
 
-        This takes at most `GOODBYE_TIMEOUT_S`, and cannot be cancelled.
+        This takes at most `GOODBYE_TIMEOUT_S`, and cannot be cancelled. After a cancelled send, nothing is sent.
 
         Args:
             lingers: whether to discard what the client still sends. Closing with unread bytes resets the connection,
@@ -97,10 +100,11 @@ class ClientStream:
         with trio.move_on_after(GOODBYE_TIMEOUT_S, shield=True):
             try:
                 with suppress(trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError):
-                    await self.send_all(last)
-                    if self._tls is not None:
-                        self._tls.close()
-                        await self.send_all(b"")
+                    if not self._is_cut_off:
+                        await self.send_all(last)
+                        if self._tls is not None:
+                            self._tls.close()
+                            await self.send_all(b"")
                     while lingers:
                         with trio.fail_after(_QUIET_S):
                             lingers = bool(await self._receive())
