@@ -116,9 +116,10 @@ class StateMachineActor:
                 self._serve_views()
                 await trio.lowlevel.checkpoint()
             outcomes = await self._apply_slice(part)
+            view = self._machine.view()
             if self._listeners.by_channel:
-                self._listeners.end_in_dropped(self._newest.value, self._machine.view())
-            self._newest.show(self._machine.view())
+                self._listeners.end_in_dropped(view, self._newest.value.version)
+            self._newest.show(view)
             self._tracer.reached(Point.APPLIED, part)
             if self._machine.notifications:  # before the outcomes, so that a sender has its own before its reply
                 self._listeners.deliver(self._machine.notifications.values())

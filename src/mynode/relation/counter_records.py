@@ -21,7 +21,7 @@ import msgpack
 from msgspec import Meta
 
 from mynode.base.frozen import Frozen
-from mynode.base.ids import Version
+from mynode.base.ids import Natural, Version
 from mynode.base.limits import LARGEST_COUNTER_BLOCK
 from mynode.base.pausing import Errand
 from mynode.mvcc.keyspace import COUNTERS
@@ -32,7 +32,6 @@ _COUNT: Final = Struct(">BQ")
 _UINT64: Final = 0xCF
 _Counter: TypeAlias = Annotated[int, Meta(ge=0, lt=2**32)]
 _Number: TypeAlias = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
-_Natural: TypeAlias = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 _Count: TypeAlias = Annotated[int, Meta(ge=0, le=LARGEST_COUNTER_BLOCK)]
 
 
@@ -137,7 +136,7 @@ class WriteState(Errand, tag="write"):
     counter: _Counter
     numbering: Numbering
     state: SequenceState | None
-    call: tuple[Annotated[bytes, Meta(min_length=16, max_length=16)], _Natural, _Natural] | None = None
+    call: tuple[Annotated[bytes, Meta(min_length=16, max_length=16)], Natural, Natural] | None = None
 
 
 class ReturnNumbers(Errand, tag="return"):

@@ -197,7 +197,7 @@ class StatementReply(Frozen):
         reported: the settings that PostgreSQL reports to its clients, unless they have their initial values. They are
             not sent to other nodes.
         following: the only reply to each of the request's `following` statements that has run.
-        is_of_write: whether the statement has committed by itself. In the last part, it is not sent either.
+        is_of_write: whether the statement has committed by itself. Only earlier parts than the last send it.
     """
 
     session_id: SessionId

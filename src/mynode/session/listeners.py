@@ -13,11 +13,12 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeAlias
 
 from mynode.base.errors import MyNodeError
+from mynode.base.ids import Version
 from mynode.base.limits import MAX_UNREAD_NOTIFICATION_BYTES
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
-from mynode.relation.catalog import databases
-from mynode.relation.keys import DATABASES, DATABASES_END, database_key
+from mynode.relation.databases import was_dropped
+from mynode.relation.keys import DATABASES, DATABASES_END
 from mynode.relation.notifications import Channel, Notification, notifications_in
 from mynode.session.signals import Signal, lost, size_of
 
@@ -109,12 +110,11 @@ class Listeners:
         for listener, its_own in arrived.items():
             listener.take(its_own)
 
-    def end_in_dropped(self, before: ReadView, after: ReadView) -> None:
-        """End the listeners of the databases that were dropped between these views. New databases get their ids."""
-        if not after.newest_exceeds(DATABASES, DATABASES_END, before.version):
+    def end_in_dropped(self, view: ReadView, since: Version) -> None:
+        """End the listeners of the databases that were dropped after that version. New databases get their ids."""
+        if not view.newest_exceeds(DATABASES, DATABASES_END, since):
             return
-        ids = {database_key(name): number for name, number in databases(before).items()}
-        dropped = {ids[key] for key in after.tree.newer(ids, before.version)}
+        dropped = {each for each in {channel[0] for channel in self.by_channel} if was_dropped(view, each, since)}
         for listener in [each for channel, found in self.by_channel.items() if channel[0] in dropped for each in found]:
             listener.end(lost("the database was dropped"))
 
