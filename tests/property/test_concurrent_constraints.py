@@ -287,6 +287,5 @@ async def test_constraints_hold(nursery, autojump_clock, topic, seed):
     assert [check_indexes(node.newest_view.value) for node in cluster.nodes.values()] == [[], [], []]
     expected = {"23503", "23505", "23514", "23P01", "40001", "40P01"} | ({"57P03"} if cuts else set())
     assert [each for each in run.failures if each[1] not in expected] == []
-    if not cuts:  # docs/transactions.md has the exceptions for deferred constraints.
-        failed = [sql for level, state, sql in run.failures if (level, state) == ("read committed", "40001")]
-        assert [each for each in failed if "SET CONSTRAINTS ALL DEFERRED" not in each] == []
+    if not cuts:
+        assert [sql for level, state, sql in run.failures if (level, state) == ("read committed", "40001")] == []
