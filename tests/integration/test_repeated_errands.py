@@ -81,3 +81,33 @@ async def test_retry_that_sets_a_sequence_anew_also_makes_its_later_calls(nurser
         cluster.hang_up(follower.node)
         assert len(await setting.result(10)) == 1
         assert await leader("SELECT last_value FROM s") == [last]
+
+
+async def test_second_retry_makes_the_later_calls_that_the_first_retry_has_made(nursery, autojump_clock):
+    async with users(nursery, "CREATE SEQUENCE s", "CREATE SEQUENCE other") as (cluster, (leader, follower, _)):
+        setting = await follower.waits("SELECT setval('s', nextval('other')), setval('s', 1000), pg_sleep(3)")
+        for _ in range(2):
+            cluster.hang_up(follower.node)
+            await setting.goes_on(1)
+        assert len(await setting.result(10)) == 1
+        assert await leader("SELECT last_value FROM other") + await leader("SELECT last_value FROM s") == [3, 1000]
+
+
+async def test_setval_with_an_older_value_does_not_follow_its_retry(nursery, autojump_clock):
+    sql = "SELECT setval('s', n) FROM (SELECT n, pg_sleep(1) FROM t) AS slowly"
+    set_up = "CREATE SEQUENCE s", "CREATE TABLE t AS SELECT 100 AS n"
+    async with users(nursery, *set_up) as (cluster, (leader, follower, _)):
+        follower.session._placement.is_pinned = False
+        setting = await follower.waits(sql)
+        cluster.network.pause(follower.node)
+        assert await leader("UPDATE t SET n = 200") == []
+        assert await setting.result(30) == [200]
+        cluster.network.resume(follower.node)
+        await trio.sleep(5)
+        assert await leader("SELECT nextval('s')") == [201]
+
+
+async def test_setval_after_the_commit_of_a_procedure(nursery, autojump_clock):
+    block = "DO $$ BEGIN INSERT INTO t VALUES (1); COMMIT; PERFORM setval('s', 7); END $$"
+    async with users(nursery, "CREATE SEQUENCE s", "CREATE TABLE t (n INTEGER)") as (_, (_, follower, _)):
+        assert await follower(block, "SELECT nextval('s')") == [8]

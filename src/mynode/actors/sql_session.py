@@ -26,7 +26,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable, without_message
 from mynode.base.pausing import Errand, Pause, paced
 from mynode.machine.commands import FoldCommand, StageCommand
-from mynode.machine.outcomes import Committed, Outcome, stored_outcome
+from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.relation.counter_records import WriteState
 from mynode.session.api import ErrorInfo, StatementReply
@@ -54,7 +54,6 @@ log = structlog.get_logger(__name__)
 
 CLEAN_UP_PATIENCE_S: Final = 1.0
 """How long a statement that was ended early waits for the entry that makes this final."""
-_ABOVE_FIRST_ATTEMPT: Final = 2**32
 _BULK_COMMANDS: Final = StageCommand, FoldCommand
 _WAITS: Final[Mapping[type, str]] = {
     OpenView: "view_ms",
@@ -97,7 +96,7 @@ class _Statement:
     a proposal then, raft is told to abandon the proposal, and its answer says what is known.
     """
 
-    __slots__ = ("_final", "_interruption", "_limit_ms", "_open", "_request", "_services", "_set_anew", "_setvals")
+    __slots__ = ("_final", "_interruption", "_limit_ms", "_open", "_request", "_services", "_setvals")
 
     def __init__(self, job: RunAlone, services: Services) -> None:
         self._open = job.session
@@ -105,8 +104,7 @@ class _Statement:
         self._interruption = job.interruption
         self._services = services
         self._final: StatementReply | None = None
-        self._setvals: dict[bytes, int] = {}
-        self._set_anew: tuple[int, ...] = ()
+        self._setvals: dict[int, bytes] = {}
         self._limit_ms = 1000 * job.session.timeouts.statement_s or inf
 
     async def run(self) -> None:
@@ -282,14 +280,10 @@ class _Statement:
     def _named(self, setval: WriteState) -> WriteState:
         """Every attempt at the statement gives this call the same name, so that no late copy sets the sequence back.
 
-        Once a retry has set a sequence itself, its later calls for that sequence must follow, even if the first attempt
-        has made them already.
+        The name covers the earlier calls for the sequence: once a retry has set another value, it skips no later call.
         """
-        request, view = self._request, self._services.access.newest_view
-        name = blake2b(repr((request.session_id, request.sequence, setval)).encode(), digest_size=16).digest()
-        number = self._setvals[name] = self._setvals.get(name, 0) + 1
-        if setval.counter in self._set_anew:
-            number += _ABOVE_FIRST_ATTEMPT
-        elif request.is_retry and not isinstance(stored_outcome(view, name, number), Committed):
-            self._set_anew += (setval.counter,)
-        return replace(setval, call=(name, number, view.version))
+        locks = self._open.session.data.locks
+        statement = locks.session, locks.sequence  # A procedure has another identity after its first COMMIT.
+        before = self._setvals.get(setval.counter, statement)
+        name = self._setvals[setval.counter] = blake2b(repr((before, setval)).encode(), digest_size=16).digest()
+        return replace(setval, call=(name, self._services.access.newest_view.version, *statement))

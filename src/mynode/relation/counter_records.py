@@ -32,6 +32,7 @@ _COUNT: Final = Struct(">BQ")
 _UINT64: Final = 0xCF
 _Counter: TypeAlias = Annotated[int, Meta(ge=0, lt=2**32)]
 _Number: TypeAlias = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
+_Id: TypeAlias = Annotated[bytes, Meta(min_length=16, max_length=16)]
 _Count: TypeAlias = Annotated[int, Meta(ge=0, le=LARGEST_COUNTER_BLOCK)]
 
 
@@ -130,13 +131,14 @@ class WriteState(Errand, tag="write"):
     Result: that `SequenceState`.
 
     Attributes:
-        call: the session, sequence number and floor under which the outcome table notes that it has been done.
+        call: the name and floor under which the outcome table notes that it has been done, then the session and
+            sequence number of its statement. It has no effect once either has an outcome.
     """
 
     counter: _Counter
     numbering: Numbering
     state: SequenceState | None
-    call: tuple[Annotated[bytes, Meta(min_length=16, max_length=16)], Natural, Natural] | None = None
+    call: tuple[_Id, Natural, _Id, Natural] | None = None
 
 
 class ReturnNumbers(Errand, tag="return"):

@@ -21,7 +21,7 @@ from mynode.base.ids import SessionId, Version
 from mynode.base.limits import COUNTERS_IN_MEMORY, FIRST_COUNTER_BLOCK, MAX_PEERS, MAX_SESSIONS
 from mynode.base.sql_errors import SerializationFailureError
 from mynode.machine.commands import Command, DrawCommand, TransactionCommand
-from mynode.machine.outcomes import Committed, Conflicted, Outcome, stored_outcome
+from mynode.machine.outcomes import Committed, Conflicted, Outcome, outcome_key, stored_outcome
 from mynode.mvcc.transaction import Transaction
 from mynode.raft.effects import LeaderChange, Role
 from mynode.relation.counter_records import (
@@ -154,14 +154,17 @@ class NumbersActor:
             await self._access.open_fresh_view()
         call, state = (errand.call, errand.state) if isinstance(errand, WriteState) else (None, None)
         while keeper is not None and keeper is self.keeper():
-            if call and state and stored_outcome(self._access.newest_view, *call[:2]) is not None:
+            view = self._access.newest_view
+            if call and state and (stored_outcome(view, call[0], 1) or stored_outcome(view, *call[2:])):
                 return state
-            decided = keeper.decide(errand, self._access.newest_view)
+            decided = keeper.decide(errand, view)
             if not isinstance(decided, Reservation):
                 return decided
             outcome = None
+            if call:
+                decided.transaction.reads.add_key(outcome_key(call[2]))
             try:
-                outcome = await self._commit(decided.transaction, OUTCOME_PATIENCE_S, call)
+                outcome = await self._commit(decided.transaction, OUTCOME_PATIENCE_S, call and (call[0], 1, call[1]))
             finally:
                 if not isinstance(outcome, Committed):
                     keeper.forget(errand.counter)
