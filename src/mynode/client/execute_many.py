@@ -17,7 +17,6 @@ request's first row. For example, with rows 1 to 1,500, of which row 700 violate
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -28,10 +27,10 @@ from mynode.base.limits import MAX_APPEND_BYTES
 from mynode.base.sql_errors import NotRepeatableError
 from mynode.client.parameters import Call, checked, checked_row
 from mynode.client.result import Result
+from mynode.client.statement_kind import is_query
 from mynode.session.api import Row
 
 ROWS_PER_REQUEST: Final = 1_000
-_QUERY: Final = re.compile(r"[\s(]*(SELECT|VALUES|TABLE|SHOW)\b", re.IGNORECASE)
 
 
 class Repetition:
@@ -67,7 +66,7 @@ class Repetition:
         if self._waiting:
             (first, _), *others = self._waiting
             call = checked(self._sql, ())
-            if _QUERY.match(call.sql):
+            if is_query(call.sql):
                 raise NotRepeatableError("a query cannot run for many rows of parameters", hint="Use execute.")
             return Call(call.sql, first, call.size + size, tuple(row for row, _ in others))
         if self._end is None or isinstance(self._end, StopIteration):

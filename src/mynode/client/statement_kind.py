@@ -53,14 +53,23 @@ def chains(sql: str) -> bool:
 
 def is_control(sql: str) -> bool:
     """Whether the statement begins, ends or structures a transaction, so that it needs no implicit BEGIN."""
-    plain = _PLAIN.match(sql)
-    if plain is not None:
-        return plain[1].upper() in _TRANSACTION
-    return not _TRANSACTION.isdisjoint(_first_words(sql)[:1])
+    return not _TRANSACTION.isdisjoint(_first_words(sql, 1))
+
+
+def is_query(sql: str) -> bool:
+    """Whether the statement is a query with columns. `SELECT FROM f(…)` has none: it is run for its effects."""
+    match _first_words(sql, 1):
+        case ["SELECT" | "("]:
+            return {"FROM", "WHERE"}.isdisjoint([word for word in _first_words(sql, 8) if word != "("][:2])
+        case ["VALUES" | "TABLE" | "SHOW"]:
+            return True
+    return False
 
 
 def _first_words(sql: str, count: int = 3) -> list[str]:
     """Up to `count` leading words, in upper case."""
+    if count == 1 and (plain := _PLAIN.match(sql)):
+        return [plain[1].upper()]
     from mynode.sql.syntax.tokens import tokenize  # a slow import, which few clients need
 
     try:

@@ -77,7 +77,12 @@ def test_so_does_an_error_of_the_iterator() -> None:
         repetition.next_call()
 
 
-def test_queries_are_refused() -> None:
-    repetition = Repetition("SELECT", [()])
+@pytest.mark.parametrize("sql", ["SELECT", "/* why */ SELECT f(?)", "-- why\n((select(1)))", "VALUES(?)", "TABLE t"])
+def test_queries_are_refused(sql: str) -> None:
     with pytest.raises(NotRepeatableError):
-        repetition.next_call()
+        Repetition(sql, [()]).next_call()
+
+
+@pytest.mark.parametrize("sql", ["SELECT FROM f(?)", "(SELECT WHERE f(?))", "/* SELECT */ DELETE FROM t"])
+def test_statements_without_columns_are_sent(sql: str) -> None:
+    assert Repetition(sql, [(1,)]).next_call() is not None
