@@ -138,10 +138,28 @@ async def test_chained_transaction_whose_connection_broke(nursery, autojump_cloc
         cluster.hang_up(user.node)
         cluster.muted.clear()
         assert await ending.result() == []
-        assert await user(CHANGE) == "25P02"
-        assert await user("ROLLBACK AND CHAIN", CHANGE) == "25P02"
-        assert await user("ROLLBACK", "SELECT 1") == [1]
+        assert await user(CHANGE, "ROLLBACK") == []
         assert await other("SELECT n FROM t") == expected
+
+
+@pytest.mark.parametrize(
+    "opening",
+    [
+        ["BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"],
+        ["BEGIN", "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "SET LOCAL transaction_read_only = on"],
+    ],
+    ids=["begin", "set"],
+)
+async def test_chain_after_a_lost_node_keeps_the_modes(nursery, autojump_clock, opening):
+    names = "transaction_isolation", "transaction_read_only", "default_transaction_read_only"
+    modes = "SELECT " + ", ".join(f"current_setting('{name}')" for name in names)
+    async with users(nursery, *TABLE) as (cluster, (_, user, _)):
+        user.session._placement.is_pinned = False
+        assert await user(*opening, "SET default_transaction_read_only = on") == []
+        await cluster.kill(user.node)
+        assert await user(modes) == "40001"
+        assert await user("ROLLBACK AND CHAIN", "ROLLBACK AND CHAIN", modes) == [("repeatable read", "on", "off")]
+        assert await user("COMMIT", CHANGE) == []
 
 
 async def test_execute_many_of_statements_that_write_and_return_rows(nursery, autojump_clock):

@@ -34,9 +34,11 @@ async def bring_to(session: Session, phase: Phase) -> None:
     if phase is Phase.FAILED:
         with pytest.raises(MyNodeError):
             await session.execute("SELECT 1 / 0")
-    if phase is Phase.LOST:
+    if phase in (Phase.LOST, Phase.CHAINED):
         with trio.move_on_after(LATENCY_S):
             await session.execute("SELECT 1")
+    if phase is Phase.CHAINED:
+        await session.execute("ROLLBACK AND CHAIN")
 
 
 @pytest.mark.parametrize("gives_up", [False, True], ids=["deadline", "given up"])

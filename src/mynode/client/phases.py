@@ -14,9 +14,12 @@ state, and what the caller learns about the statement, whatever the node did wit
 | OPEN, FAILED       | DATA, SESSION             | LOST       | not executed: the transaction is rolled back      |
 | LOST               | COMMIT                    | IDLE       | not executed: the transaction is rolled back      |
 | LOST               | DATA, SESSION             | LOST       | not executed: ROLLBACK comes first                |
+| CHAINED            | ROLLBACK                  | IDLE       | done                                              |
+| CHAINED            | COMMIT                    | IDLE       | not executed                                      |
+| CHAINED            | DATA, SESSION             | LOST       | not executed                                      |
 
-If a COMMIT or ROLLBACK with AND CHAIN succeeds in this way, the next state is LOST instead of IDLE. The caller expects
-a new transaction, so its next statements must not commit by themselves.
+If a COMMIT or ROLLBACK with AND CHAIN succeeds in this way, the next state is CHAINED instead of IDLE. The next
+statement then begins the new transaction, on any node. The last two rows apply if that fails.
 
 For example, a transaction whose node dies:
 
@@ -52,6 +55,8 @@ class Phase(Enum):
     LOST = auto()
     """The transaction was rolled back, and the caller has not ended it yet by COMMIT or ROLLBACK. Until then,
     statements are answered without asking a node."""
+    CHAINED = auto()
+    """For the caller, AND CHAIN has begun a transaction. No node has it yet."""
 
 
 class Fate(Enum):
@@ -84,6 +89,10 @@ UNANSWERED: Final[Mapping[tuple[Phase, StatementKind], tuple[Phase, Fate]]] = {
     (Phase.LOST, StatementKind.ROLLBACK): (Phase.IDLE, Fate.DONE),
     (Phase.LOST, StatementKind.SESSION): (Phase.LOST, Fate.REFUSED),
     (Phase.LOST, StatementKind.DATA): (Phase.LOST, Fate.REFUSED),
+    (Phase.CHAINED, StatementKind.COMMIT): (Phase.IDLE, Fate.NOT_EXECUTED),
+    (Phase.CHAINED, StatementKind.ROLLBACK): (Phase.IDLE, Fate.DONE),
+    (Phase.CHAINED, StatementKind.SESSION): (Phase.LOST, Fate.NOT_EXECUTED),
+    (Phase.CHAINED, StatementKind.DATA): (Phase.LOST, Fate.NOT_EXECUTED),
 }
 
 ANSWERED: Final[Mapping[TransactionStatus, Phase]] = {

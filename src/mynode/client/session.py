@@ -46,7 +46,7 @@ from mynode.client.phases import ANSWERED, UNANSWERED, Fate, Phase
 from mynode.client.result import Result
 from mynode.client.rows import RowStream
 from mynode.client.statement import ANSWER_MARGIN_S, Limit, Origin, Placement, Statement
-from mynode.client.statement_kind import chains, kind_of
+from mynode.client.statement_kind import StatementKind, chains, kind_of, sets_modes
 from mynode.client.subscription import Subscription
 from mynode.session.api import TransactionStatus
 from mynode.session.signals import Notification
@@ -56,6 +56,7 @@ _STATUS: Final = {
     Phase.OPEN: TransactionStatus.OPEN,
     Phase.FAILED: TransactionStatus.FAILED,
     Phase.LOST: TransactionStatus.FAILED,
+    Phase.CHAINED: TransactionStatus.OPEN,
 }
 
 
@@ -88,6 +89,8 @@ class Session:
         self._is_busy = False
         self._phase = Phase.IDLE
         self._transaction = 0
+        self._opening: tuple[Call, ...] = ()
+        """The BEGIN of the last transaction, and the statements that have changed its modes."""
         self._node: Node | None = None
         self._link: Link | None = None
         self._subscription = Subscription()
@@ -176,7 +179,9 @@ class Session:
     async def execute_within(self, limit: Limit, call: Call) -> Result:
         """Like `execute_call`, with a limit that may have begun earlier."""
         sql = call.sql
-        if self._phase is Phase.LOST:
+        if self._phase is Phase.CHAINED and kind_of(sql) is not StatementKind.ROLLBACK:
+            await self._begin_chained(limit, sql)
+        if self._phase is Phase.LOST or self._phase is Phase.CHAINED:
             self._phase, fate = UNANSWERED[self._phase, kind_of(sql)]
             return self._ended_unanswered(sql, self._told(fate, _lost()))
         statement = self._statement(limit, call)
@@ -187,7 +192,7 @@ class Session:
             result = await self._result_after(error, statement, sql)
         finally:
             statement.release()
-            self._follow(statement, sql)
+            self._follow(statement, call)
             self._is_busy = False
         return self._ended_unanswered(sql, result)
 
@@ -266,11 +271,11 @@ class Session:
 
     # --- the state machine, see `phases` ----------------------------------------------------------------------------
 
-    def _follow(self, statement: Statement, sql: str) -> None:
+    def _follow(self, statement: Statement, call: Call) -> None:
         """Take the new state from the answer or, if there is none, from the table."""
         reply = statement.reply
         if reply is None:
-            phase, fate = UNANSWERED[self._phase, kind_of(sql)]
+            phase, fate = UNANSWERED[self._phase, kind_of(call.sql)]
             self._let_go(phase, self._node or (None if fate is Fate.AS_SENT else statement.node))
         elif reply.transaction is not None:  # else the statement never reached the session
             was_idle, self._phase = self._phase is Phase.IDLE, ANSWERED[reply.transaction]
@@ -284,14 +289,28 @@ class Session:
                 self._timeout_outside_ms = reply.timeout_ms
             if was_idle and self._phase is not Phase.IDLE:
                 self._node, self._link, self._transaction = statement.node, statement.link, statement.sequence
+                self._opening = (call,)
             elif self._phase is Phase.IDLE and not was_idle:
                 self._node, self._link, self._transaction = None, None, 0
+            elif reply.completion and reply.completion.tag in ("SET", "RESET") and sets_modes(call.sql):
+                self._opening = (*(each for each in self._opening if each != call), call)
 
     def _ended_unanswered(self, sql: str, result: Result) -> Result:
         """The result of a COMMIT or ROLLBACK that its node did not answer. No node has the transaction of AND CHAIN."""
         if chains(sql):
-            self._phase = Phase.LOST
+            self._phase = Phase.CHAINED
         return result
+
+    async def _begin_chained(self, limit: Limit, sql: str) -> None:
+        """Begin a transaction with the modes of the last one, before the statement `sql`."""
+        self._phase, opening = Phase.IDLE, self._opening
+        try:
+            for call in opening:
+                await self.execute_within(limit, call)
+        except BaseException:
+            self._let_go(UNANSWERED[Phase.CHAINED, kind_of(sql)][0], self._node)
+            self._opening = opening
+            raise
 
     @trio.lowlevel.enable_ki_protection
     def _let_go(self, phase: Phase, node: Node | None) -> None:

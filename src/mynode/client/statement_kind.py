@@ -1,7 +1,7 @@
 """What a statement does to its session's transaction, judged by its first words.
 
-An answer reports the session's state, so only statements without an answer are judged by their text, and speed does not
-matter. The text is read with the server's tokenizer, so that a comment cannot hide a COMMIT.
+An answer reports the session's state, so few statements are judged by their text, and speed hardly matters. The text is
+read with the server's tokenizer, so that a comment cannot hide a COMMIT.
 """
 
 from __future__ import annotations
@@ -49,6 +49,18 @@ def kind_of(sql: str) -> StatementKind:
 def chains(sql: str) -> bool:
     """Whether the statement is COMMIT AND CHAIN or ROLLBACK AND CHAIN, in any spelling."""
     return any(pair == ("AND", "CHAIN") for pair in pairwise(_first_words(sql, 4)))
+
+
+def sets_modes(sql: str) -> bool:
+    """Whether a SET or RESET changes the isolation level or the access mode of the open transaction."""
+    if "transaction" not in sql.lower():  # This spares most programs the tokenizer.
+        return False
+    match [word.strip('"') for word in _first_words(sql, 4)[1:] if word not in ("LOCAL", "SESSION")]:
+        case ["TRANSACTION", "SNAPSHOT", *_]:
+            return False
+        case ["TRANSACTION" | "TRANSACTION_ISOLATION" | "TRANSACTION_READ_ONLY", *_]:
+            return True
+    return False
 
 
 def is_control(sql: str) -> bool:
