@@ -97,6 +97,18 @@ async def test_change_during_a_build(nursery, autojump_clock, small_batches, cha
         assert (await building.result(60), await other(UNFINISHED)) == (expected, [])
 
 
+async def test_failed_retry_of_a_build_leaves_no_index(nursery, autojump_clock, small_batches):
+    async with users(nursery, *TABLE) as (cluster, (_, builder, other)):
+        for clock in cluster.clocks.values():
+            clock.disk_delay_s = 0.05
+        building = builder.begins(BUILD)
+        await building.goes_on(0.3)
+        cluster.hang_up(builder.node)
+        await building.goes_on(0.4)
+        assert await other("ALTER TABLE t RENAME a TO b") == []
+        assert (await building.result(60), await other(UNFINISHED)) == ("42703", [])
+
+
 async def answer(statement):
     try:
         return await statement

@@ -228,13 +228,20 @@ class Autocommit:
     def _settle_cleanly(self, write: Write, view: ReadView) -> Steps[_Done | Committed | Refused]:
         """Like `_settle`. An error drops the indexes that the statement has built, since they refuse duplicates."""
         try:
-            return (yield from self._settle(write, view))
+            outcome = yield from self._settle(write, view)
         except SqlError as error:
-            for build in () if isinstance(error, LockNotAvailableError | DeadlockError) else write.builds:
-                self._runner.data.locks.release_all()
-                with suppress(LockNotAvailableError):  # The client needs the first error.
-                    yield from build.abandon()
+            if not isinstance(error, LockNotAvailableError | DeadlockError):
+                yield from self._abandon(write)
             raise
+        if not isinstance(outcome, _Done):  # A retry stores its error instead of raising it.
+            yield from self._abandon(write)
+        return outcome
+
+    def _abandon(self, write: Write) -> Steps[None]:
+        for build in write.builds:
+            self._runner.data.locks.release_all()
+            with suppress(MyNodeError):  # The client needs the statement's own outcome.
+                yield from build.abandon()
 
     def _settle(self, write: Write, view: ReadView) -> Steps[_Done | Committed | Refused]:
         """Run the statement until it has an outcome."""
