@@ -57,3 +57,39 @@ async def test_an_upgraded_cluster_uses_the_new_format_once_every_member_was_hea
     client = await restart_without_node_3()
     await client.execute("SELECT 1")
     await client.execute("NOTIFY a")
+
+
+@pytest.mark.parametrize("first", ["CREATE TABLE t (a INT)", "CREATE DATABASE d", "CREATE ROLE r"])
+@pytest.mark.parametrize("is_old", [False, True])
+async def test_the_first_change_of_the_catalog_remembers_whether_a_member_is_old(
+    nursery, autojump_clock, first, is_old
+):
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    await cluster.start_all()
+    await cluster.leader()
+    await trio.sleep(1)
+    for node in (cluster.nodes[1], cluster.nodes[2]) if is_old else ():
+        node.greet(3, None, Hello(node.raft.membership.incarnations[3], "", format=2))
+    await cluster.crash(3)
+    await SqlClient(cluster.nodes[1]).execute(first)
+    for node in (1, 2):
+        await cluster.crash(node)
+    client = SqlClient(await cluster.start(1))
+    await cluster.start(2)
+    await client.execute("SELECT FROM pg_class")
+    if is_old:
+        await trio.sleep(3)
+        with pytest.raises(OperationRefusedError, match="newer version"):
+            await client.execute("NOTIFY a")
+        await cluster.start(3)
+        await trio.sleep(1)
+    await client.execute("NOTIFY a")
+
+
+async def test_a_new_cluster_does_not_wait_for_a_member_that_has_never_run(nursery, autojump_clock):
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    client = SqlClient(await cluster.start(1))
+    await cluster.start(2)
+    await cluster.leader()
+    await client.execute("CREATE TABLE t (a INT)")
+    await client.execute("NOTIFY a")

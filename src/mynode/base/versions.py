@@ -17,6 +17,8 @@ and writes nothing into the log that one of them cannot read. For format 3, `act
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextvars import ContextVar
 from typing import Final
 
 from mynode import __version__
@@ -25,6 +27,8 @@ POSTGRESQL_VERSION: Final = "15.18"
 POSTGRESQL_VERSION_NUMBER: Final = 150_018
 FORMAT: Final = 3
 """The newest format that this program reads and writes."""
+ALL_UPGRADED: Final[ContextVar[Callable[[], bool]]] = ContextVar("whether all nodes read it", default=lambda: True)
+"""Returns whether all members read `FORMAT`. A session sets it for its statements."""
 PARTS_FORMAT: Final = 2
 LOCKS_FORMAT: Final = 3
 SERVER_VERSION: Final = f"{POSTGRESQL_VERSION} (MyNode {__version__})"

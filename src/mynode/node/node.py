@@ -348,6 +348,7 @@ class Node:
         self.formats = FormatsActor(
             access=self._access,
             peers=lambda: self.raft.membership.members.keys() - {self._identity.node_id},
+            started=lambda: self.raft.membership.incarnations,
             heard=self._formats,
             random=self._surroundings.random,
         )

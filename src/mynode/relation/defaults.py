@@ -17,6 +17,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 import msgpack
 
+from mynode.base.versions import ALL_UPGRADED
 from mynode.mvcc.keyspace import CATALOG, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -83,17 +84,21 @@ def drop_defaults(transaction: Transaction, *, role: int | None = None, database
 
 
 def mark_if_new(transaction: Transaction) -> None:
-    """Write the mark of a new cluster if this transaction is the first to change the catalog."""
-    if _is_untouched(transaction.view):
-        transaction.put(BEGAN_WITH_LEVELS, b"")
+    """Write the mark of a new cluster if this transaction is the first to change the catalog.
+
+    An empty cluster can have older nodes. The value is empty only if it has none.
+    """
+    if is_untouched(transaction.view):
+        transaction.put(BEGAN_WITH_LEVELS, b"" if ALL_UPGRADED.get()() else b"mixed")
 
 
 def began_with_levels(view: ReadView) -> bool:
     """Whether the cluster was created by a release that has isolation levels below SERIALIZABLE."""
-    return view.get(BEGAN_WITH_LEVELS) is not None or _is_untouched(view)
+    return view.get(BEGAN_WITH_LEVELS) is not None or is_untouched(view)
 
 
-def _is_untouched(view: ReadView) -> bool:
+def is_untouched(view: ReadView) -> bool:
+    """Whether the catalog has never changed."""
     return not view.newest_exceeds(CATALOG, CATALOG_END, 0)
 
 

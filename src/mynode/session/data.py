@@ -37,6 +37,7 @@ from mynode.base.sql_errors import (
     NoActiveTransactionError,
     UndefinedSettingError,
 )
+from mynode.base.versions import ALL_UPGRADED
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, SearchPath, use_search_path, with_temporary
@@ -75,7 +76,6 @@ from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allow
 from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks
-from mynode.values.infinite_times import ALL_UPGRADED
 from mynode.values.interval_texts import use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone

@@ -7,16 +7,13 @@ infinite time fails clearly, instead of computing with the year 9999.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextvars import ContextVar
 from datetime import UTC, date, datetime, timedelta, tzinfo
 from typing import Any, Final, NoReturn, TypeVar
 
 from mynode.base.sql_errors import DatetimeOverflowError, FeatureNotSupportedError
+from mynode.base.versions import ALL_UPGRADED
 
 T = TypeVar("T")
-
-ALL_UPGRADED: Final[ContextVar[Callable[[], bool]]] = ContextVar("whether all nodes read them", default=lambda: True)
 
 
 def _refuse(*_: object, **__: object) -> NoReturn:

@@ -22,7 +22,7 @@ from mynode.base.versions import FORMAT
 from mynode.machine.commands import TransactionCommand
 from mynode.mvcc.keyspace import COUNTERS
 from mynode.mvcc.readset import ReadSet
-from mynode.relation.defaults import began_with_levels
+from mynode.relation.defaults import began_with_levels, is_untouched
 from mynode.relation.keys import BEGAN_WITH_LEVELS
 
 MARK: Final = COUNTERS + b"format %d" % FORMAT
@@ -31,10 +31,11 @@ _RETRY_S: Final = 1.0
 
 
 class FormatsActor:
-    """Writes the mark, and ends. A cluster that has begun with this format needs none.
+    """Writes the mark, and ends. A cluster that has begun without older nodes needs none (`mark_if_new`).
 
     Args:
         peers: returns the other members.
+        started: returns the members that have ever run.
         heard: the format that each node has announced. Call `wake` after a change.
     """
 
@@ -43,11 +44,13 @@ class FormatsActor:
         *,
         access: StateAccess,
         peers: Callable[[], Collection[NodeId]],
+        started: Callable[[], Collection[NodeId]],
         heard: Mapping[NodeId, int],
         random: Random,
     ) -> None:
         self._access = access
         self._peers = peers
+        self._started = started
         self._heard = heard
         self._random = random
         self._is_marked = False
@@ -56,7 +59,7 @@ class FormatsActor:
     def all_upgraded(self) -> bool:
         """Whether this node may use the newest format."""
         if not self._has_mark():
-            return not self._peers() or (self._is_blank() and self._all_heard())
+            return not self._peers() or (began_with_levels(self._access.newest_view) and self._all_heard())
         if min(self._heard.values(), default=FORMAT) >= FORMAT:
             return True
         return all(self._heard.get(peer, FORMAT) >= FORMAT for peer in self._peers())
@@ -64,15 +67,15 @@ class FormatsActor:
     def _has_mark(self) -> bool:
         if not self._is_marked:
             view = self._access.newest_view
-            self._is_marked = view.get(MARK) is not None or view.get(BEGAN_WITH_LEVELS) is not None
+            self._is_marked = view.get(MARK) is not None or view.get(BEGAN_WITH_LEVELS) == b""
         return self._is_marked
 
-    def _is_blank(self) -> bool:
-        """Without the mark: whether nothing was created yet. The first change of the catalog brings its own mark."""
-        return began_with_levels(self._access.newest_view)
-
     def _all_heard(self) -> bool:
-        return all(self._heard.get(peer, 0) >= FORMAT for peer in self._peers())
+        """A new cluster does not wait for a member that has never run."""
+        peers = set(self._peers())
+        if began_with_levels(self._access.newest_view):
+            peers &= {*self._started(), *self._heard}
+        return all(self._heard.get(peer, 0) >= FORMAT for peer in peers)
 
     def wake(self) -> None:
         """A node has announced its format."""
@@ -82,7 +85,7 @@ class FormatsActor:
         """Run until the state has the mark. The state and the members can change too, so it looks every second."""
         while not self._has_mark():
             self._woken = trio.Event()
-            if self._all_heard() and not self._is_blank():
+            if self._all_heard() and not is_untouched(self._access.newest_view):
                 version = self._access.newest_view.version
                 writes = ((MARK, b""),)
                 command = TransactionCommand(self._random.randbytes(16), 1, version, version, ReadSet(), writes, b"")
