@@ -60,6 +60,7 @@ def test_an_older_view_that_needs_the_search_path_leaves_the_system_tables_reada
         "CREATE UNIQUE INDEX ON t (a) NULLS NOT DISTINCT",
         r"CREATE INDEX ON t (b) WHERE a ~ '[a\-c]'",
         "CREATE INDEX ON t ((a::real::text))",
+        "CREATE INDEX ON t ((a || 1e6::real))",
         "ALTER TABLE t ADD UNIQUE NULLS NOT DISTINCT (a)",
         "ALTER TABLE t ADD CHECK (a <> '') NOT VALID",
         "ALTER DOMAIN d ADD CHECK (VALUE > 0) NOT VALID",
@@ -154,3 +155,23 @@ def test_an_index_gets_the_present_text_of_a_column_that_becomes_a_real(database
     database.execute("ALTER TABLE u ALTER n TYPE real")
     insert = "INSERT INTO u VALUES (1e6), (1e6) ON CONFLICT DO NOTHING RETURNING n"
     assert database.rows(insert) == [(1e6,)]
+
+
+@pytest.mark.parametrize(
+    "key",
+    ["a || 1e6::{}", "a || '1000000'::{}::varchar(7)", "a || '{{1e6}}'::{}[]::text", "a || 1e6::{}::text::bytea::text"],
+)
+def test_an_older_index_keeps_its_text_of_a_constant_real(database, key):
+    database.execute("INSERT INTO t VALUES ('x')")
+    database.execute(f"CREATE UNIQUE INDEX ON t (({key.format('float')}))")  # It has the entries that the release made.
+    table, key = Catalog.load(database.view).tables["t"], key.format("real")
+    (index,) = table.indexes
+    store(database, replace(table, indexes=(replace(index, columns=(replace(index.columns[0], expression=key),)),)))
+    assert database.rows(f"INSERT INTO t VALUES ('x') ON CONFLICT (({key})) DO NOTHING RETURNING a") == []
+
+    ((text,),) = database.rows(f"SELECT {key} FROM t")
+    query = f"SELECT a FROM t WHERE {key} = '{text}'"
+    assert database.rows(query) == [("x",)]
+    database.execute(f"CREATE INDEX newer ON t (({key}))")
+    assert "newer" in str(database.rows(f"EXPLAIN {query}"))
+    assert database.rows(query) == [("x",)]

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from contextvars import ContextVar
 from dataclasses import replace
+from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, SqlError
@@ -17,7 +19,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.records import ROW, row_function
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue
-from mynode.values.casts import CastLevel, find_cast
+from mynode.values.casts import Cast, CastLevel, find_cast
 from mynode.values.datetime_texts import names_now
 from mynode.values.interval_texts import parse_interval
 from mynode.values.text import parse_text
@@ -36,6 +38,9 @@ from mynode.values.types import (
     SqlType,
     uncollated,
 )
+
+CASTS: Final[ContextVar[Callable[[Cast], Function]]] = ContextVar("the functions of casts", default=cast_function)
+"""An older index has its own (`older_patterns`)."""
 
 
 def coerce(
@@ -118,7 +123,7 @@ def _converted(
         return replace(expression, column=replace(expression.column, type=target))
     if target in SEARCH_NAMES or (expression.type in SEARCH_NAMES and target.category is Category.NUMBER):
         return Call(text_search.cast_function(expression.type, target), (expression,))
-    return _call_or_constant(cast_function(cast), expression)
+    return _call_or_constant(CASTS.get()(cast), expression)
 
 
 def _constant_name(expression: Expression, level: CastLevel) -> str | None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import nullcontext
-from functools import partial
 from itertools import count
 
 from mynode.base.frozen import Frozen
@@ -35,7 +34,9 @@ class BoundIndex(Frozen):
 def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> BoundIndex:
     """The index over these columns, which are those of the table."""
     with_routines = routines.binding_index(table, index) if index.routine_copies else nullcontext()
-    with with_routines, as_stored(in_utc=True), types_of(table), using(index.searched_with):
+    is_older = index.expressions and not index.reads_escapes
+    with_reals = older_patterns.older_reals() if is_older else nullcontext()
+    with with_routines, with_reals, as_stored(in_utc=True), types_of(table), using(index.searched_with):
         keys = tuple(
             ColumnValue(columns[column.ordinal])
             if column.expression is None
@@ -44,8 +45,8 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
         )
         text = index.condition
         condition = None if text is None else bind_index_condition(parse_stored_expression(text), table, columns)
-    if index.expressions and not index.reads_escapes:
-        as_released = partial(older_patterns.as_released, has_patterns=index.may_have_escapes)
+    if is_older and index.may_have_escapes:
+        as_released = older_patterns.as_released
         keys, condition = tuple(map(as_released, keys)), condition and as_released(condition)
     return BoundIndex(keys, condition)
 

@@ -7,13 +7,17 @@ See `Index.reads_escapes`.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from typing import Final
 
-from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.binding.coercion import CASTS
+from mynode.sql.functions.conversions import cast_function
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, Constant, Expression, rewrite
 from mynode.values.arrays import change_elements
+from mynode.values.casts import Cast
 from mynode.values.text import format_text
 from mynode.values.types import REAL, TEXT, VARCHAR
 
@@ -34,25 +38,30 @@ _STANDARD: Final = Function(
 )
 
 
-def as_released(expression: Expression, *, has_patterns: bool) -> Expression:
-    """The expression as that release computed it."""
-    expression = rewrite(expression, _with_older_real)
-    return rewrite(expression, _with_older_pattern) if has_patterns else expression
+def as_released(expression: Expression) -> Expression:
+    """The expression with its patterns as that release read them."""
+    return rewrite(expression, _with_older_pattern)
 
 
-def writes_reals(expression: Expression) -> bool:
-    """Whether the expression turns a REAL into a text."""
-    return rewrite(expression, _with_older_real) is not expression
+@contextmanager
+def older_reals() -> Iterator[None]:
+    """Casts that are bound in this block write a REAL as that release did.
+
+    Rewriting the bound expression would be too late, because the binder computes the cast of a constant.
+    """
+    token = CASTS.set(_older_cast)
+    try:
+        yield
+    finally:
+        CASTS.reset(token)
 
 
-def _with_older_real(part: Expression) -> Expression | None:
-    if not isinstance(part, Call) or not part.function.name.startswith(CAST_SYMBOL):
-        return None
-    source, target = part.function.parameters[0], part.function.result
+def _older_cast(conversion: Cast) -> Function:
+    source, target = conversion.source, conversion.target
     if REAL not in (source, source.element) or (target.element or target) not in (TEXT, VARCHAR):
-        return None
+        return cast_function(conversion)
     write = format_text if target.element is None else partial(change_elements, change=format_text)
-    return Call(Function("older_text", (source,), target, write), part.arguments)
+    return Function("older_text", (source,), target, write)
 
 
 def _with_older_pattern(part: Expression) -> Expression | None:

@@ -105,10 +105,10 @@ def with_present_reals(table: Table, index: Index) -> Index:
     """An index that is about to be built. It must not get the older text of a REAL (`older_patterns`)."""
     if index.reads_escapes or not index.expressions:
         return index
-    present = replace(index, reads_escapes=True)
-    bound = bound_index(table, present, ColumnIds().of_table(table, table.name))
-    parts = (*bound.keys, bound.condition)
-    return present if any(part is not None and older_patterns.writes_reals(part) for part in parts) else index
+    present, row = replace(index, reads_escapes=True), ColumnIds().of_table(table, table.name)
+    with older_patterns.older_reals():
+        older = bound_index(table, present, row)
+    return index if older == bound_index(table, present, row) else present
 
 
 def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]) -> KeyColumn:
