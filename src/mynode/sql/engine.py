@@ -593,7 +593,7 @@ def _plan(
             execute = _with_notices(execute, tuple(tables.notices), reads_catalog=isinstance(node, _SKIPS_UNREAD))
         execute = with_dependents(execute, parsed.ast, node, catalog)
         if isinstance(node.plan if isinstance(node, plan.Explain) else node, plan.SchemaPlan):
-            execute = refusing_new_forms(execute)
+            execute = refusing_new_forms(execute, catalog)
         if catalog.routines and isinstance(node, plan.SchemaPlan | plan.Compiled):
             execute = routines.with_rebuilt_indexes(execute, catalog)
         if uses_routines := builder.uses_routines or bool(calls):

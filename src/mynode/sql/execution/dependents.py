@@ -20,7 +20,6 @@ from typing import TypeAlias
 
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
-    FIRST_OID,
     Catalog,
     change_view,
     discard,
@@ -47,6 +46,7 @@ from mynode.sql.binding.dependencies import (
 )
 from mynode.sql.binding.late import held_queries
 from mynode.sql.binding.names import cascade_notices, resolve_type, shown
+from mynode.sql.execution import older_nodes
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.functions.conversions import reads_times
 from mynode.sql.schema.defining import stored_form
@@ -56,7 +56,6 @@ from mynode.sql.syntax.editing import edited, parse_stored
 from mynode.sql.syntax.keywords import string_literal
 from mynode.values.datetime_texts import names_now
 from mynode.values.text import parse_text
-from mynode.values.types import FIRST_STORED_TYPES, REGISTERED, VECTORS, SqlType
 
 _Renaming: TypeAlias = Callable[[Name], Name | None]
 
@@ -96,39 +95,16 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
     return run
 
 
-def refusing_new_forms(execute: Execute) -> Execute:
-    """A change of the schema that fails if it stores a type or a clause that a member's older program cannot read."""
+def refusing_new_forms(execute: Execute, before: Catalog) -> Execute:
+    """A change of the schema that fails if it stores something that a member's older program cannot read."""
 
     def run(context: ExecutionContext) -> Execution:
         completion = yield from execute(context)
         if not context.numbers.all_upgraded():
-            catalog = context.unrecorded_catalog()
-            types = [column.type for table in catalog.tables.values() for column in table.columns]
-            types += [column.type for view in catalog.views.values() for column in view.columns]
-            types += [each.type for schema in catalog.schemas.values() for each in schema.types]
-            if any(key.set_on_delete for table in catalog.tables.values() for key in table.foreign_keys):
-                context.require_upgrade("foreign keys that set only some of their columns")
-            if any(_names_collation(each.text) for each in definitions(catalog)):
-                context.require_upgrade("definitions with collations")
-            columns = (column for table in catalog.tables.values() for column in table.columns)
-            if any(column.domain and column.domain.is_array for column in columns):
-                context.require_upgrade("arrays of domains")
-            for single in (type_.element or type_ for type_ in types):
-                if _is_new(single):
-                    context.require_upgrade(f"columns of type {single}")
+            older_nodes.refuse_new_forms(context, before)
         return completion
 
     return run
-
-
-def _names_collation(text: str) -> bool:
-    nodes = ast.walk(parse_stored(text)) if "collate" in text.lower() else ()
-    return any(isinstance(node, ast.CollationName) and not node.is_of_code_points for node in nodes)
-
-
-def _is_new(type_: SqlType) -> bool:
-    is_known = type_.base in (*FIRST_STORED_TYPES, *REGISTERED, *VECTORS) or type_.oid >= FIRST_OID
-    return not is_known or min(type_.modifiers, default=0) < 0
 
 
 def _renaming(node: plan.Plan) -> _Renaming:

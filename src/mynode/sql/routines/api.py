@@ -12,6 +12,7 @@ from mynode.sql.routines.changes import change as change
 from mynode.sql.routines.data_types import checking_elements as checking_elements
 from mynode.sql.routines.data_types import restricting as restricting
 from mynode.sql.routines.definitions import named_in_grant as named_in_grant
+from mynode.sql.routines.dependents import notes_of as notes_of
 from mynode.sql.routines.dependents import with_dependents as with_dependents
 from mynode.sql.routines.indexed import binding_index as binding_index
 from mynode.sql.routines.indexed import sandbox_of as sandbox_of
