@@ -17,6 +17,7 @@ from mynode.session import batch
 from mynode.session.api import CancelRequest
 from mynode.session.session import Session
 from mynode.session.statistics import StatementCounts
+from mynode.values.text import format_text
 from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
 
@@ -144,6 +145,14 @@ async def test_a_write_returns_an_object_with_its_oid(value, autojump_clock) -> 
     async with crowd_on(1) as crowd:
         written, read = await crowd.script(0, f"INSERT INTO t VALUES (1) RETURNING {value}; SELECT {value} FROM t")
         assert written == read
+
+
+@pytest.mark.parametrize("type_", ["int2vector", "oidvector"])
+async def test_a_write_returns_a_vector_as_a_query_does(type_, autojump_clock) -> None:
+    async with crowd_on(1) as crowd:
+        value = f"'1 2'::{type_}"
+        written, read = await crowd.script(0, f"INSERT INTO t VALUES (1) RETURNING {value}; SELECT {value} FROM t")
+        assert format_text(written[0][0]) == format_text(read[0][0])
 
 
 @pytest.mark.parametrize(

@@ -34,7 +34,7 @@ from mynode.values.interval_texts import USUAL_STYLE, interval_style
 from mynode.values.sizes import estimated_bytes
 from mynode.values.styles import USUAL_STYLES, styles
 from mynode.values.time_zones import session_zone
-from mynode.values.types import RECORD, REGISTERED, SqlType, python_types
+from mynode.values.types import RECORD, REGISTERED, VECTORS, SqlType, python_types
 
 if TYPE_CHECKING:
     from mynode.session.data import SessionData
@@ -266,7 +266,7 @@ class Shortcut:
             del self._plans[next(iter(self._plans))]
         version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)
         returned = () if prepared.is_read_only else prepared.column_types
-        is_lossy = any(_is_lossy(part) for each in returned for part in each.parts())
+        is_lossy = any(each in VECTORS or _is_lossy(part) for each in returned for part in each.parts())
         plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, is_lossy)
         return plan
 
