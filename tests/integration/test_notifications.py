@@ -72,6 +72,26 @@ async def test_a_stable_function_notifies_from_a_cursor(nursery, autojump_clock)
         assert await heard(listener) == ["a x"]
 
 
+@pytest.mark.parametrize(
+    "statements",
+    [
+        ["DECLARE c CURSOR FOR SELECT tell()", "FETCH ALL c"],
+        ["DECLARE c CURSOR WITH HOLD FOR SELECT tell()"],
+        ["SELECT tell(), changing() FROM one"],
+    ],
+    ids=["cursor", "held cursor", "beside a volatile function"],
+)
+async def test_a_handler_undoes_the_notifications_of_a_stable_function(nursery, autojump_clock, statements):
+    tell = """CREATE FUNCTION tell() RETURNS text STABLE LANGUAGE plpgsql AS $$BEGIN
+        BEGIN PERFORM pg_notify('a', 'kept'); EXCEPTION WHEN OTHERS THEN END;
+        BEGIN PERFORM pg_notify('a', 'undone'); RAISE 'no'; EXCEPTION WHEN OTHERS THEN RETURN 'x'; END; END$$"""
+    changing = "CREATE FUNCTION changing() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'"
+    async with sessions(nursery) as (_, (sender, listener, _)):
+        await run(listener, tell, changing, "CREATE TABLE one AS SELECT 1 AS n", "LISTEN a")
+        await run(sender, "BEGIN", *statements, "COMMIT")
+        assert await heard(listener) == ["a kept"]
+
+
 async def test_a_sender_hears_itself_before_each_reply(nursery, autojump_clock):
     async with sessions(nursery) as (_, (_, session, _)):
         await run(session, "LISTEN a")

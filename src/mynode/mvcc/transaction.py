@@ -58,6 +58,7 @@ class Transaction:
     Attributes:
         view: the attribute is missing between `let_go_of_view` and `see`; the transaction can then only be proposed.
         version: the version of the view.
+        lasting_writes: the `writes` that can be committed. In a copy from `at_present`, those of the original.
         records_searches: whether reads through `for_search` enter the read set, as they do at SERIALIZABLE.
         notes: the locks that its running statement needs.
         database: the database in which its statements look up names.
@@ -69,6 +70,7 @@ class Transaction:
         "_open_walks",
         "_reads",
         "database",
+        "lasting_writes",
         "notes",
         "postponed",
         "record_reads",
@@ -87,7 +89,7 @@ class Transaction:
         self.database: DatabaseId = FIRST_DATABASE
         self.take_id: Callable[[], int] | None = None
         self.postponed: dict[Any, None] | None = None
-        self.writes = WriteSet() if writes is None else writes
+        self.writes = self.lasting_writes = WriteSet() if writes is None else writes
         self._reads = ReadSet()
         self._open_walks: dict[_Walk, None] = {}
 
@@ -161,6 +163,7 @@ class Transaction:
     def _like(self, writes: WriteSet) -> Transaction:
         other = Transaction(self.view, record_reads=self.record_reads, writes=writes)
         other.records_searches, other.database = self.records_searches, self.database
+        other.lasting_writes = self.lasting_writes
         return other
 
     def get(self, key: bytes) -> bytes | None:

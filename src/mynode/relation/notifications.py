@@ -50,7 +50,7 @@ def notify(transaction: Transaction, notification: Notification) -> None:
             hint=f"A payload has at most {MAX_NOTIFICATION_BYTES:,} bytes. Put the data in a table, and send its key.",
         )
     digest = blake2b(msgspec.msgpack.encode((channel, payload)), digest_size=16).digest()
-    key, writes = NOTIFICATIONS + notification.pid.to_bytes(4, "big") + digest, transaction.writes
+    key, writes = NOTIFICATIONS + notification.pid.to_bytes(4, "big") + digest, transaction.lasting_writes
     if key not in writes.values:
         writes.put(key, msgspec.msgpack.encode((len(writes), transaction.database, channel, payload)))
 

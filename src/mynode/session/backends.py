@@ -289,9 +289,7 @@ class Backend:
             raise PrerequisiteStateError(
                 "notifications need a newer version of MyNode on all nodes", hint="Upgrade the other nodes."
             )
-        if (block := self._data.block) is not None:
-            transaction = block.transaction or transaction  # A cursor has only a copy of the writes.
-        elif not transaction.record_reads:
+        if self._data.block is None and not transaction.record_reads:
             raise FeatureNotSupportedError(
                 "this query cannot send a notification, because it runs as a plain read",
                 hint="Run it in a transaction.",

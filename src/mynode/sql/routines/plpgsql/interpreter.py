@@ -163,7 +163,7 @@ class Interpreter:
     def _guarded(self, node: nodes.Block) -> _Jump:
         """A block with EXCEPTION. What its body has read stays in the read set: the handler depends on it."""
         context = self._frame.context
-        writes, deferral = context.transaction.writes, context.deferral
+        writes, deferral = context.transaction.lasting_writes, context.deferral
         savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
         try:
             return self._without_end(node.body)
