@@ -125,6 +125,8 @@ SIMILAR_LITERALS: Final = 1_000
 """Texts up to this length share a plan if they differ in at most so many literals."""
 PLAN_VARIANTS: Final = 32
 """How many plans one statement can have for rare and common values of its parameters."""
+KEPT_CONVERTERS: Final = 128
+"""For how many source types and settings a routine's type keeps its compiled conversion."""
 KEPT_STATISTICS: Final = 256
 """The number of tables whose decoded statistics a node caches."""
 SAMPLE_LEAVES: Final = 400

@@ -1,10 +1,13 @@
 """Functions and triggers in sessions: transactions, roles, notices, settings and cancellation."""
 
+import gc
+
 import pytest
 
 from mynode.base.errors import QueryCanceledError
 from mynode.base.pausing import counted_turns, paced
 from mynode.relation.counters import Numbers
+from mynode.sql.routines import data_types, triggers
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
 
@@ -360,3 +363,27 @@ def test_the_arguments_of_a_trigger_can_begin_with_a_comma(session):
     session.execute("CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE '%', TG_ARGV[0]; END$$")
     session.execute("CREATE TRIGGER tell AFTER INSERT ON t EXECUTE FUNCTION tell(, 'first')")
     assert session.answer("INSERT INTO t VALUES (1)").error.message == "first"
+
+
+def test_routines_keep_a_bounded_amount_for_many_settings(database, session, monkeypatch):
+    monkeypatch.setattr(data_types, "KEPT_CONVERTERS", 4)
+    monkeypatch.setattr(data_types, "PLAN_CACHE_ENTRIES", 16)
+    session.execute("CREATE DOMAIN positive AS int CHECK (VALUE > 0)")
+    session.execute(
+        "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'DECLARE n positive := new.id; BEGIN RETURN new; END'"
+    )
+    session.execute("CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW WHEN (new.id < 99) EXECUTE FUNCTION f()")
+
+    def kept(numbers):
+        for number in numbers:
+            session.execute(f"SET search_path = public, s{number}")
+            session.execute("INSERT INTO t VALUES ($1)", number)
+        gc.collect()
+        domains = [each for each in gc.get_objects() if type(each) is data_types.DataType and each.domain]
+        ready = sum(type(each) is triggers._Ready for each in gc.get_objects())
+        return sum(len(each._converters) for each in domains), ready, len(database.engine.catalog(view()).derived)
+
+    view = database.machine.view
+    before, after = kept(range(1, 21)), kept(range(21, 61))
+    assert all(now <= then + 4 for then, now in zip(before, after, strict=True)), (before, after)
+    assert sqlstate(session, "INSERT INTO t VALUES (0)") == "23514"

@@ -10,7 +10,9 @@ from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
+from mynode.base.limits import KEPT_CONVERTERS, PLAN_CACHE_ENTRIES
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
@@ -124,6 +126,8 @@ class DataType:
         key = source if self.domain is None else (source, session_context())  # A check can have computed constants.
         convert = self._converters.get(key)
         if convert is None:
+            if len(self._converters) >= KEPT_CONVERTERS:
+                self._converters.clear()
             use_types(context.unrecorded_catalog())
             convert = self._converters[key] = self._converter(source)
         return convert(value, context)
@@ -158,6 +162,14 @@ class DataType:
         if converted is None:
             raise DatatypeMismatchError(f"cannot convert a value of type {value.type} to {self.declared}")
         return in_domain(converted, self.domain, ids, check_condition)
+
+
+def plans_of(catalog: Catalog) -> RecentlyUsed[object, Any]:
+    """What has been planned for the routines of this catalog."""
+    plans: RecentlyUsed[object, Any] | None = catalog.derived.get(plans_of)
+    if plans is None:
+        plans = catalog.derived[plans_of] = RecentlyUsed(PLAN_CACHE_ENTRIES)
+    return plans
 
 
 def restricting(type_: SqlType, catalog: Catalog) -> Function | None:
@@ -248,7 +260,7 @@ def _of_column(column: Column | ViewColumn) -> DataType:
 def written_type(written: WrittenType, catalog: Catalog) -> DataType:
     """The type of a variable. Raises `SqlError` if there is no such type."""
     key = (DataType, written, search_path())
-    found: DataType | None = catalog.derived.get(key)
+    found: DataType | None = plans_of(catalog).get(key)
     if found is None:
         use_types(catalog)
         if isinstance(written, TypeOf) and not written.is_row:
@@ -257,7 +269,7 @@ def written_type(written: WrittenType, catalog: Catalog) -> DataType:
             found = DataType(resolve_type(written))
         else:
             found = referenced_type(reference_to(written, catalog), catalog)
-        catalog.derived[key] = found
+        plans_of(catalog).put(key, 0, found)
     return found
 
 

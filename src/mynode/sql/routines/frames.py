@@ -20,9 +20,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from mynode.base.frozen import Frozen
-from mynode.base.limits import PLAN_CACHE_ENTRIES
 from mynode.base.pausing import with_pauses
-from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import (
     AmbiguousColumnError,
     CardinalityError,
@@ -54,7 +52,7 @@ from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.result import Completion
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Running, in_use, need_schemas
-from mynode.sql.routines.data_types import DataType, WrittenType, written_type
+from mynode.sql.routines.data_types import DataType, WrittenType, plans_of, written_type
 from mynode.sql.routines.errors import RoutineError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse, parse_stored_expression
@@ -486,14 +484,6 @@ class Frame:
     @staticmethod
     def _key(sql: Sql, types: Sequence[SqlType]) -> object:
         return sql, session_context(), *[types[slot] for slot in sql.slots]
-
-
-def plans_of(catalog: Catalog) -> RecentlyUsed[object, Any]:
-    """What has been planned for the routines of this catalog."""
-    plans: RecentlyUsed[object, Any] | None = catalog.derived.get(Frame)
-    if plans is None:
-        plans = catalog.derived[Frame] = RecentlyUsed(PLAN_CACHE_ENTRIES)
-    return plans
 
 
 # --- names of variables -----------------------------------------------------------------------------------------------

@@ -17,8 +17,8 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.routines import Routine
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.plan.expressions import is_volatile
-from mynode.sql.routines.data_types import DataType
-from mynode.sql.routines.frames import bound_expression, plans_of
+from mynode.sql.routines.data_types import DataType, plans_of
+from mynode.sql.routines.frames import bound_expression
 from mynode.sql.routines.invocation import body_of
 
 _DEEPEST: Final = 4

@@ -24,7 +24,7 @@ from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.conditions import bind_condition
-from mynode.sql.routines.data_types import DataType, rows_of
+from mynode.sql.routines.data_types import DataType, plans_of, rows_of
 from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.invocation import Instance
 from mynode.values.arrays import Vector
@@ -199,9 +199,9 @@ def _triggers(table: Table, event: str, assigned: Collection[int], context: Exec
             and not is_about_others
         ):
             key = (_Ready, trigger.id, trigger.condition and session_context())
-            if key not in catalog.derived:
-                catalog.derived[key] = _Ready(trigger, table, catalog)
-            found.append(catalog.derived[key])
+            if (ready := plans_of(catalog).get(key)) is None:
+                plans_of(catalog).put(key, 0, ready := _Ready(trigger, table, catalog))
+            found.append(ready)
     return found
 
 
