@@ -12,6 +12,7 @@ from trio.testing import MockClock
 from mynode.actors.auxiliary.formats import FormatsActor
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_STORED_RESULT_BYTES
+from mynode.base.sql_errors import NumericOutOfRangeError
 from mynode.raft.core import RaftCore
 from mynode.session import batch
 from mynode.session.api import CancelRequest
@@ -145,6 +146,16 @@ async def test_a_write_returns_an_object_with_its_oid(value, autojump_clock) -> 
     async with crowd_on(1) as crowd:
         written, read = await crowd.script(0, f"INSERT INTO t VALUES (1) RETURNING {value}; SELECT {value} FROM t")
         assert written == read
+
+
+@pytest.mark.parametrize("begin", ["SELECT 1", "BEGIN"])
+@pytest.mark.parametrize("text", ["UPDATE t SET n = {}::smallint WHERE id = 9", "SELECT {}::smallint FROM t"])
+async def test_a_short_statement_checks_its_literals_without_a_row(begin, text, autojump_clock) -> None:
+    async with crowd_on(1) as crowd:
+        for sql in (begin, *map(text.format, range(5))):
+            await crowd.other.execute(sql)
+        with pytest.raises(NumericOutOfRangeError, match="smallint out of range"):
+            await crowd.other.execute(text.format(99_999))
 
 
 @pytest.mark.parametrize("type_", ["int2vector", "oidvector"])

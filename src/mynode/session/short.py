@@ -214,6 +214,8 @@ class Shortcut:
             transaction.rely_on(plan.records)
         context.attempt = "write" if may_write else "query"
         run = prepared.run_again(context)
+        for check in prepared.literal_checks() if is_generalized else ():
+            check(context.parameters)
         rows: list[Row] = []
         rows_bytes = 0
         try:

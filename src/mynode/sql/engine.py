@@ -74,6 +74,7 @@ from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
 from mynode.sql.binding.session_context import SessionContext, session_context
 from mynode.sql.catalog.objects import CatalogObjects
+from mynode.sql.execution import literal_casts
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, Export, map_batches
@@ -489,7 +490,7 @@ class _Planned(Frozen):
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
         export, insert_all, uses_routines: see `Builder`.
-        is_read_only, may_only_read: see `PreparedStatement`.
+        is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
         intents: see `LockNotes`.
         reliance: the catalogs in which it is valid.
         column_types: the types of `columns`, as a routine sees them.
@@ -511,6 +512,7 @@ class _Planned(Frozen):
     intents: Locks
     reliance: Reliance
     column_types: tuple[SqlType, ...]
+    literal_checks: Callable[[], tuple[literal_casts.Check, ...]]
 
 
 def _plan_for_values(value_types: ValueTypes, plan_with: Callable[[DeclaredTypes], _Planned]) -> _Planned:
@@ -639,6 +641,7 @@ def _plan(
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
+        literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else tuple,
     )
 
 
@@ -784,6 +787,7 @@ class PreparedStatement:
         columns: the result columns; empty if it returns no rows.
         is_read_only: whether it cannot change data.
         may_only_read: whether it changes data only if its VOLATILE functions or its procedure do.
+        literal_checks: returns the checks for parameters that stand for literals.
         needs: the privileges that it needs.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
@@ -806,6 +810,7 @@ class PreparedStatement:
         "column_types",
         "columns",
         "is_read_only",
+        "literal_checks",
         "may_only_read",
         "needs",
         "needs_literals",
@@ -821,7 +826,7 @@ class PreparedStatement:
         self.uses_routines = planned.uses_routines
         self.needs = planned.needs
         self.assumptions, self.reliance = planned.assumptions, planned.reliance
-        self.needs_literals = planned.needs_literals
+        self.needs_literals, self.literal_checks = planned.needs_literals, planned.literal_checks
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
         self._tables = planned.tables
         self._intents = planned.intents
@@ -839,7 +844,9 @@ class PreparedStatement:
         Raises an `SqlError` if the values do not fit.
         """
         convert = self._convert
-        convert((*parameters, *values))
+        converted = convert((*parameters, *values))
+        for check in self.literal_checks():
+            check(converted)
         completed = copy(self)
         completed._convert = lambda others: convert((*others, *values))
         completed._text_types = None
@@ -908,7 +915,7 @@ class PreparedStatement:
 
     def can_run_for_sessions(self) -> bool:
         """Whether `run_for_sessions` is possible. The first call compiles what it needs."""
-        return not self.needs_literals and self._insert_all() is not None
+        return not self.needs_literals and self._insert_all() is not None and not self.literal_checks()
 
     def run_for_sessions(self, runs: Iterable[tuple[Row, Numbers]], context: ExecutionContext) -> Execution:
         """Like `run_for_all`, for parameters of this statement's types. Each row takes its session's numbers."""

@@ -280,3 +280,39 @@ def test_a_cast_binds_more_tightly_than_a_sign(database) -> None:
     database.execute("CREATE DOMAIN positive AS int CHECK (VALUE > 0)")
     numbers = (1, 2, 3, -4, -5, -6)
     assert [database.rows(f"SELECT {n}::positive + 0") for n in numbers] == [[(n,)] for n in numbers]
+
+
+def outcome(database, text):
+    try:
+        return database.rows(text)
+    except SqlError as error:
+        return error.sqlstate, error.position
+
+
+def shared_and_alone(text, values):
+    """The outcomes of the text with the last value: after those with the other values, and as the first text."""
+    outcomes = []
+    for some in (values, values[-1:]):
+        database = SqlDatabase()
+        database.execute("CREATE TABLE u (id int PRIMARY KEY, z int, s smallint, v varchar(2), a varchar(2)[], f real)")
+        database.execute("INSERT INTO u (id, z) VALUES (1, 0), (2, 0)")
+        outcomes.append([outcome(database, text.format(value)) for value in some][-1])
+    return outcomes
+
+
+@pytest.mark.parametrize(
+    ("text", "values"),
+    [
+        ("UPDATE u SET s = {} WHERE id = 9", (1, 2, 99_999)),
+        ("UPDATE u SET v = '{}' WHERE id = 9", ("a", "b", "long")),
+        ("UPDATE u SET a = ARRAY['a', '{}'] WHERE id = 9", ("a", "b", "long")),
+        ("SELECT id FROM u WHERE id = 9 AND f = {}", (1.5, 2.5, "1e+400")),
+        ("SELECT CASE WHEN id = 9 THEN {}::numeric(2, 1) END FROM u", (1, 2, 99)),
+        ("INSERT INTO u (id, s) VALUES ({0}, CASE WHEN random() > 1 THEN {0}::smallint END)", (3, 4, 99_999)),
+        ("INSERT INTO u (id) VALUES (length('{0}') + 5) ON CONFLICT (id) DO UPDATE SET v = '{0}'", ("a", "bb", "long")),
+    ],
+)
+def test_a_literal_that_does_not_fit_fails_without_a_row(text, values) -> None:
+    shared, alone = shared_and_alone(text, values)
+    assert shared == alone
+    assert alone[0] in ("22001", "22003")

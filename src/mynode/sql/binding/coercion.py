@@ -65,6 +65,8 @@ def coerce(
     except SqlError as error:
         error.position = error.position or position
         raise
+    if parameters.count and isinstance(result, Call) and result is not written:
+        parameters.casts.append(result)
     if converted is not None and converted is not written and (notes := current_notes()) is not None:
         notes.add_cast(written, converted)
     return result

@@ -11,7 +11,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, ParameterCountError
 from mynode.relation.catalog import Catalog
-from mynode.sql.plan.expressions import Expression, ParameterValue
+from mynode.sql.plan.expressions import Call, Expression, ParameterValue
 from mynode.sql.syntax import ast
 from mynode.values.arrays import change_elements, even
 from mynode.values.casts import CastLevel, check_bigint, find_cast
@@ -51,7 +51,7 @@ class ParameterTypes:
         values: in the body of an inlined function, its arguments.
     """
 
-    __slots__ = ("_types", "_values", "count", "needs_literals", "variables")
+    __slots__ = ("_types", "_values", "casts", "count", "needs_literals", "variables")
 
     def __init__(
         self, declared: Mapping[int, SqlType], variables: Variables | None = None, values: Sequence[Expression] = ()
@@ -63,6 +63,8 @@ class ParameterTypes:
         """The highest parameter number used so far."""
         self.needs_literals = False
         """Whether a quoted constant in place of a parameter would be read in another way."""
+        self.casts: list[Call] = []
+        """The casts that may have a parameter as their operand; see `execution.literal_casts`."""
 
     def use(self, number: int) -> SqlType:
         """Note that the parameter is used. Returns its type so far."""

@@ -5,9 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import sequences, types
+from mynode.sql.syntax.parser import databases, sequences, types
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.databases import parse_create_database, parse_drop_database
 from mynode.sql.syntax.parser.indexes import parse_create_index
 from mynode.sql.syntax.parser.names import parse_cascade, parse_relations, parse_tables
 from mynode.sql.syntax.parser.refused import refuse
@@ -23,7 +22,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     """`CREATE [TEMPORARY] {TABLE | [UNIQUE] INDEX | [OR REPLACE] VIEW | SCHEMA | SEQUENCE | DATABASE | ROLE} ...`."""
     position = cursor.advance().position
     if cursor.token.value == "database":
-        return parse_create_database(cursor, position)
+        return databases.parse_create_database(cursor, position)
     if cursor.token.value == "schema":
         return parse_create_schema(cursor, position)
     if cursor.token.value == "sequence":
@@ -87,7 +86,7 @@ def parse_drop(cursor: Cursor) -> ast.SchemaChange | ast.DropDatabase | ast.Drop
     """`DROP TABLE | INDEX | VIEW [IF EXISTS] name, ... [CASCADE | RESTRICT]`, or DROP of something else."""
     position = cursor.advance().position
     if cursor.token.value == "database":
-        return parse_drop_database(cursor, position)
+        return databases.parse_drop_database(cursor, position)
     if cursor.token.value == "schema":
         return parse_drop_schema(cursor, position)
     if cursor.token.value == "sequence":
