@@ -461,6 +461,7 @@ class Node:
         connection.pid, session.data.backend.secret = session.data.number, connection.secret
         session.data.backend.driver_statements = connection.driver_statements
         session.data.backend.session, session.data.backend.copying = session_id, connection.copying
+        session.data.backend.on_cancel = connection.on_cancel
         send = partial(connection.signal, session_id)
         session.data.backend.attach(send, connection.client_host, self.clock.now())
         return OpenSession(

@@ -68,6 +68,7 @@ class Copying:
             raise ProtocolViolationError("not a COPY statement")
         table, schema = ("", None) if copy.table is None else (copy.table.name, copy.table.schema)
         self._session.copy = CopyProgress(sql[:LONG_BYTES], copy.is_from, table, () if schema is None else (schema,))
+        self._session.is_cancelled = False
         try:
             count = await (self._take(copy, is_last=is_last) if copy.is_from else self._give(copy, is_last=is_last))
             if copy.is_from and is_last:
@@ -159,6 +160,7 @@ class Copying:
             await insert.check_condition()
         self._exchange.replies += replies.copy_in(len(columns), is_binary=is_binary)
         while (data := await self._next_data()) is not None:
+            _check_cancelled(session)
             await insert.take(data)
             self._advance(len(data), insert.count, insert.excluded)
         count = await insert.end()
@@ -273,6 +275,7 @@ class _Insert:
 
     async def _insert(self) -> None:
         """Insert the rows that wait. If the node stops before the last of them, the others keep waiting."""
+        _check_cancelled(self._session)
         self._session.start(self._sql, self._waiting[0], more=tuple(self._waiting[1:ROWS_AT_ONCE]))
         try:
             while (completion := (await self._session.next_reply()).completion) is None:
@@ -291,6 +294,11 @@ class _Insert:
 
     def _failed(self, error: ErrorInfo, line: int, column: str = "") -> StatementFailed:
         return StatementFailed(replace(error, position=None), where=f"COPY {self._table}, line {line}{column}")
+
+
+def _check_cancelled(session: PostgresSession) -> None:
+    if session.is_cancelled and session.ended is None:  # The next statement reports a termination.
+        raise QueryCanceledError("canceling statement due to user request")
 
 
 def columns_query(copy: ast.Copy) -> str:

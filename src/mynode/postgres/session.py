@@ -133,7 +133,9 @@ class PostgresSession:
         self.connection.driver_statements = self._list_statements
         self.copy: CopyProgress | None = None
         """How far its COPY is, while one runs."""
-        self.connection.copying = lambda: self.copy
+        self.is_cancelled = False
+        """Set by each cancellation. A COPY resets and checks it, because at times none of its statements runs."""
+        self.connection.copying, self.connection.on_cancel = lambda: self.copy, self._note_cancel
         self.is_listening = False
         self.has_signals = False
         """Whether the session has ever sent a signal. Most never do."""
@@ -200,8 +202,12 @@ class PostgresSession:
             self.is_listening = signals[-1].is_listening
         return [notification for signal in signals for notification in signal.notifications]
 
+    def _note_cancel(self) -> None:
+        self.is_cancelled = True
+
     def cancel(self) -> None:
         """Cancel the statements that run or wait, if there are any. Their final replies still follow."""
+        self._note_cancel()
         unanswered = range(self._answered + 1, self._sequence + 1)
         self.connection.submit([CancelRequest(self._id, sequence) for sequence in unanswered])
 

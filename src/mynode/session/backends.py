@@ -104,6 +104,7 @@ class Backends:
         if backend is None or secret not in (None, backend.secret):
             return False
         backend.cancel()
+        backend.on_cancel()
         if terminates:
             backend.terminate()
         return True
@@ -136,6 +137,7 @@ class Backend:
         session: the id by which its client knows it.
         progress: what the running statement has last reported.
         copying: returns the COPY that its connection carries out, if any.
+        on_cancel: tells its connection of a cancellation.
         listener: collects its notifications, once it has run LISTEN.
         secret: that of its connection, for cancel requests.
     """
@@ -161,6 +163,7 @@ class Backend:
         self.session: SessionId = b""
         self.progress: Progress | None = None
         self.copying: Callable[[], CopyProgress | None] = _nothing
+        self.on_cancel: Callable[[], None] = _nothing
 
     def all_upgraded(self) -> bool:
         """See `Backends`."""

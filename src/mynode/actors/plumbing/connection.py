@@ -45,6 +45,9 @@ class Connection(Protocol):
     copying: Callable[[], CopyProgress | None]
     """For `pg_stat_progress_copy`."""
 
+    on_cancel: Callable[[], None]
+    """Called when another connection cancels the session's statement, even if none runs."""
+
     pid: int
     """The process id of its newest session."""
 
@@ -111,6 +114,7 @@ class FrontConnection:
         self.client_host = ""
         self.driver_statements: DriverStatements = tuple
         self.copying: Callable[[], CopyProgress | None] = lambda: None
+        self.on_cancel: Callable[[], None] = lambda: None
         self.pid = 0
         self.secret: int | None = None
         self.on_signal: Callable[[Signal], None] | None = None

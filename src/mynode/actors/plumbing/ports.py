@@ -55,6 +55,9 @@ class ClientConnection(Protocol):
     copying: Callable[[], CopyProgress | None]
     """For `pg_stat_progress_copy`. Set it before the first request."""
 
+    on_cancel: Callable[[], None]
+    """See `Connection.on_cancel`. Set it before the first request."""
+
     pid: int
     """The process id of its newest session."""
 
