@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import pytest
+import trio
 from trio.testing import wait_all_tasks_blocked
 
+from mynode.verification.simulation.in_process import InProcessCluster
 from tests.integration.test_postgres_pipelines import COPY_DONE, connected, message, query, run
 from tests.integration.test_postgres_pipelines import client as client
 from tests.integration.test_postgres_pipelines import sessions as sessions
@@ -32,3 +34,18 @@ async def test_a_copy_that_waits_for_data_can_be_cancelled(sessions, client, is_
     assert await client.replies() == ["G", "57014", "ZI"]
     await client.send(BEGUN + COPY_DONE)
     assert await client.replies() == ["G", "COPY 2", "ZI"]
+
+
+@pytest.mark.parametrize(("begin", "status"), [("BEGIN", "ZT"), ("SELECT 1", "ZI")])
+async def test_a_transaction_is_not_idle_during_a_copy(nursery, autojump_clock, begin, status) -> None:
+    cluster = InProcessCluster(1, seed=1, nursery=nursery)
+    await cluster.start_all()
+    async with connected(cluster.nodes[await cluster.leader()].front) as client:
+        await client.ask(run("CREATE TABLE t (a int)", "SET idle_in_transaction_session_timeout = '1s'"))
+        await client.ask(run(begin))
+        await client.send(BEGUN)
+        await trio.sleep(3.5)
+        await client.send(COPY_DONE)
+        assert await client.replies() == ["G", "COPY 2", status]
+        await trio.sleep(1.5)
+        assert ("25P03" in await client.ask(run("SELECT 1"))) == (begin == "BEGIN")

@@ -41,8 +41,6 @@ ROWS_AT_ONCE: Final = 4_096
 _LONGEST_SHOWN: Final = 100
 _HEADER_BYTES: Final = 5
 """What a message has besides its data."""
-_PATIENCE: Final = "SET LOCAL idle_in_transaction_session_timeout = '24h'"
-"""While the client sends data, its transaction is not idle."""
 DEFER_REFERENCES: Final = "SET CONSTRAINTS FOR COPY DEFERRED"
 CHECK_REFERENCES: Final = "SET CONSTRAINTS FOR COPY IMMEDIATE"
 """These surround the INSERTs, so that a row can refer to a later one; see `sql.execution.deferral`."""
@@ -152,8 +150,6 @@ class Copying:
             is_atomic = (await session.run("SHOW copy_from_atomic_enabled")).rows[0] == ("on",)
         if is_atomic:
             await session.enter("COPY", is_last=False)
-            if session.is_implicit:
-                await session.run(_PATIENCE)
             await session.run(DEFER_REFERENCES)
         insert = _Insert(session, copy, columns)
         if copy.condition:
