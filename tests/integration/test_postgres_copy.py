@@ -6,6 +6,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
+from mynode.base.limits import MAX_APPEND_BYTES
 from mynode.verification.simulation.in_process import InProcessCluster
 from tests.integration.test_postgres_pipelines import COPY_DONE, connected, message, query, run
 from tests.integration.test_postgres_pipelines import client as client
@@ -49,3 +50,24 @@ async def test_a_transaction_is_not_idle_during_a_copy(nursery, autojump_clock, 
         assert await client.replies() == ["G", "COPY 2", status]
         await trio.sleep(1.5)
         assert ("25P03" in await client.ask(run("SELECT 1"))) == (begin == "BEGIN")
+
+
+async def test_long_rows_do_not_pile_up_if_the_node_takes_only_some(client, monkeypatch) -> None:
+    await client.ask(
+        run(
+            "CREATE TABLE long (a text)",
+            "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN new.a = repeat(new.a, 5); RETURN new; END'",
+            "CREATE TRIGGER f BEFORE INSERT ON long FOR EACH ROW EXECUTE FUNCTION f()",
+        )
+    )
+    sent, start = [], client.session.start
+
+    def counted(*arguments, more=(), **options):
+        sent.append(1 + len(more))
+        start(*arguments, more=more, **options)
+
+    monkeypatch.setattr(client.session, "start", counted)
+    row = message(b"d", b"x" * (MAX_APPEND_BYTES // 8) + b"\n")
+    await client.send(query("COPY long FROM STDIN") + 40 * row + COPY_DONE)
+    assert await client.replies() == ["G", "COPY 40", "ZI"]
+    assert max(sent) <= 9

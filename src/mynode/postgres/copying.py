@@ -194,7 +194,7 @@ class _Insert:
     Attributes:
         count, excluded: how many rows were inserted so far, and how many the condition has left out.
 
-    Invariant: `_waiting` contains less than `MAX_APPEND_BYTES`, apart from the rows of the last piece of data.
+    Invariant: `_waiting` is emptied whenever `MAX_APPEND_BYTES` have arrived since the last INSERT.
     """
 
     def __init__(self, session: PostgresSession, copy: ast.Copy, columns: Sequence[ColumnInfo]) -> None:
@@ -252,7 +252,7 @@ class _Insert:
                 self._waiting.append(self._values(fields))
                 self._lines.append(self._reader.line)
                 self._waiting_bytes += sum([len(field) for field in fields if field is not None])
-                if self._is_full():
+                while self._is_full():
                     await self._insert()
         except SqlError as error:
             while self._waiting:  # If an earlier line also has an error, report that error instead.
@@ -286,7 +286,8 @@ class _Insert:
         del self._waiting[: completion.runs], self._lines[: completion.runs]
         self.count += completion.rows_affected
         self.excluded += completion.runs - completion.rows_affected
-        self._waiting_bytes = 0
+        if not self._waiting or self._waiting_bytes < MAX_APPEND_BYTES:  # Otherwise long rows would pile up.
+            self._waiting_bytes = 0
 
     def _failed(self, error: ErrorInfo, line: int, column: str = "") -> StatementFailed:
         return StatementFailed(replace(error, position=None), where=f"COPY {self._table}, line {line}{column}")
