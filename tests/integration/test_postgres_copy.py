@@ -71,3 +71,19 @@ async def test_long_rows_do_not_pile_up_if_the_node_takes_only_some(client, monk
     await client.send(query("COPY long FROM STDIN") + 40 * row + COPY_DONE)
     assert await client.replies() == ["G", "COPY 40", "ZI"]
     assert max(sent) <= 9
+
+
+@pytest.mark.parametrize("is_atomic", ["on", "off"])
+async def test_a_copy_sends_its_notices(client, is_atomic) -> None:
+    await client.ask(
+        run(
+            "CREATE FUNCTION tell() RETURNS int LANGUAGE plpgsql AS $$BEGIN RAISE NOTICE 'row'; RETURN 1; END$$",
+            "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM tell(); RETURN new; END'",
+            "CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()",
+            f"SET copy_from_atomic_enabled = {is_atomic}",
+        )
+    )
+    await client.send(BEGUN + COPY_DONE)
+    assert await client.replies() == ["G", "N", "N", "COPY 2", "ZI"]
+    await client.send(query("COPY (SELECT tell()) TO STDOUT"))
+    assert await client.replies() == ["H", "d", "N", "c", "COPY 1", "ZI"]

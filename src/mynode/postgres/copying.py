@@ -30,7 +30,7 @@ from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, 
 from mynode.postgres.rows import by_column, data_rows, stored_rows
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.relation.records import StoredRows
-from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
+from mynode.session.api import ColumnInfo, ErrorInfo, Notice, Row, TransactionStatus
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
@@ -70,8 +70,7 @@ class Copying:
         try:
             count = await (self._take(copy, is_last=is_last) if copy.is_from else self._give(copy, is_last=is_last))
             if copy.is_from and is_last:
-                for notice in await self._session.end_implicit(commits=True):
-                    self._exchange.replies += replies.notice(notice)
+                _tell(self._exchange, await self._session.end_implicit(commits=True))
         finally:
             self._session.copy = None
         self._exchange.replies += replies.command_complete(f"COPY {count}")
@@ -127,7 +126,8 @@ class Copying:
                 raise
             count += len(reply.rows)
             self._advance(sent_bytes + len(out.replies) - start - _HEADER_BYTES * len(rows), count)
-            if reply.is_final:
+            if reply.completion is not None:
+                _tell(out, reply.completion.notices)
                 break
             await out.flush_if_large()
         if last := first + writer.last:
@@ -151,7 +151,7 @@ class Copying:
         if is_atomic:
             await session.enter("COPY", is_last=False)
             await session.run(DEFER_REFERENCES)
-        insert = _Insert(session, copy, columns)
+        insert = _Insert(self._exchange, session, copy, columns)
         if copy.condition:
             await insert.check_condition()
         self._exchange.replies += replies.copy_in(len(columns), is_binary=is_binary)
@@ -197,8 +197,10 @@ class _Insert:
     Invariant: `_waiting` is emptied whenever `MAX_APPEND_BYTES` have arrived since the last INSERT.
     """
 
-    def __init__(self, session: PostgresSession, copy: ast.Copy, columns: Sequence[ColumnInfo]) -> None:
-        self._session = session
+    def __init__(
+        self, exchange: Exchange, session: PostgresSession, copy: ast.Copy, columns: Sequence[ColumnInfo]
+    ) -> None:
+        self._exchange, self._session = exchange, session
         self._table = "" if copy.table is None else copy.table.name
         self._columns = columns
         self._reader = reader_for(copy.options, [column.name for column in columns], number_columns(columns))
@@ -283,6 +285,8 @@ class _Insert:
                 "" if fault is None else f', column {self._columns[fault].name}: "{str(row[fault])[:_LONGEST_SHOWN]}"'
             )
             raise self._failed(failed.error, line, column) from None
+        _tell(self._exchange, completion.notices)
+        await self._exchange.flush_if_large()
         del self._waiting[: completion.runs], self._lines[: completion.runs]
         self.count += completion.rows_affected
         self.excluded += completion.runs - completion.rows_affected
@@ -291,6 +295,10 @@ class _Insert:
 
     def _failed(self, error: ErrorInfo, line: int, column: str = "") -> StatementFailed:
         return StatementFailed(replace(error, position=None), where=f"COPY {self._table}, line {line}{column}")
+
+
+def _tell(exchange: Exchange, notices: Sequence[Notice]) -> None:
+    exchange.replies += b"".join(map(replies.notice, notices))
 
 
 def _check_cancelled(session: PostgresSession) -> None:

@@ -39,7 +39,7 @@ def repeated(
     context: ExecutionContext,
     clock: Callable[[], datetime],
 ) -> Execution:
-    """All runs as one execution, which returns the rows of all of them. Raises what the first run raises.
+    """All runs as one execution, which returns the rows and notices of all. Raises what the first run raises.
 
     Args:
         first: the run for the first row of parameters.
@@ -67,14 +67,14 @@ def repeated(
         return (yield from first)
     rows: list[Row] = []
     completion = _run(first, rows)
-    size = estimated_bytes(rows)
+    size = estimated_bytes(rows) + _bytes_of_notices(completion)
     for parameters in every[1:]:
         pause_if_due()
         if is_enough():
             break
         savepoint, returned, deferred = writes.savepoint(), len(rows), deferral and deferral.snapshot()
         result = _run_if_good(begin, parameters, rows)
-        size += estimated_bytes(rows[returned:])
+        size += estimated_bytes(rows[returned:]) + (_bytes_of_notices(result) if result and result.notices else 0)
         if result is None or size > MAX_STORED_RESULT_BYTES // 2:
             writes.rollback_to(savepoint)
             writes.release(savepoint)
@@ -83,10 +83,15 @@ def repeated(
                 deferral.restore(deferred)
             break
         writes.release(savepoint)
-        completion = Completion(result.tag, completion.rows_affected + result.rows_affected, completion.runs + 1)
+        count, notices = completion.rows_affected + result.rows_affected, completion.notices + result.notices
+        completion = Completion(result.tag, count, completion.runs + 1, notices)
     yield from in_batches(rows)
     words, _, _ = completion.tag.rpartition(" ")
     return replace(completion, tag=f"{words} {completion.rows_affected}")
+
+
+def _bytes_of_notices(completion: Completion) -> int:
+    return sum([estimated_bytes((notice.packed(),)) for notice in completion.notices])
 
 
 def _run_all(begin_all: Callable[[Sequence[Row]], Execution | None], portion: Sequence[Row], writes: WriteSet) -> bool:
