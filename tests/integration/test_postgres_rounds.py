@@ -6,7 +6,7 @@ import os
 import socket
 import ssl
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from random import Random
 from struct import pack
@@ -394,3 +394,19 @@ async def test_what_drivers_send_needs_no_task(tmp_path: Path, monkeypatch: pyte
         assert [await answer(client, data) for data in transaction] == expected
         monkeypatch.undo()
         assert (give_back.call_count, hand_over.call_count) == (0, 0)
+
+
+@pytest.mark.parametrize("earlier_rounds", [0, 2])
+async def test_tls_can_end_together_with_a_request(tmp_path: Path, earlier_rounds: int) -> None:
+    async with connected(tmp_path, lends=True, tls=True) as (_, client):
+        for _ in range(earlier_rounds):
+            await answer(client, query("SELECT 1"))
+        client._ssl_object.write(query("SELECT 'last'"))
+        with suppress(ssl.SSLWantReadError):
+            client._ssl_object.unwrap()
+        await client.transport_stream.send_all(client._outgoing.read())
+        with trio.fail_after(10):
+            client._incoming.write(b"".join([data async for data in client.transport_stream]))
+        received = b""
+        while READY not in received or b"last" not in received:
+            received += client._ssl_object.read()

@@ -127,6 +127,11 @@ class ClientStream:
         return Caller.of(stream.socket.getpeername(), stream.socket.getsockname(), certificate)
 
     @property
+    def has_ended(self) -> bool:
+        """Whether TLS has read the end of the client's data. A poll of the socket would not show that."""
+        return self._tls is not None and self._tls.has_ended
+
+    @property
     def is_encrypted(self) -> bool:
         """Whether this is TLS."""
         return self._tls is not None

@@ -70,6 +70,8 @@ class Switchboard:
 
     async def serve(self, line: Line) -> None:
         """Take an idle connection, and return when its task is needed."""
+        if line.stream.has_ended:
+            return
         self._selector.register(line.stream.descriptor, selectors.EVENT_READ, line)
         self._lines[line] = None
         line.is_polled, line.connection.diversion = True, partial(self._write, line)
@@ -159,7 +161,7 @@ class Switchboard:
     def _send(self, line: Line, data: bytes) -> None:
         """End the running round with these replies, and begin the next one if it has been received."""
         line.is_running = False
-        if not line.stream.send_nowait(data) or not line.is_polled:
+        if not line.stream.send_nowait(data) or not line.is_polled or line.stream.has_ended:
             self._give_back(line)
         elif line.received:
             if (request := self._begin(line, line.received)) is None:
