@@ -410,3 +410,23 @@ async def test_tls_can_end_together_with_a_request(tmp_path: Path, earlier_round
         received = b""
         while READY not in received or b"last" not in received:
             received += client._ssl_object.read()
+
+
+async def test_a_long_reply_is_encrypted_in_portions(tmp_path: Path, monkeypatch) -> None:
+    buffered = []
+
+    class Buffer:
+        def __init__(self, real):
+            self._real = real
+
+        def read(self):
+            buffered.append(self._real.pending)
+            return self._real.read()
+
+    async with connected(tmp_path, lends=True, tls=True) as (server, client):
+        await answer(client, query("SELECT 1"))
+        (exchange,) = server._exchanges
+        tls = exchange.socket._tls
+        monkeypatch.setattr(tls, "_outgoing", Buffer(tls._outgoing))
+        assert (await answer(client, query("SELECT repeat('x', 300000)"))).count(b"x") == 300_000
+    assert max(buffered) < 70_000

@@ -15,6 +15,8 @@ import structlog
 log = structlog.get_logger(__name__)
 
 _RECORD_BYTES: Final = 16_384
+_AT_ONCE_BYTES: Final = 4 * _RECORD_BYTES
+"""A `MemoryBIO` never shrinks, so an idle connection would keep the memory of its longest reply."""
 
 
 class Tls:
@@ -58,6 +60,9 @@ class Tls:
 
     def encrypt(self, data: bytes | bytearray | memoryview) -> bytes:
         """The bytes to send: messages of TLS itself, such as an alert, and the data if the connection is open."""
+        if len(data) > _AT_ONCE_BYTES:
+            view, starts = memoryview(data), range(0, len(data), _AT_ONCE_BYTES)
+            return b"".join([self.encrypt(view[start : start + _AT_ONCE_BYTES]) for start in starts])
         if data and self._is_open:
             try:
                 self.connection.write(data)
