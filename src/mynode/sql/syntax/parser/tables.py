@@ -8,7 +8,7 @@ from typing import Final
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTableDefinitionError, SqlSyntaxError
 from mynode.relation.names import TEMPORARY
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import sequences
+from mynode.sql.syntax.parser import partitions, sequences
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.indexes import parse_exclusion, parse_included, parse_nulls, parse_stored_expression
 from mynode.sql.syntax.parser.names import (
@@ -19,7 +19,6 @@ from mynode.sql.syntax.parser.names import (
     parse_type,
     skip_storage_parameters,
 )
-from mynode.sql.syntax.parser.partitions import parse_bound, parse_partition_by
 from mynode.sql.syntax.parser.refused import refuse
 
 CONSTRAINT_STARTS: Final = frozenset({"CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN"})
@@ -76,7 +75,7 @@ def parse_create_table(
             while cursor.accept(","):
                 _parse_element(cursor, table, columns, constraints, likes)
         cursor.expect(")")
-    partition_by = parse_partition_by(cursor)
+    partition_by = partitions.parse_partition_by(cursor)
     if cursor.symbol == "WITH":
         cursor.advance()
         skip_storage_parameters(cursor)
@@ -120,7 +119,7 @@ def _parse_partition_of(
             if not cursor.accept(","):
                 break
         cursor.expect(")")
-    return ast.PartitionOf(parent, parse_bound(cursor))
+    return ast.PartitionOf(parent, partitions.parse_bound(cursor))
 
 
 def _parse_on_commit(cursor: Cursor, table: ast.TableName) -> ast.OnCommit | None:
