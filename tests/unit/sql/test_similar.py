@@ -316,21 +316,3 @@ def test_a_literal_that_does_not_fit_fails_without_a_row(text, values) -> None:
     shared, alone = shared_and_alone(text, values)
     assert shared == alone
     assert alone[0] in ("22001", "22003")
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "SELECT id FROM u WHERE 1 / z = 1 AND {} = 1",
-        "SELECT id FROM u WHERE 1 / z = 1 AND length('x{}') BETWEEN 7 AND 9",
-        "SELECT 1 / z = 1 OR {} > 1 FROM u",
-        "SELECT CASE WHEN {} = 1 THEN sum(1 / z) ELSE 0 END FROM u",
-        "SELECT count(*) FILTER (WHERE 1 / z = 1 AND {} = 1) FROM u",
-        "SELECT * FROM (SELECT sum(1 / z) FROM u) AS q WHERE {} = 1",
-        "UPDATE u SET s = 1 WHERE 1 / z = 1 AND {} = 1 RETURNING id",
-    ],
-)
-def test_a_test_of_literals_avoids_an_error(text) -> None:
-    shared, alone = shared_and_alone(text, (2, 3, 4))
-    assert shared == alone
-    assert isinstance(alone, list)

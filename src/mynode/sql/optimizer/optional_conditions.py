@@ -6,26 +6,22 @@
 
 No index serves these, and an EXISTS with `LIMIT $6` cannot become a join unless the limit is positive.
 So the statement gets a plan for each combination of answers (`execution.variants`).
-
-So does a statement in which an answer can avoid an error, as a constant would: `WHERE 1 / n > 0 AND $1 = 1`.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final, TypeAlias
 
 from mynode.base.limits import PORTION
-from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.optimizer.fold_constants import is_truth_test
-from mynode.sql.optimizer.implied_conditions import is_plain
 from mynode.sql.optimizer.join_subqueries import only_existence
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
 from mynode.sql.plan.expressions import (
@@ -45,7 +41,6 @@ from mynode.sql.plan.expressions import (
     children,
     columns_of,
     conjuncts,
-    is_steady,
     is_volatile,
     rewrite,
     substitute,
@@ -68,35 +63,18 @@ _MOST_TESTS: Final = 64
 def tests_of_parameters(node: plan.Plan, text: str) -> tuple[Expression, ...]:
     """The tests that choose among alternatives in the plan's conditions and sorts. `text` is the statement."""
     found: dict[Expression, None] = {}
-    values: list[Expression] = []
-    may_choose = len(text) > PORTION or _WORDS.search(text)
 
     def note(query: plan.QueryNode) -> plan.QueryNode:
-        values.extend(() if isinstance(query, plan.ValueRows) else expressions(query))
-        for expression in expressions(query) if may_choose and isinstance(query, _CHOOSING) else ():
+        for expression in expressions(query) if isinstance(query, _CHOOSING) else ():
             found.update(dict.fromkeys(_tests_in(rewrite(expression, _as_case))))
         match _page_of_exists(query):
             case (_, is_positive):
                 found[is_positive] = None
         return query
 
-    rewrite_plan(node, note)
-    others = dict.fromkeys(test for test in _all_tests(values) if test not in found)
-    if 0 < len(others) <= _MOST_TESTS - len(found) and any(_may_fail(part) for each in values for part in walk(each)):
-        found |= others
+    if len(text) > PORTION or _WORDS.search(text):
+        rewrite_plan(node, note)
     return tuple(found) if len(found) <= _MOST_TESTS else ()
-
-
-def _all_tests(values: Iterable[Expression]) -> Iterator[Expression]:
-    for value in with_pauses(values):
-        if value.type is BOOLEAN and not isinstance(value, ParameterValue) and is_of_parameters(value):
-            yield value
-        else:
-            yield from _all_tests(children(value))
-
-
-def _may_fail(part: Expression) -> bool:
-    return isinstance(part, Call) and not is_plain(part) and not is_steady(part)
 
 
 def _page_of_exists(node: plan.QueryNode) -> tuple[plan.Limit, Expression] | None:
@@ -177,7 +155,7 @@ def with_answers(node: plan.Plan, answers: Answers) -> plan.Plan:
                 first = replace(page, limit=Constant(1, BIGINT))
                 return rewrite_query(query, lambda each: first if each is page else each)
         if not isinstance(query, _CHOOSING):
-            return change_expressions(query, lambda each: substitute(each, answer))
+            return query
         return change_expressions(query, lambda each: substitute(rewrite(each, _as_case), answer))
 
     return rewrite_plan(node, answered)
