@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from typing import Any
+from unittest.mock import create_autospec
 
 import pytest
 import trio
@@ -17,7 +18,10 @@ from mynode.raft.core import RaftCore
 from mynode.session import batch
 from mynode.session.api import CancelRequest
 from mynode.session.session import Session
+from mynode.session.short import Shortcut
 from mynode.session.statistics import StatementCounts
+from mynode.sql.execution import literal_casts
+from mynode.sql.plan.expressions import ParameterValue
 from mynode.values.text import format_text
 from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
@@ -156,6 +160,42 @@ async def test_a_short_statement_checks_its_literals_without_a_row(begin, text, 
             await crowd.other.execute(sql)
         with pytest.raises(NumericOutOfRangeError, match="smallint out of range"):
             await crowd.other.execute(text.format(99_999))
+
+
+@pytest.mark.parametrize("begin", ["SELECT 1", "BEGIN"])
+async def test_an_update_of_a_row_checks_only_the_casts_that_it_skips(begin, monkeypatch, autojump_clock) -> None:
+    checked = []
+    compiled = literal_casts._compiled
+    text = "UPDATE t SET n = {0}::smallint + CASE WHEN id = 9 THEN {1}::numeric(2, 1) ELSE 0 END WHERE id = 1"
+
+    def noting(value):
+        check = compiled(value)
+        return lambda parameters: (checked.append(value), check(parameters))[1]
+
+    monkeypatch.setattr(literal_casts, "_compiled", noting)
+    async with crowd_on(1) as crowd:
+        for sql in ("INSERT INTO t VALUES (1)", begin, *(text.format(n, n) for n in range(5))):
+            checked.clear()
+            await crowd.other.execute(sql)
+        assert {each.number for each in checked if isinstance(each, ParameterValue)} == {2}
+        with pytest.raises(NumericOutOfRangeError):
+            await crowd.other.execute(text.format(7, 99))
+        if begin != "BEGIN":
+            assert await crowd.other.execute("SELECT n FROM t") == [(4,)]
+
+
+async def test_inserts_with_casts_to_check_run_together(monkeypatch, autojump_clock) -> None:
+    repeat = create_autospec(Shortcut.repeat, side_effect=Shortcut.repeat)
+    monkeypatch.setattr(Shortcut, "repeat", repeat)
+    text = "INSERT INTO t VALUES ({0}, CASE WHEN random() > 1 THEN {0}::smallint END)"
+    async with crowd_on(1) as crowd:
+        await crowd.open(4)
+        for key in (7, 8, 9):
+            await crowd.other.execute(text.format(key))
+        assert await crowd.run([crowd.request(at, text.format(at)) for at in range(4)]) == [[]] * 4
+        assert repeat.call_count == 1
+        requests = [crowd.request(at, text.format(key)) for at, key in enumerate((11, 12, 99_999, 13))]
+        assert await crowd.run(requests) == [[], [], "22003", []]
 
 
 @pytest.mark.parametrize("type_", ["int2vector", "oidvector"])

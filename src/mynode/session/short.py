@@ -214,8 +214,6 @@ class Shortcut:
             transaction.rely_on(plan.records)
         context.attempt = "write" if may_write else "query"
         run = prepared.run_again(context)
-        for check in prepared.literal_checks() if is_generalized else ():
-            check(context.parameters)
         rows: list[Row] = []
         rows_bytes = 0
         try:
@@ -223,6 +221,8 @@ class Shortcut:
                 rows += (batch := next(run))
                 rows_bytes += estimated_bytes(batch)
         except StopIteration as stop:
+            for check in prepared.literal_checks(stop.value.rows_affected > 0) if is_generalized else ():
+                check(context.parameters)
             is_unfit = may_write and (writes.size_bytes > most_bytes or (not block and changes_catalog(transaction)))
             if not is_unfit:
                 return WriteResult(stop.value, prepared.columns, rows)

@@ -512,7 +512,7 @@ class _Planned(Frozen):
     intents: Locks
     reliance: Reliance
     column_types: tuple[SqlType, ...]
-    literal_checks: Callable[[], tuple[literal_casts.Check, ...]]
+    literal_checks: Callable[[bool], tuple[literal_casts.Check, ...]]
 
 
 def _plan_for_values(value_types: ValueTypes, plan_with: Callable[[DeclaredTypes], _Planned]) -> _Planned:
@@ -641,7 +641,7 @@ def _plan(
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
-        literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else tuple,
+        literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)),
     )
 
 
@@ -787,7 +787,7 @@ class PreparedStatement:
         columns: the result columns; empty if it returns no rows.
         is_read_only: whether it cannot change data.
         may_only_read: whether it changes data only if its VOLATILE functions or its procedure do.
-        literal_checks: returns the checks for parameters that stand for literals.
+        literal_checks: `literal_casts.checks`, for parameters that stand for literals.
         needs: the privileges that it needs.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
@@ -845,7 +845,7 @@ class PreparedStatement:
         """
         convert = self._convert
         converted = convert((*parameters, *values))
-        for check in self.literal_checks():
+        for check in self.literal_checks(False):
             check(converted)
         completed = copy(self)
         completed._convert = lambda others: convert((*others, *values))
@@ -915,14 +915,18 @@ class PreparedStatement:
 
     def can_run_for_sessions(self) -> bool:
         """Whether `run_for_sessions` is possible. The first call compiles what it needs."""
-        return not self.needs_literals and self._insert_all() is not None and not self.literal_checks()
+        return not self.needs_literals and self._insert_all() is not None
 
     def run_for_sessions(self, runs: Iterable[tuple[Row, Numbers]], context: ExecutionContext) -> Execution:
         """Like `run_for_all`, for parameters of this statement's types. Each row takes its session's numbers."""
         bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
         context.engine = self._engine
         rows: list[Row] = []
+        checks = self.literal_checks(False)
         for parameters, context.numbers in with_pauses(runs):
-            rows += bulk.compute((self._convert(parameters),), context)
+            converted = self._convert(parameters)
+            for check in checks:
+                check(converted)
+            rows += bulk.compute((converted,), context)
         context.numbers = numbers
         return bulk.insert(rows)(context)

@@ -3,12 +3,13 @@
     UPDATE t SET code = 'too long' WHERE false        fails: a literal is cast while the statement is bound
     UPDATE t SET code = $1 WHERE false                succeeds: a parameter is cast for each row
 
-So these casts are tried before the shared plan runs. If one fails, the exact text is planned, and reports the error.
+So these casts are tried separately. If one fails, the exact text is planned, and reports the error.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from itertools import chain
 from operator import itemgetter
 from typing import TypeAlias
 
@@ -23,14 +24,22 @@ Check: TypeAlias = Callable[[Row], Value]
 """Takes the converted parameters. Raises the `SqlError` of a cast."""
 
 
-def checks(casts: Iterable[Call], node: plan.Plan) -> tuple[Check, ...]:
-    """A check for each cast of parameters that can fail, unless the plan computes it anyway."""
-    wanted = dict.fromkeys(each for each in with_pauses(casts) if _can_fail(each) and all(map(_is_bound, walk(each))))
-    computed = [argument for each in wanted for argument in each.arguments]
+def checks(casts: Iterable[Call], node: plan.Plan, has_written: bool) -> tuple[Check, ...]:
+    """A check for each cast of parameters that can fail, unless the plan computes it anyway.
+
+    Args:
+        has_written: whether the statement has run and written a row, so that an UPDATE has computed its values.
+    """
+    computed: Iterable[Expression] = ()
     if isinstance(node, plan.Insert) and isinstance(node.input, plan.ValueRows):
-        computed += (value for row in node.input.rows for value in row)
+        computed = chain.from_iterable(node.input.rows)
+    elif has_written and isinstance(node, plan.Update) and isinstance(node.input, plan.Project):
+        computed = node.input.values
     skipped = set(_calls_in(computed))
-    return tuple(_compiled(each) for each in wanted if each not in skipped)
+    others = (each for each in with_pauses(casts) if each not in skipped and _can_fail(each))
+    wanted = dict.fromkeys(each for each in others if all(map(_is_bound, walk(each))))
+    inner = set(_calls_in(argument for each in wanted for argument in each.arguments))
+    return tuple(_compiled(each) for each in wanted if each not in inner)
 
 
 def _can_fail(cast: Call) -> bool:
@@ -47,10 +56,9 @@ def _is_bound(part: Expression) -> bool:
 
 def _calls_in(values: Iterable[Expression]) -> Iterator[Call]:
     """The calls that are computed with these values. Those in a CASE, for example, may not be."""
-    for value in with_pauses(values):
-        if isinstance(value, Call):
-            yield value
-            yield from _calls_in(value.arguments)
+    while calls := [value for value in with_pauses(values) if isinstance(value, Call)]:
+        yield from calls
+        values = [argument for call in calls for argument in call.arguments]
 
 
 def _compiled(value: Expression) -> Check:
