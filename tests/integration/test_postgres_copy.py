@@ -87,3 +87,27 @@ async def test_a_copy_sends_its_notices(client, is_atomic) -> None:
     assert await client.replies() == ["G", "N", "N", "COPY 2", "ZI"]
     await client.send(query("COPY (SELECT tell()) TO STDOUT"))
     assert await client.replies() == ["H", "d", "N", "c", "COPY 1", "ZI"]
+
+
+@pytest.mark.parametrize(
+    ("before", "expected"),
+    [
+        (["BEGIN READ ONLY"], ["25006", "ZE"]),
+        (["SET default_transaction_read_only = on", "SET copy_from_atomic_enabled = off"], ["25006", "ZI"]),
+        (["CREATE ROLE guest", "GRANT SELECT ON t TO guest", "SET ROLE guest"], ["42501", "ZI"]),
+        (["CREATE DOMAIN known AS int NOT NULL", "ALTER TABLE t ADD k known"], ["COPY 0", "ZI"]),
+        (
+            [
+                "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE NOTICE ''; RETURN NULL; END$$",
+                "CREATE TRIGGER f AFTER INSERT ON t EXECUTE FUNCTION f()",
+            ],
+            ["N", "COPY 0", "ZI"],
+        ),
+    ],
+    ids=["read-only transaction", "read-only session", "privilege", "domain", "trigger"],
+)
+async def test_a_copy_without_rows_is_a_write(client, before, expected) -> None:
+    for sql in before:
+        await client.ask(run(sql))
+    await client.send(query("COPY t FROM STDIN") + COPY_DONE)
+    assert await client.replies() == ["G", *expected]

@@ -160,6 +160,8 @@ class Copying:
             await insert.take(data)
             self._advance(len(data), insert.count, insert.excluded)
         count = await insert.end()
+        if not count and not insert.excluded:  # It must still be allowed, and fire its statement triggers.
+            await insert.without_rows(copy)
         self._advance(0, count, insert.excluded)
         if is_atomic:
             await session.run(CHECK_REFERENCES)
@@ -244,6 +246,15 @@ class _Insert:
         while self._waiting:
             await self._insert()
         return self.count
+
+    async def without_rows(self, copy: ast.Copy) -> None:
+        """Run an INSERT of no rows. Raises `StatementFailed`."""
+        nulls = ", ".join(["NULL"] * len(self._columns))
+        try:
+            done = await self._session.run(f"{_into(copy, self._columns)} SELECT {nulls} WHERE false")
+        except StatementFailed as failed:
+            raise failed.without_position() from None
+        _tell(self._exchange, done.completion.notices if done.completion else ())
 
     async def _take_rows(self) -> None:
         try:
@@ -341,10 +352,12 @@ def field_at_fault(columns: Sequence[ColumnInfo], row: Row, message: str) -> int
 
 def insert_of(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     """The INSERT for one row of data of a COPY FROM."""
-    if not columns:
-        return f"INSERT INTO {_table(copy)} DEFAULT VALUES"
+    return f"{_into(copy, columns)} {_source(copy, columns) if columns else 'DEFAULT VALUES'}"
+
+
+def _into(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     names = ", ".join(always_quoted(column.name) for column in columns)
-    return f"INSERT INTO {_table(copy)} ({names}) OVERRIDING SYSTEM VALUE {_source(copy, columns)}"
+    return f"INSERT INTO {_table(copy)}" + (f" ({names}) OVERRIDING SYSTEM VALUE" if columns else "")
 
 
 def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
