@@ -7,7 +7,7 @@
 The text form is PostgreSQL's. An element is in double quotes if it is empty, is the word NULL, or contains a space, a
 comma, a brace, a quote or a backslash. In quotes, a backslash precedes each quote and backslash.
 
-Subscripts begin at 1, or at 0 in a `Vector`. Arrays with other lower bounds, such as `[5:6]={1,2}`, are not supported.
+Subscripts begin at 1, or at 0 in a `ZeroBased`. Other lower bounds, as in `[5:6]={1,2}`, are not supported.
 """
 
 from __future__ import annotations
@@ -58,15 +58,21 @@ _FEW_ELEMENTS: Final = 256
 _NOT_PLAIN: Final = re.compile(r'[\s{},"\\]')
 
 
-class Vector(tuple[Any, ...]):
-    """A value of `int2vector` or `oidvector`. Its first element has the subscript 0, and its text is `1 2 3`."""
+class ZeroBased(tuple[Any, ...]):
+    """An array whose first element has the subscript 0, such as a `Vector` after a cast."""
+
+    __slots__ = ()
+
+
+class Vector(ZeroBased):
+    """A value of `int2vector` or `oidvector`. Its text is `1 2 3`."""
 
     __slots__ = ()
 
 
 def first_number(array: Array) -> int:
     """The subscript of the first element."""
-    return 0 if isinstance(array, Vector) else 1
+    return 0 if isinstance(array, ZeroBased) else 1
 
 
 def dimensions(array: Array) -> tuple[int, ...]:

@@ -46,7 +46,7 @@ from typing import Final, TypeAlias
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidParameterValueError, NumericOutOfRangeError
-from mynode.values.arrays import change_elements
+from mynode.values.arrays import ZeroBased, change_elements
 from mynode.values.bit_strings import number_of
 from mynode.values.citext import Citext
 from mynode.values.datetimes import (
@@ -460,7 +460,7 @@ def _between_arrays(source: SqlType, target: SqlType) -> Cast | None:
         return None
     pair = source.element.base, target.element.base
     if pair[0] is pair[1] or (source is RECORD_ARRAY and has_rows(target)):
-        return Cast(source, target, CastLevel.IMPLICIT, _same)
+        return Cast(source, target, CastLevel.IMPLICIT, ZeroBased if source in VECTORS else _same)
     cast = find_cast(*pair, CastLevel.EXPLICIT)
     if cast is None or (cast.convert is _needs_catalog and cast.target not in REGISTERED):
         return None

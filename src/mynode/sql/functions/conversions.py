@@ -44,7 +44,7 @@ def cast_function(cast: Cast) -> Function:
     if cast.target.element in REGISTERED:
         return Function(name, (cast.source,), cast.target, _objects_reader(cast), takes_context=True)
     is_float = cast.source in INTEGERS and cast.target is FLOAT
-    inline = "float({0})" if is_float else "{0}" if is_same_value(cast) else None
+    inline = "float({0})" if is_float else "{0}" if is_same_value(cast) and cast.source not in VECTORS else None
     return Function(name, (cast.source,), cast.target, cast.convert, inline)
 
 
