@@ -219,3 +219,15 @@ def test_other_changes_of_the_schema_go_on_during_the_upgrade(database):
         "ALTER TYPE mood RENAME TO temper",
     ):
         database.execute(statement)
+
+
+@pytest.mark.parametrize(("kind", "definition"), [("TYPE", "AS ENUM ('a')"), ("TABLE", "(a int)")])
+def test_a_type_that_an_older_definition_names_can_be_renamed_during_the_upgrade(database, kind, definition):
+    database.execute(f"CREATE {kind} w {definition}")
+    database.execute("CREATE TABLE u (a int DEFAULT 1, b text)")
+    database.execute("ALTER TABLE u ADD c w" if kind == "TYPE" else "ALTER TABLE u ADD c int CHECK (NULL::w IS NULL)")
+    table = Catalog.load(database.view).tables["u"]
+    a, b, c = table.columns
+    store(database, replace(table, columns=(a, replace(b, default="NULL::w::text"), c)))
+    database.engine.numbers.source.is_available = lambda: False
+    database.execute(f"ALTER {kind} w RENAME TO other")

@@ -18,7 +18,6 @@ from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.sql.binding.dependencies import Definition, definitions, definitions_in
 from mynode.sql.binding.late import routines
-from mynode.sql.binding.names import schema_of_type
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call
@@ -34,6 +33,7 @@ from mynode.values.types import (
     UNKNOWN,
     VECTORS,
     SqlType,
+    type_named,
 )
 
 _NAMES: Final = """
@@ -134,7 +134,7 @@ def _new_forms(catalog: Catalog, other: Catalog) -> Counter[str]:
 def _new_syntax(node: object) -> str | None:
     match node:
         case ast.TypeName(name=name, schema=None) if name.partition(" ")[0] not in _TYPES:
-            return None if schema_of_type(node) else f"the type {name}"  # LIKE can copy a name without its schema.
+            return f"the type {name}" if type_named(name.upper()) else None  # Any other name belongs to a user.
         case ast.TypeName(arguments=arguments) if min(arguments, default=0) < 0:
             return "a negative scale"
         case ast.FunctionCall(name=name) if name not in _FUNCTIONS:
