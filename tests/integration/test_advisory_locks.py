@@ -5,6 +5,8 @@ from dataclasses import replace
 import pytest
 import trio
 
+from mynode.base.limits import MAX_READ_SET_ITEMS
+from mynode.raft.messages import ForwardProposals
 from mynode.session.state import EMPTY_STATE
 from tests.support.crowd import INSERT, crowd_on
 from tests.support.waiting import users
@@ -121,6 +123,30 @@ async def test_a_holder_that_was_paused_cannot_commit(nursery, autojump_clock, p
             assert await other("SELECT pg_advisory_lock(1)", "SELECT pg_advisory_unlock(1)") == [True]
         cluster.network.resume(holder.node)
         assert await holder("COMMIT") in ("40001", LOST, "57014")
+        assert await other("SELECT id FROM t") == [1]
+
+
+@pytest.mark.parametrize("locks", [1, MAX_READ_SET_ITEMS + 1])
+async def test_a_commit_that_arrives_after_its_locks_were_released_is_turned_away(
+    nursery, autojump_clock, monkeypatch, locks
+):
+    async with users(nursery, *TABLE) as (cluster, (other, holder, _)):
+        assert await holder(f"SELECT count(pg_advisory_lock(n)) FROM generate_series(1, {locks}) AS n") == [locks]
+        leader, late = cluster.nodes[other.node], []
+        receive = leader.receive
+
+        def hold_back(sender, messages, refuse):
+            late.extend((sender, (each,), refuse) for each in messages if isinstance(each, ForwardProposals))
+            receive(sender, tuple(each for each in messages if not isinstance(each, ForwardProposals)), refuse)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(leader, "receive", hold_back)
+            with trio.move_on_after(1):
+                await holder("INSERT INTO t VALUES (2, 0)")
+            holder.session.close()
+            assert await other("SELECT pg_advisory_lock(1)", "SELECT id FROM t") == [1]
+        receive(*late[0])
+        await trio.sleep(1)
         assert await other("SELECT id FROM t") == [1]
 
 

@@ -7,7 +7,8 @@ not go unnoticed. Each node therefore has a *revocation record* in the replicate
 2. A session's locks count only while the record is unchanged since before it asked for them. A fresh view shows this
    after each grant, each statement looks at its own view, and each commit reads the record.
 3. A node that does not hear from a leader ends its holders' connections, before a leader would write the record.
-4. The gate turns a holder's commit away if it arrives after the locks were released.
+4. The gate turns a holder's commit away if it arrives after the locks were released. It checks the first
+   `MAX_READ_SET_ITEMS` of them.
 
 Rule 3 needs clocks that run, so a paused node can break it. The others need no clock.
 """
@@ -18,6 +19,7 @@ from collections import Counter
 from typing import Final, TypeAlias
 
 from mynode.base.ids import NodeId, Version
+from mynode.base.limits import MAX_READ_SET_ITEMS
 from mynode.base.sql_errors import AdvisoryLocksLostError
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, advisory_prefix, revocation_key
 from mynode.mvcc.locks import ALL_MODES, NOWAIT, SESSION_EXCLUSIVE, SESSION_MODES, Modes, covers
@@ -187,8 +189,8 @@ class AdvisoryLocks:
         """Let the transaction commit only while the session has its locks. Raises the error of `check`."""
         if self.since is not None and (keys := self._keys()):
             self.check(transaction.view)
-            for key in (revocation_key(self._node), *sorted(keys)):
-                transaction.reads.add_key(key)
+            named = revocation_key(self._node), *sorted(keys)[:MAX_READ_SET_ITEMS]
+            transaction.reads.keys.update(dict.fromkeys(named))  # `add_key` could hide them from the gate in ranges.
 
     def run_again(self) -> None:
         """Forget the calls of the statement's last run. Its locks stay, since the next run will ask for them."""
