@@ -49,6 +49,7 @@ from mynode.values.types import (
     Row,
     SqlType,
     extension_of,
+    type_named,
     type_of_oid,
 )
 
@@ -186,7 +187,8 @@ class CatalogFacts:
                 return prefix + quoted(rows.relation.name) + ("" if oid == rows.oid else "[]")
             for schema, type_ in user_types(self._objects.catalog):
                 if oid in (type_.oid, type_.array_oid):
-                    prefix = "" if schema.name in search_path() else f"{quoted(schema.name)}."
+                    is_visible = schema.name in search_path() and type_named(type_.name.upper()) is None
+                    prefix = "" if is_visible else f"{quoted(schema.name)}."
                     return prefix + quoted(type_.name) + ("" if oid == type_.oid else "[]")
             known = type_of_oid(oid)
             return format_type(oid, None) if oid in PSEUDO_TYPES or (known and extension_of(known)) else None
