@@ -297,7 +297,7 @@ class PostgresConnection:
         try:
             if session.is_running and series.is_implicit:
                 completion = (await session.final_reply()).completion
-                self._exchange.replies += b"".join(map(replies.notice, completion.notices if completion else ()))
+                self._exchange.tell(completion.notices if completion else ())
             elif session.is_running and portal is not None:
                 self._exchange.replies += rounds.before
                 with _errors_after(rounds.offset):
@@ -332,14 +332,12 @@ class PostgresConnection:
         for number, (offset, text) in enumerate(statements, 1):
             with _errors_after(offset):
                 await self._run(text, is_last=number == len(statements))
-        for notice in await self._session.end_implicit(commits=True):
-            self._exchange.replies += replies.notice(notice)
+        self._exchange.tell(await self._session.end_implicit(commits=True))
         self._ready()
 
     async def _call(self, request: FunctionCall) -> None:
         self._exchange.replies += await function_calls.call(request, self._session)
-        for notice in await self._session.end_implicit(commits=True):
-            self._exchange.replies += replies.notice(notice)
+        self._exchange.tell(await self._session.end_implicit(commits=True))
         self._ready()
 
     async def _run(self, text: str, *, is_last: bool) -> None:
@@ -502,8 +500,7 @@ class PostgresConnection:
     async def _sync(self) -> None:
         if not self._skips:
             try:
-                for notice in await self._session.end_implicit(commits=True):
-                    self._exchange.replies += replies.notice(notice)
+                self._exchange.tell(await self._session.end_implicit(commits=True))
             except StatementFailed as failed:
                 self._exchange.replies += replies.error(failed.error)
         self._skips = False

@@ -30,7 +30,7 @@ from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, 
 from mynode.postgres.rows import by_column, data_rows, stored_rows
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.relation.records import StoredRows
-from mynode.session.api import ColumnInfo, ErrorInfo, Notice, Row, TransactionStatus
+from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
@@ -70,7 +70,7 @@ class Copying:
         try:
             count = await (self._take(copy, is_last=is_last) if copy.is_from else self._give(copy, is_last=is_last))
             if copy.is_from and is_last:
-                _tell(self._exchange, await self._session.end_implicit(commits=True))
+                self._exchange.tell(await self._session.end_implicit(commits=True))
         finally:
             self._session.copy = None
         self._exchange.replies += replies.command_complete(f"COPY {count}")
@@ -127,7 +127,7 @@ class Copying:
             count += len(reply.rows)
             self._advance(sent_bytes + len(out.replies) - start - _HEADER_BYTES * len(rows), count)
             if reply.completion is not None:
-                _tell(out, reply.completion.notices)
+                out.tell(reply.completion.notices)
                 break
             await out.flush_if_large()
         if last := first + writer.last:
@@ -254,7 +254,7 @@ class _Insert:
             done = await self._session.run(f"{_into(copy, self._columns)} SELECT {nulls} WHERE false")
         except StatementFailed as failed:
             raise failed.without_position() from None
-        _tell(self._exchange, done.completion.notices if done.completion else ())
+        self._exchange.tell(done.completion.notices if done.completion else ())
 
     async def _take_rows(self) -> None:
         try:
@@ -296,7 +296,7 @@ class _Insert:
                 "" if fault is None else f', column {self._columns[fault].name}: "{str(row[fault])[:_LONGEST_SHOWN]}"'
             )
             raise self._failed(failed.error, line, column) from None
-        _tell(self._exchange, completion.notices)
+        self._exchange.tell(completion.notices)
         await self._exchange.flush_if_large()
         del self._waiting[: completion.runs], self._lines[: completion.runs]
         self.count += completion.rows_affected
@@ -306,10 +306,6 @@ class _Insert:
 
     def _failed(self, error: ErrorInfo, line: int, column: str = "") -> StatementFailed:
         return StatementFailed(replace(error, position=None), where=f"COPY {self._table}, line {line}{column}")
-
-
-def _tell(exchange: Exchange, notices: Sequence[Notice]) -> None:
-    exchange.replies += b"".join(map(replies.notice, notices))
 
 
 def _check_cancelled(session: PostgresSession) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import Final, Protocol
 
@@ -12,7 +12,9 @@ import trio
 from mynode.base.errors import ShuttingDownError
 from mynode.postgres.client_stream import RECEIVE_BYTES, ClientStream
 from mynode.postgres.kept_memory import Share
+from mynode.postgres.replies import notice
 from mynode.postgres.requests import Close, CopyData, Flush, Request, RequestReader, Sync
+from mynode.session.api import Notice
 
 SEND_BYTES: Final = 64 * 1024
 READ_AT_ONCE: Final = 1_000
@@ -74,6 +76,11 @@ class Exchange:
         self._waiting: trio.CancelScope | None = None
         self.unasked: Callable[[], bytes] | None = None
         self.recall: Callable[[], None] | None = None
+
+    def tell(self, notices: Iterable[Notice]) -> None:
+        """Append these notices to the replies."""
+        for each in notices:
+            self.replies += notice(each)
 
     def wake(self) -> None:
         """Call `unasked` soon, if the client is idle."""

@@ -254,8 +254,7 @@ class Portals:
         if (completion := portal.completion) is None:
             self._exchange.replies += replies.SUSPENDED
             return
-        for notice in completion.notices:
-            self._exchange.replies += replies.notice(notice)
+        self._exchange.tell(completion.notices)
         has_more = portal.rows or is_suspended(completion, sent, max_rows)
         self._exchange.replies += replies.SUSPENDED if has_more else replies.command_complete(completion.tag)
         if completion.tag.startswith("SELECT"):
