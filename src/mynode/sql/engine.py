@@ -641,8 +641,12 @@ def _plan(
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
-        literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)),
+        literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
     )
+
+
+def _no_checks(_has_written: bool) -> tuple[literal_casts.Check, ...]:
+    return ()
 
 
 def _reading_exactly(execute: Execute) -> Execute:
