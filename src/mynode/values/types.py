@@ -671,6 +671,17 @@ _BY_NAME.update({name.upper(): each for name, each in RANGE_NAMES.items()})
 _BY_OID.update({each.oid: each for single in RANGE_NAMES.values() for each in (single, array_of(single)) if each})
 TYPE_NAMES: Final = frozenset((*_BY_NAME, *_VARCHAR, *_CHAR))
 """All names that `type_named` accepts."""
+_FIRST_WORDS: Final = """
+    "char" bigint bool boolean bpchar bytea char character date dec decimal double float float4 float8 inet int int2
+    int2vector int4 int8 integer interval json jsonb jsonpath name numeric oid oidvector real regclass regnamespace
+    regoper regproc regprocedure regrole regtype smallint string text time timestamp timestamptz timetz uuid varchar"""
+"""Of the names that d7b95e6 had."""
+_LATER_NAMES: Final = frozenset(name for name in TYPE_NAMES if name.split()[0].lower() not in _FIRST_WORDS.split())
+
+
+def is_later_name(name: str) -> bool:
+    """Whether it names a built-in type that d7b95e6 lacked. Programs can have their own type of that name."""
+    return name.upper() in _LATER_NAMES
 
 
 # --- Python values ---------------------------------------------------------------------------------------------------

@@ -235,7 +235,7 @@ def test_a_type_that_an_older_definition_names_can_be_renamed_during_the_upgrade
 
 def test_a_type_that_a_built_in_type_hides_is_printed_with_its_schema(database):
     database.execute("CREATE TYPE other AS ENUM ('a')")
-    database.execute("CREATE TABLE u (a other, b other[], c cidr)")
-    database.execute("ALTER TYPE other RENAME TO cidr")
+    database.execute("CREATE TABLE u (a other, b other[], c inet)")
+    database.execute("ALTER TYPE other RENAME TO inet")
     query = "SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'u'::regclass AND attnum > 0"
-    assert database.rows(f"{query} ORDER BY attnum") == [("public.cidr",), ("public.cidr[]",), ("cidr",)]
+    assert database.rows(f"{query} ORDER BY attnum") == [("public.inet",), ("public.inet[]",), ("inet",)]

@@ -618,7 +618,8 @@ class Binder:
                 type_ = self.bind(node.arguments[0]).type
                 return Constant(ObjectId(type_.oid, str(type_)), REGTYPE)
         if len(node.arguments) == 1 and node.name in _CASTS and not is_function(node.name):
-            return self._cast(ast.Cast(node.arguments[0], ast.TypeName(node.name, (), node.position), node.position))
+            target = ast.TypeName(node.name, (), node.position, is_built_in=True)
+            return self._cast(ast.Cast(node.arguments[0], target, node.position))
         call = self.plain_call(node)
         return self._each_row(call, node.position) if call.function.columns else call
 

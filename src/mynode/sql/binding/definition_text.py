@@ -22,6 +22,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.relation.names import RelationKey, name_of, relation_key, search_path
 from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import (
+    built_in_prefix,
     current_catalog,
     domain_named,
     resolve_type,
@@ -637,7 +638,7 @@ def type_text(type_: SqlType) -> str:
     single = type_.element or type_
     schema = schema_of_enum(single)
     if schema is None:
-        return schema_prefix(extension_of(type_)) + type_.name
+        return schema_prefix(extension_of(type_)) + built_in_prefix(type_) + type_.name
     return visible_type(schema, single.name) + "[]" * (single is not type_)
 
 

@@ -56,6 +56,7 @@ from mynode.values.types import (
     VARCHAR,
     SqlType,
     array_of,
+    is_later_name,
     is_stored,
     is_user_defined,
     record_of,
@@ -408,14 +409,34 @@ def resolve_column_type(name: ast.TypeName) -> SqlType:
     return found
 
 
+def can_be_hidden(name: ast.TypeName) -> bool:
+    """Whether a user's type on the search path comes before the built-in type of this name.
+
+    In PostgreSQL it never does. Here, a new built-in type must not change the meaning of a released program.
+    """
+    is_plain = not (name.schema or name.is_built_in or name.arguments or " " in name.name)
+    return is_plain and is_later_name(name.name)
+
+
+def built_in_prefix(type_: SqlType) -> str:
+    """`pg_catalog.` if a user's type hides this built-in type, or that of its elements."""
+    single = (type_.element or type_).base
+    is_hidden = not is_user_defined(single) and is_later_name(single.name)
+    return "pg_catalog." if is_hidden and user_type_with_schema(ast.TypeName(single.name, (), 0)) else ""
+
+
+def _must_be_built_in(name: ast.TypeName) -> bool:
+    return name.schema is None and name.name.upper() in TYPE_NAMES and not can_be_hidden(name)
+
+
 def user_type_with_schema(name: ast.TypeName) -> tuple[Schema, UserType] | None:
     """The enumerated type or domain with this name, if there is one in the schema or on the search path."""
     catalog = _TYPES.get(None)
-    if catalog is None or (name.schema is None and name.name.upper() in TYPE_NAMES):
+    if catalog is None or _must_be_built_in(name):
         return None
     for schema in map(catalog.schemas.get, search_path() if name.schema is None else (real_schema(name.schema),)):
         for type_ in schema.types if schema else ():
-            if schema and type_.name == name.name:
+            if schema and type_.name == name.identifier:
                 return schema, type_
     return None
 
@@ -477,7 +498,7 @@ def is_in_index() -> bool:
 
 def _user_type(name: ast.TypeName) -> UserType | None:
     for known in _TYPES_OF_TABLE.get(()):
-        if known.name == name.name:
+        if known.name == name.identifier and not _must_be_built_in(name):
             return known
     found = user_type_with_schema(name)
     return None if found is None else found[1]
@@ -525,7 +546,8 @@ def _searched(keys: list[RelationKey]) -> list[RelationKey]:
 def resolve_type(name: ast.TypeName) -> SqlType:
     """The type with this name. Raises `UndefinedTypeError`, `InvalidParameterValueError` or `SqlSyntaxError`."""
     try:
-        found = None if name.schema else type_named(name.name.upper(), name.arguments)
+        is_own = name.schema or (can_be_hidden(name) and _user_type(name))
+        found = None if is_own else type_named(name.name.upper(), name.arguments)
         if found is None:
             own = _user_type(name)
             found = (extension_type(name) or _row_type(name)) if own is None else own.type

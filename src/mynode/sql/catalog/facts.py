@@ -20,6 +20,7 @@ from mynode.relation.names import SearchPath, is_temporary, real_schema, search_
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
 from mynode.sql.binding.late import large_objects, partitions, policies, routines, writable_views
+from mynode.sql.binding.names import built_in_prefix
 from mynode.sql.binding.privileges import current_role, database_named, is_restricted
 from mynode.sql.catalog.definitions import (
     check_condition_text,
@@ -49,6 +50,7 @@ from mynode.values.types import (
     Row,
     SqlType,
     extension_of,
+    is_later_name,
     type_named,
     type_of_oid,
 )
@@ -96,7 +98,8 @@ class CatalogFacts:
         return tuple(name for name in search_path() if name in self._objects.schemas)
 
     def format_type(self, oid: int, modifier: int | None) -> str:
-        return self.name_of(REGTYPE, oid) or format_type(oid, modifier)
+        known = type_of_oid(oid)
+        return self.name_of(REGTYPE, oid) or (built_in_prefix(known) if known else "") + format_type(oid, modifier)
 
     def find(self, kind: SqlType, schema: str | None, name: str) -> int | None:
         """The oid of the object with this name. `kind` is REGCLASS for relations, REGROLE for roles, and so on."""
@@ -124,6 +127,8 @@ class CatalogFacts:
     def _in_schemas(self, table: tuple[str, int], schema: str | None, name: str) -> list[int]:
         """The oids of the types or functions with this name in the schema, or in the order of the search path."""
         path = (PG_CATALOG, *search_path()) if schema is None else (real_schema(schema),)
+        if table is _TYPES and schema is None and is_later_name(name.removeprefix("_")):
+            path = (*search_path(), PG_CATALOG)
         rows = system_rows_with(*table, name, self._objects)
         return [int(str(row[0])) for each in path for row in rows if row[2] == self._objects.schemas.get(each)]
 
@@ -187,7 +192,8 @@ class CatalogFacts:
                 return prefix + quoted(rows.relation.name) + ("" if oid == rows.oid else "[]")
             for schema, type_ in user_types(self._objects.catalog):
                 if oid in (type_.oid, type_.array_oid):
-                    is_visible = schema.name in search_path() and type_named(type_.name.upper()) is None
+                    is_hidden = type_named(type_.name.upper()) and not is_later_name(type_.name)
+                    is_visible = schema.name in search_path() and not is_hidden
                     prefix = "" if is_visible else f"{quoted(schema.name)}."
                     return prefix + quoted(type_.name) + ("" if oid == type_.oid else "[]")
             known = type_of_oid(oid)

@@ -33,7 +33,7 @@ from mynode.values.types import (
     UNKNOWN,
     VECTORS,
     SqlType,
-    type_named,
+    is_later_name,
 )
 
 _NAMES: Final = """
@@ -77,16 +77,10 @@ _NAMES: Final = """
     tanh text timestamptz timezone to_char to_date to_hex to_json to_jsonb to_number to_regclass to_regnamespace
     to_regoper to_regproc to_regprocedure to_regrole to_regtype to_timestamp transaction_timestamp translate trim
     trim_array trim_scale trunc unistr unnest upper user uuid varchar version width_bucket"""
-_TYPE_NAMES: Final = """
-    "char" bigint bool boolean bpchar bytea char character date dec decimal double float float4 float8 inet int int2
-    int2vector int4 int8 integer interval json jsonb jsonpath name numeric oid oidvector real regclass regnamespace
-    regoper regproc regprocedure regrole regtype smallint string text time timestamp timestamptz timetz uuid varchar"""
-"""The first word of each."""
 _SYMBOLS: Final = """
     # #- #> #>> % & && * + - -> ->> / < << <= <> <@ = > >= >> ? ?& ?| @> @? @@ ^ | || ~ ~* !~ !~* ~~ ~~* !~~ !~~*"""
 _FUNCTIONS: Final = frozenset(_NAMES.split())
 _OPERATORS: Final = frozenset(_SYMBOLS.split())
-_TYPES: Final = frozenset(_TYPE_NAMES.split())
 _NOT_YET_FOR: Final = {BYTEA: ("btrim", "ltrim", "rtrim", "overlay"), INET: ("+", "-", "&", "|", "~"), TEXT: ("@@",)}
 """The release had these names only for other types."""
 
@@ -133,8 +127,8 @@ def _new_forms(catalog: Catalog, other: Catalog) -> Counter[str]:
 
 def _new_syntax(node: object) -> str | None:
     match node:
-        case ast.TypeName(name=name, schema=None) if name.partition(" ")[0] not in _TYPES:
-            return f"the type {name}" if type_named(name.upper()) else None  # Any other name belongs to a user.
+        case ast.TypeName(name=name, schema=None) if is_later_name(name):
+            return f"the type {name}"
         case ast.TypeName(arguments=arguments) if min(arguments, default=0) < 0:
             return "a negative scale"
         case ast.FunctionCall(name=name) if name not in _FUNCTIONS:

@@ -31,6 +31,7 @@ from mynode.values.types import (
     ObjectId,
     SqlType,
     extension_of,
+    is_later_name,
     type_from_text,
     type_of_oid,
 )
@@ -131,12 +132,16 @@ def _find_type(context: _Context, text: str) -> ObjectId | None:
     """The type with this name in SQL, such as `double precision[]`, or in `pg_type`, such as `pg_catalog._float8`."""
     name, brackets = _ARRAY_BOUNDS.subn("", text.strip())
     spelled = _PADDING.sub("", " ".join(name.split())).removeprefix("pg_catalog.")
-    if (found := type_from_text(spelled + "[]" * brackets)) is not None and extension_of(found) is None:
+    found = type_from_text(spelled + "[]" * brackets)
+    can_be_hidden = is_later_name(name) and " " not in name
+    if found is not None and extension_of(found) is None and not can_be_hidden:
         return ObjectId(found.oid, str(found.base))
     if read_name(name) is None and _WITH_DATABASE.fullmatch(name) is None:
         return None
     schema, own = _own_name(context, name)
     oid = context.facts().find(REGTYPE, schema, own)
+    if oid is None and found is not None and can_be_hidden:
+        return ObjectId(found.oid, str(found.base))
     if brackets and oid is not None:
         oid = context.facts().array_oid(oid)
     return None if oid is None else named_object(context, REGTYPE, oid)

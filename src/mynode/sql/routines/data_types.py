@@ -27,7 +27,16 @@ from mynode.relation.schema import Column, Table, UserType, View, ViewColumn
 from mynode.sql.binding.binder import check_condition
 from mynode.sql.binding.coercion import coerce
 from mynode.sql.binding.domains import in_domain
-from mynode.sql.binding.names import TableNames, domain_named, resolve_type, shown, use_types, user_type_with_schema
+from mynode.sql.binding.names import (
+    TableNames,
+    built_in_prefix,
+    can_be_hidden,
+    domain_named,
+    resolve_type,
+    shown,
+    use_types,
+    user_type_with_schema,
+)
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
@@ -280,7 +289,8 @@ def reference_to(written: WrittenType, catalog: Catalog) -> TypeReference:
             return _relation(written.names, catalog).key, False
         column = _column(written, catalog)
         return column.domain.used_oid if column.domain else column.type.oid
-    if written.schema is None and written.name in _PSEUDO_OIDS and not written.is_array:
+    is_hidden = can_be_hidden(written) and user_type_with_schema(written)
+    if written.schema is None and written.name in _PSEUDO_OIDS and not (written.is_array or is_hidden):
         return _PSEUDO_OIDS[written.name]
     if (domain := domain_named(written)) is not None:
         return domain.used_oid
@@ -376,7 +386,8 @@ def type_text(reference: TypeReference, catalog: Catalog) -> str:
         return shown(RelationKey(reference[0])) + "[]" * reference[1]
     found = user_type(reference, catalog)
     if found is None:
-        return PSEUDO_TYPES.get(reference) or format_type(reference, None)
+        prefix = built_in_prefix(known) if (known := type_of_oid(reference)) else ""
+        return PSEUDO_TYPES.get(reference) or prefix + format_type(reference, None)
     schema, type_ = found
     prefix = "" if schema in search_path() else f"{quoted(schema)}."
     return prefix + quoted(type_.name) + "[]" * (reference != type_.oid)

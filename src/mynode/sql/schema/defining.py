@@ -22,7 +22,7 @@ from mynode.relation.names import RelationKey, real_schema, relation_key, search
 from mynode.relation.schema import Column
 from mynode.sql.binding.dependencies import Kind, Name
 from mynode.sql.binding.late import collations
-from mynode.sql.binding.names import current_catalog, full_type_name, schema_of_type
+from mynode.sql.binding.names import can_be_hidden, current_catalog, full_type_name, schema_of_type
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import as_stored
@@ -36,7 +36,7 @@ from mynode.sql.syntax.keywords import quoted, string_literal
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.sql.syntax.references import relation_argument
 from mynode.values.text import format_text
-from mynode.values.types import REGCLASS, SEARCH_NAMES, Category, SqlType, Value, is_user_defined
+from mynode.values.types import REGCLASS, SEARCH_NAMES, Category, SqlType, Value, is_later_name, is_user_defined
 
 _READ_BY_SETTINGS: Final = (Category.TIME, Category.INTERVAL)
 
@@ -76,7 +76,9 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
     relations = {id(relation_argument(node)) for node in nodes if isinstance(node, ast.FunctionCall)}
     for node in nodes:
         if isinstance(node, ast.TypeName) and (schema := schema_of_type(node)) is not None:
-            yield node.position, str(Name(Kind.TYPE, schema, node.name))
+            yield node.position, str(Name(Kind.TYPE, schema, node.identifier))
+        elif isinstance(node, ast.TypeName) and can_be_hidden(node):
+            yield node.position, f"pg_catalog.{node.name}"
         elif isinstance(node, ast.FunctionCall) and (routine := notes.routine(node)) is not None:
             yield node.position, str(Name(Kind.FUNCTION, routine.schema, routine.name))
         elif isinstance(node, ast.TypeName | ast.FunctionCall) and node.schema is not None:
@@ -100,11 +102,9 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
 
 def _stored_name(type_: SqlType) -> str:
     single = type_.element or type_
-    return (
-        full_type_name(single.oid, single.name) + "[]" * (single is not type_)
-        if is_user_defined(single)
-        else type_.name
-    )
+    if is_user_defined(single):
+        return full_type_name(single.oid, single.name) + "[]" * (single is not type_)
+    return "pg_catalog." * is_later_name(single.name) + type_.name
 
 
 def _innermost(type_: SqlType) -> SqlType:

@@ -58,6 +58,7 @@ class TypeName(Located):
         is_array: whether it is an array of this type, as in `INTEGER[]`.
         schema: given only for user-defined types.
         collation: after COLLATE in a definition, unless that is "C" or an alias of it.
+        is_built_in: it has `pg_catalog.` before a name that a user's type could hide; see `is_later_name`.
     """
 
     name: str
@@ -66,6 +67,12 @@ class TypeName(Located):
     is_array: bool = False
     schema: str | None = None
     collation: CollationName | None = None
+    is_built_in: bool = False
+
+    @property
+    def identifier(self) -> str:
+        """The name of a user's type. Only the built-in `"bit"` differs from `bit`."""
+        return "bit" if self.name == '"bit"' else self.name
 
 
 # --- literals -------------------------------------------------------------------------------------------------------

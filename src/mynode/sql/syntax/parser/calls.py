@@ -26,6 +26,7 @@ from mynode.sql.syntax.parser.names import (
 from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.parser.windows import parse_over
 from mynode.sql.syntax.tokens import STRING, Token
+from mynode.values.types import is_later_name
 
 
 def parse_name(cursor: Cursor) -> ast.Expression:
@@ -83,8 +84,12 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
         return ast.ColumnReference(qualified(schema.value, table.value), column.value, schema.position)
     if cursor.symbol == "(" and table.value in TYPE_SCHEMAS:
         return parse_call(cursor, column)
-    if cursor.symbol == STRING and table.value in TYPE_SCHEMAS:
-        return ast.Cast(parse_string(cursor), ast.TypeName(column.value, (), column.position), column.position)
+    if cursor.symbol == STRING:
+        if table.value in TYPE_SCHEMAS:
+            type_ = ast.TypeName(column.value, (), column.position, is_built_in=is_later_name(column.value))
+        else:
+            type_ = ast.TypeName(column.value, (), column.position, schema=table.value)
+        return ast.Cast(parse_string(cursor), type_, column.position)
     if cursor.symbol == ".":
         cursor.advance()
         return parse_qualified_column(cursor, column, table)

@@ -49,7 +49,7 @@ def parse_bits(cursor: Cursor) -> ast.Expression:
     """A bit string, such as `B'101'`."""
     token = cursor.advance()
     text = ast.StringLiteral(token.value, token.position)
-    return ast.Cast(text, ast.TypeName('"bit"', (), token.position), token.position)
+    return ast.Cast(text, ast.TypeName('"bit"', (), token.position, is_built_in=True), token.position)
 
 
 def parse_null(cursor: Cursor) -> ast.Expression:

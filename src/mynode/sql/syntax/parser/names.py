@@ -16,6 +16,7 @@ from mynode.sql.syntax.keywords import FUNCTION_ONLY, UNRESERVED
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER
 from mynode.values.intervals import FIELDS
+from mynode.values.types import is_later_name
 
 _TYPE_NAMES: Final = UNRESERVED | FUNCTION_ONLY | {IDENTIFIER, "INTERVAL"}
 _SECOND_WORDS: Final = frozenset(
@@ -160,7 +161,7 @@ def parse_changed_table(cursor: Cursor) -> ast.NamedTable:
 
 def parse_type(cursor: Cursor) -> ast.TypeName:
     """`[pg_catalog.]name [(number, ...)]`. The name can have several words, such as `double precision`."""
-    if cursor.following.symbol == "." and cursor.symbol in _TYPE_NAMES:
+    if is_qualified := cursor.following.symbol == "." and cursor.symbol in _TYPE_NAMES:
         schema = cursor.advance().value
         cursor.advance()
         if schema not in TYPE_SCHEMAS:
@@ -182,7 +183,8 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
         arguments = parse_type_arguments(cursor)
     if name in TIMES and cursor.symbol in ("WITH", "WITHOUT") and cursor.following.symbol == "TIME":
         name += parse_time_zone(cursor)
-    return ast.TypeName(name, arguments, token.position, _parse_brackets(cursor))
+    is_built_in = is_qualified and is_later_name(name)
+    return ast.TypeName(name, arguments, token.position, _parse_brackets(cursor), is_built_in=is_built_in)
 
 
 def _parse_brackets(cursor: Cursor) -> bool:
