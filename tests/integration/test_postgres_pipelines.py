@@ -323,6 +323,13 @@ async def test_a_copy_can_have_a_condition(client: Client) -> None:
     assert await client.replies() == ["42703", "ZI"]
 
 
+async def test_the_condition_of_a_copy_sees_the_types_of_the_columns(client: Client) -> None:
+    await client.ask(run("CREATE TYPE cidr AS ENUM ('z', 'a')", "CREATE TABLE u (a cidr, b pg_catalog.cidr, c cidr[])"))
+    copy = query("COPY u FROM stdin WHERE a > 'z' AND masklen(b) = 8")
+    await client.send(copy + message(b"d", b"z\t1/8\t{}\na\t1/8\t{z}\na\t1.1/16\t{}\n") + COPY_DONE)
+    assert await client.replies() == ["G", "COPY 1", "ZI"]
+
+
 # --- until the connection ends ---------------------------------------------------------------------------------------
 
 

@@ -35,7 +35,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
 from mynode.values.sizes import estimated_bytes, has_long_value
-from mynode.values.types import Category, Value
+from mynode.values.types import Category, Value, is_later_name, is_user_defined
 
 ROWS_AT_ONCE: Final = 4_096
 _LONGEST_SHOWN: Final = 100
@@ -364,13 +364,19 @@ def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     """
     if not copy.condition:
         return f"VALUES ({', '.join(f'${number}' for number in range(1, len(columns) + 1))})"
-    values = ", ".join(
-        f"${number}::{column.sql_type.base.name if column.type is None else 'text'}"
-        for number, column in enumerate(columns, 1)
-    )
+    values = ", ".join(_typed(f"${number}", column, copy) for number, column in enumerate(columns, 1))
     names = ", ".join(always_quoted(column.name) for column in columns)
     row = f"(VALUES ({values})) AS {always_quoted(copy.table.name if copy.table else '')} ({names})"
     return f"SELECT * FROM {row} WHERE {copy.condition}"
+
+
+def _typed(parameter: str, column: ColumnInfo, copy: ast.Copy) -> str:
+    """The schema of a user's type is not known here, so its column stands for it."""
+    single = (column.sql_type.element or column.sql_type).base
+    if is_user_defined(single):
+        return f"coalesce({parameter}, (NULL::{_table(copy)}).{always_quoted(column.name)})"
+    name = column.sql_type.base.name if column.type is None else "text"
+    return f"{parameter}::{'pg_catalog.' * is_later_name(single.name)}{name}"
 
 
 def _table(copy: ast.Copy) -> str:

@@ -73,3 +73,38 @@ def test_the_query_and_the_index_may_spell_the_type_differently():
     for _ in range(2):
         database.execute("INSERT INTO t VALUES ('10.1/16') ON CONFLICT ((a::cidr)) DO NOTHING")
     assert database.rows("SELECT a::cidr::text, count(*) FROM t GROUP BY a::pg_catalog.cidr") == [("10.1.0.0/16", 1)]
+
+
+def test_copies_of_a_column_keep_the_built_in_type():
+    database = database_with(
+        "CREATE TABLE q (a cidr DEFAULT '1/8', b varbit[]) PARTITION BY LIST (a)",
+        "CREATE TYPE cidr AS ENUM ('z')",
+        "CREATE TABLE part PARTITION OF q FOR VALUES IN ('1/8')",
+        "CREATE TABLE t (LIKE q INCLUDING DEFAULTS)",
+        "INSERT INTO q DEFAULT VALUES",
+        "INSERT INTO t DEFAULT VALUES",
+    )
+    assert database.rows("SELECT a::text FROM q UNION ALL SELECT a::text FROM t") == [("1.0.0.0/8",)] * 2
+    defaults = "SELECT DISTINCT column_default FROM information_schema.columns WHERE column_name = 'a'"
+    assert database.rows(defaults) == [("'1.0.0.0/8'::pg_catalog.cidr",)]
+    assert "::pg_catalog.cidr" in database.rows("SELECT pg_get_partition_constraintdef('part'::regclass)")[0][0]
+
+
+@pytest.mark.parametrize("prefix", ["", "pg_catalog."])
+def test_a_built_in_type_is_printed_with_its_schema_only_if_it_is_hidden(prefix):
+    database = database_with(
+        "CREATE FUNCTION f(x cidr DEFAULT '1/8'::cidr) RETURNS void LANGUAGE sql AS ''",
+        *(f"CREATE DOMAIN {name} AS text" for name in ("cidr", "void") if prefix),
+    )
+    names = "SELECT 650::regtype::text, pg_typeof(NULL::pg_catalog.cidr)::text, 'pg_catalog.cidr'::regtype::text"
+    assert database.rows(names) == [(f"{prefix}cidr",) * 3]
+    routine = "SELECT pg_get_function_arguments('f'::regproc), pg_get_function_result('f'::regproc)"
+    assert database.rows(routine) == [(f"x {prefix}cidr DEFAULT '1/8'::{prefix}cidr", f"{prefix}void")]
+
+
+def test_an_older_node_cannot_read_a_schema_before_a_string():
+    database = database_with("CREATE TYPE mood AS ENUM ('z')", "CREATE TABLE t (a mood)")
+    database.engine.numbers.source.is_available = lambda: False
+    database.execute("ALTER TABLE t ADD CHECK (a = 'z'::mood AND a = CAST('z' AS mood))")
+    with pytest.raises(SqlError, match="the type mood before a string"):
+        database.execute("ALTER TABLE t ADD CHECK (a = mood 'z')")

@@ -41,7 +41,7 @@ from mynode.sql.binding.domains import in_domain, with_attribute_rules
 from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
-from mynode.sql.binding.names import current_catalog, domain_named, resolve_type
+from mynode.sql.binding.names import built_in_prefix, current_catalog, domain_named, resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.predicates import between, in_list, is_distinct, like, negated, null_if
@@ -616,7 +616,7 @@ class Binder:
                 return grouping_call(self, node)
             case "pg_typeof" if len(node.arguments) == 1:
                 type_ = self.bind(node.arguments[0]).type
-                return Constant(ObjectId(type_.oid, str(type_)), REGTYPE)
+                return Constant(ObjectId(type_.oid, built_in_prefix(type_) + str(type_)), REGTYPE)
         if len(node.arguments) == 1 and node.name in _CASTS and not is_function(node.name):
             target = ast.TypeName(node.name, (), node.position, is_built_in=True)
             return self._cast(ast.Cast(node.arguments[0], target, node.position))

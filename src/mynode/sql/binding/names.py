@@ -458,6 +458,14 @@ def full_type_name(oid: int, name: str) -> str:
     return quoted(name) if schema is None else f"{quoted(schema)}.{quoted(name)}"
 
 
+def stored_name(type_: SqlType) -> str:
+    """A name of the type that means the same on every search path."""
+    single = type_.element or type_
+    if is_user_defined(single):
+        return full_type_name(single.oid, single.name) + "[]" * (single is not type_)
+    return "pg_catalog." * is_later_name(single.base.name) + type_.name
+
+
 def schema_of_enum(type_: SqlType) -> str | None:
     """The schema of an enumerated type or a user's range type; None for other types."""
     return _schema_with(type_.oid) if is_user_defined(type_) and not type_.fields else None

@@ -23,7 +23,7 @@ from mynode.sql.binding.dependencies import Name
 from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.index_expressions import column_types, shown_expression, shown_keys
 from mynode.sql.binding.late import ranges
-from mynode.sql.binding.names import full_type_name, schema_of_enum, shown
+from mynode.sql.binding.names import shown, stored_name
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.catalog.index_methods import CLASSES, inverted_classes
@@ -198,10 +198,7 @@ def with_type(default: str, type_: SqlType) -> str:
     """A stored default, with the type of its column if it has none by itself, like `'tin'`."""
     if not isinstance(parse_stored_expression(default), ast.StringLiteral | ast.NullLiteral):
         return default
-    single = type_.element or type_
-    is_own = schema_of_enum(single) is not None
-    name = full_type_name(single.oid, single.name) + "[]" * (single is not type_) if is_own else type_.base.name
-    return f"{default}::{name}"
+    return f"{default}::{stored_name(type_.base)}"
 
 
 def columns_in(condition: str, table: Table) -> tuple[int, ...]:

@@ -211,7 +211,7 @@ class CatalogFacts:
     def parameter_default(self, oid: int, number: int) -> str | None:
         routine = self._objects.catalog.routines.get(oid - FIRST_ID)
         parameters = () if routine is None else routine.parameters
-        return parameters[number - 1].default if 0 < number <= len(parameters) else None
+        return routines.default_text(parameters[number - 1]) if 0 < number <= len(parameters) else None
 
     def routine_oid(self, text: str) -> int | None:
         return routines.routine_oid(text, self._objects.catalog) if self._objects.catalog.routines else None

@@ -131,6 +131,8 @@ def _new_syntax(node: object) -> str | None:
             return f"the type {name}"
         case ast.TypeName(arguments=arguments) if min(arguments, default=0) < 0:
             return "a negative scale"
+        case ast.Cast(literal, ast.TypeName(schema=str()) as name) if name.position < literal.position:
+            return f"the type {name.name} before a string"
         case ast.FunctionCall(name=name) if name not in _FUNCTIONS:
             return f"the function {name}"
         case ast.FunctionCall(variadic=True):

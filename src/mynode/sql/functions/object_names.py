@@ -40,6 +40,9 @@ from mynode.values.types import (
 class ObjectNames(Protocol):
     """Finds objects in the catalog. `kind` is one of the types in `values.types.REGISTERED`."""
 
+    def format_type(self, oid: int, modifier: int | None) -> str:
+        """The name of a type, with its schema unless the search path finds it."""
+
     def find(self, kind: SqlType, schema: str | None, name: str) -> int | None:
         """The oid of the object with this name, in the schema or on the search path."""
 
@@ -135,13 +138,13 @@ def _find_type(context: _Context, text: str) -> ObjectId | None:
     found = type_from_text(spelled + "[]" * brackets)
     can_be_hidden = is_later_name(name) and " " not in name
     if found is not None and extension_of(found) is None and not can_be_hidden:
-        return ObjectId(found.oid, str(found.base))
+        return ObjectId(found.oid, _name_of_built_in(context, found.base))
     if read_name(name) is None and _WITH_DATABASE.fullmatch(name) is None:
         return None
     schema, own = _own_name(context, name)
     oid = context.facts().find(REGTYPE, schema, own)
     if oid is None and found is not None and can_be_hidden:
-        return ObjectId(found.oid, str(found.base))
+        return ObjectId(found.oid, _name_of_built_in(context, found.base))
     if brackets and oid is not None:
         oid = context.facts().array_oid(oid)
     return None if oid is None else named_object(context, REGTYPE, oid)
@@ -152,8 +155,14 @@ def named_object(context: _Context, kind: SqlType, oid: int) -> ObjectId:
     if not oid:
         return ObjectId(0, _NONE)
     known = type_of_oid(oid) if kind is REGTYPE else None
-    name = context.facts().name_of(kind, oid) if known is None or extension_of(known) else str(known)
-    return ObjectId(oid, name or str(oid))
+    if known is not None and not extension_of(known):
+        return ObjectId(oid, _name_of_built_in(context, known))
+    return ObjectId(oid, context.facts().name_of(kind, oid) or str(oid))
+
+
+def _name_of_built_in(context: _Context, type_: SqlType) -> str:
+    can_be_hidden = is_later_name((type_.element or type_).name)
+    return context.facts().format_type(type_.oid, None) if can_be_hidden else str(type_)
 
 
 @cache

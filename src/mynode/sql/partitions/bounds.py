@@ -16,6 +16,7 @@ from mynode.relation.records import encode_record
 from mynode.relation.schema import Partition
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.index_expressions import shown_expression
+from mynode.sql.binding.names import built_in_prefix
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.catalog.objects import FIRST_ID
@@ -158,7 +159,7 @@ def _conditions(node: Node) -> list[str]:
 
     def constant(value: Value, ordinal: int) -> str:
         text = _literal(value, types[ordinal])
-        return f"{text}::{types[ordinal].name}" if text.startswith("'") else text
+        return f"{text}::{built_in_prefix(types[ordinal])}{types[ordinal].name}" if text.startswith("'") else text
 
     if parent.partitioning.strategy == "hash":
         numbers = ", ".join(map(str, node.hashed))

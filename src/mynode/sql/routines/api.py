@@ -29,6 +29,7 @@ from mynode.sql.routines.resolution import takes_row as takes_row
 from mynode.sql.routines.resolution import with_columns as with_columns
 from mynode.sql.routines.statements import plan_call as plan_call
 from mynode.sql.routines.statements import plan_statement as plan_statement
+from mynode.sql.routines.texts import default_text as default_text
 from mynode.sql.routines.triggers import Firing as Firing
 from mynode.sql.routines.triggers import truncate as truncate
 from mynode.sql.routines.views import rows_of_view as rows_of_view

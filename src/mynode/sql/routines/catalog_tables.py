@@ -28,6 +28,7 @@ from mynode.sql.routines.operator_definitions import cast_rows, operator_rows
 from mynode.sql.routines.resolution import named
 from mynode.sql.routines.settings import as_text
 from mynode.sql.routines.syntax import parse_signature_text
+from mynode.sql.routines.texts import default_text
 from mynode.values.arrays import Vector
 from mynode.values.types import ObjectId, Row, SqlType, type_of_oid
 
@@ -59,7 +60,7 @@ def _routines(objects: CatalogObjects) -> Iterator[Row]:
     for routine in _called(objects):
         parameters, inputs = routine.parameters, routine.inputs
         has_modes = any(each.mode != "i" for each in parameters)
-        defaults = [each.default for each in inputs if each.default is not None]
+        defaults = list(filter(None, map(default_text, inputs)))
         variadic = [referenced_type(each.type, objects.catalog).type.element for each in inputs if each.mode == "v"]
         yield (
             FIRST_ID + routine.id,
@@ -224,7 +225,7 @@ def _standard_parameters(objects: CatalogObjects) -> Iterator[Row]:
                 "NO",
                 each.name or None,
                 *_data_type(each.type, catalog),
-                each.default,
+                default_text(each),
             )
 
 

@@ -387,7 +387,7 @@ def type_text(reference: TypeReference, catalog: Catalog) -> str:
     found = user_type(reference, catalog)
     if found is None:
         prefix = built_in_prefix(known) if (known := type_of_oid(reference)) else ""
-        return PSEUDO_TYPES.get(reference) or prefix + format_type(reference, None)
+        return prefix + (PSEUDO_TYPES.get(reference) or format_type(reference, None))
     schema, type_ = found
     prefix = "" if schema in search_path() else f"{quoted(schema)}."
     return prefix + quoted(type_.name) + "[]" * (reference != type_.oid)

@@ -11,12 +11,13 @@ from mynode.relation.names import search_path
 from mynode.relation.routines import BUILT_IN_TRIGGERS, Aggregation, Parameter, Routine, Trigger
 from mynode.relation.schema import Table, View
 from mynode.sql.binding.definition_text import ExpressionPrinter, laid_out
-from mynode.sql.binding.names import shown
+from mynode.sql.binding.names import shown, user_type_with_schema
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import type_text
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.editing import edited
 from mynode.sql.syntax.keywords import quoted, string_literal
 from mynode.sql.syntax.parser import parse_stored_expression
 
@@ -46,9 +47,24 @@ def _parameters(parameters: Iterable[Parameter], catalog: Catalog, *, shows_in: 
         (_MODES[each.mode] if shows_in or each.mode != "i" else "")
         + (f"{quoted(each.name)} " if each.name else "")
         + type_text(each.type, catalog)
-        + (f" DEFAULT {each.default}" if with_defaults and each.default is not None else "")
+        + (f" DEFAULT {default_text(each)}" if with_defaults and each.default is not None else "")
         for each in parameters
     )
+
+
+def default_text(parameter: Parameter) -> str | None:
+    """The parameter's default. Built-in types have their schema only if they are hidden."""
+    if (text := parameter.default) is None:
+        return None
+    names = [node for node in ast.walk(parse_stored_expression(text)) if isinstance(node, ast.TypeName)]
+    plain = {
+        name.position: name.name
+        for name in names
+        if text.endswith("pg_catalog.", 0, name.position - 1)
+        and not user_type_with_schema(ast.TypeName(name.name, (), 0))
+        and " " not in name.name
+    }
+    return edited(text, plain)
 
 
 def result_text(routine: Routine, catalog: Catalog) -> str | None:

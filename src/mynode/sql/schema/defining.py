@@ -22,7 +22,7 @@ from mynode.relation.names import RelationKey, real_schema, relation_key, search
 from mynode.relation.schema import Column
 from mynode.sql.binding.dependencies import Kind, Name
 from mynode.sql.binding.late import collations
-from mynode.sql.binding.names import can_be_hidden, current_catalog, full_type_name, schema_of_type
+from mynode.sql.binding.names import can_be_hidden, current_catalog, schema_of_type, stored_name
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import as_stored
@@ -36,7 +36,7 @@ from mynode.sql.syntax.keywords import quoted, string_literal
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.sql.syntax.references import relation_argument
 from mynode.values.text import format_text
-from mynode.values.types import REGCLASS, SEARCH_NAMES, Category, SqlType, Value, is_later_name, is_user_defined
+from mynode.values.types import REGCLASS, SEARCH_NAMES, Category, SqlType, Value
 
 _READ_BY_SETTINGS: Final = (Category.TIME, Category.INTERVAL)
 
@@ -97,14 +97,7 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
                 continue
             elif isinstance(value, Constant):
                 text = stored_form(value.value)
-            yield node.position, string_literal(text) + ("" if id(node) in typed else f"::{_stored_name(type_)}")
-
-
-def _stored_name(type_: SqlType) -> str:
-    single = type_.element or type_
-    if is_user_defined(single):
-        return full_type_name(single.oid, single.name) + "[]" * (single is not type_)
-    return "pg_catalog." * is_later_name(single.name) + type_.name
+            yield node.position, string_literal(text) + ("" if id(node) in typed else f"::{stored_name(type_)}")
 
 
 def _innermost(type_: SqlType) -> SqlType:

@@ -13,13 +13,12 @@ from mynode.relation.roles import SELECT
 from mynode.relation.schema import NO_ID, Column, Identity, Index, Sequence, Table, new_table
 from mynode.sql.binding.index_expressions import column_names
 from mynode.sql.binding.late import collations
-from mynode.sql.binding.names import TableNames, full_type_name
+from mynode.sql.binding.names import TableNames, full_type_name, stored_name
 from mynode.sql.catalog.definitions import default_of
 from mynode.sql.functions.late import current_additions
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.types import is_user_defined
 
 
 def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTable:
@@ -77,11 +76,9 @@ def definition_of(column: Column, like: ast.LikeTable) -> ast.ColumnDefinition:
 
 
 def _type_name(column: Column) -> ast.TypeName:
-    single, text = column.type.element or column.type, column.type.name
+    text = stored_name(column.type)
     if column.domain is not None:
         text = full_type_name(column.domain.oid, column.domain.name) + "[]" * column.domain.is_array
-    elif is_user_defined(single):
-        text = full_type_name(single.oid, single.name) + "[]" * (single is not column.type)
     cast = parse_stored_expression(f"NULL::{text}")
     name = cast.type if isinstance(cast, ast.Cast) else unreachable(f"{text} is a type")
     if column.type.collation is None or column.domain is not None:
