@@ -100,6 +100,7 @@ from mynode.values.types import (
     REGISTERED,
     REGPROC,
     REGPROCEDURE,
+    REGTYPE,
     SEARCH_NAMES,
     SMALLINT,
     STORED_TYPES,
@@ -274,7 +275,7 @@ def _of_object_ids() -> Iterator[Cast]:
             yield Cast(integer, type_, CastLevel.IMPLICIT, _needs_catalog)
         for text in TEXTS:
             yield Cast(type_, text, CastLevel.ASSIGNMENT, str)
-            level = CastLevel.IMPLICIT if type_ is REGCLASS else CastLevel.EXPLICIT
+            level = {REGCLASS: CastLevel.IMPLICIT, REGTYPE: CastLevel.ASSIGNMENT}.get(type_, CastLevel.EXPLICIT)
             yield Cast(text, type_, level, _needs_catalog)
 
 

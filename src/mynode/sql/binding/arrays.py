@@ -12,7 +12,7 @@ from mynode.base.sql_errors import (
     UndefinedFunctionError,
 )
 from mynode.sql import plan
-from mynode.sql.binding.coercion import common_type
+from mynode.sql.binding.coercion import as_regtype, common_type
 from mynode.sql.binding.documents import part_of_document
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
@@ -32,7 +32,9 @@ from mynode.values.types import (
     JSONB,
     MAX_INTEGER,
     NAME,
+    OID,
     RECORD_ARRAY,
+    REGTYPE,
     TEXT,
     UNKNOWN,
     SqlType,
@@ -119,6 +121,7 @@ def compared_with_array(
     if array.type is not UNKNOWN and array.type.element is None:
         raise DatatypeMismatchError("op ANY/ALL (array) requires array on right side", position=node.position)
     element = UNKNOWN if array.type.element is None else array.type.element.base
+    left = as_regtype(left) if element in (REGTYPE, OID) else left
     function = resolve_operator(symbol, [left.type, element], node.position)
     if function.result is not BOOLEAN:
         raise UndefinedFunctionError("op ANY/ALL (array) requires operator to yield boolean", position=node.position)

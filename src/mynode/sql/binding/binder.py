@@ -36,7 +36,7 @@ from mynode.sql.binding.aggregate_calls import (
     names_aggregate,
 )
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
-from mynode.sql.binding.coercion import as_bits, assignment_mismatch, coerce
+from mynode.sql.binding.coercion import TYPE_OF, as_bits, as_regtype, assignment_mismatch, coerce
 from mynode.sql.binding.domains import in_domain, with_attribute_rules
 from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.literals import integer_value, literal_value
@@ -526,6 +526,9 @@ class Binder:
     def _case(self, node: ast.Case) -> Expression:
         case_id = self._ids.id()
         operand = None if node.operand is None else self.value(node.operand)
+        match node.branches[0].condition:
+            case ast.Cast(type=ast.TypeName("regtype")) if operand is not None:
+                operand = as_regtype(operand)
         conditions: list[Expression] = []
         with self._results.conditionally():
             for branch in node.branches:
@@ -616,7 +619,7 @@ class Binder:
                 return grouping_call(self, node)
             case "pg_typeof" if len(node.arguments) == 1:
                 type_ = self.bind(node.arguments[0]).type
-                return Constant(ObjectId(type_.oid, built_in_prefix(type_) + str(type_)), REGTYPE)
+                return Call(TYPE_OF, (Constant(ObjectId(type_.oid, built_in_prefix(type_) + str(type_)), REGTYPE),))
         if len(node.arguments) == 1 and node.name in _CASTS and not is_function(node.name):
             target = ast.TypeName(node.name, (), node.position, is_built_in=True)
             return self._cast(ast.Cast(node.arguments[0], target, node.position))

@@ -28,7 +28,10 @@ from mynode.values.types import (
     BYTEA,
     INTEGERS,
     INTERVAL,
+    NAME,
+    OID,
     REGISTERED,
+    REGTYPE,
     SEARCH_NAMES,
     TEXT,
     TEXT_ARRAY,
@@ -41,6 +44,13 @@ from mynode.values.types import (
 
 CASTS: Final[ContextVar[Callable[[Cast], Function]]] = ContextVar("the functions of casts", default=cast_function)
 """An older index has its own (`older_patterns`)."""
+TYPE_OF: Final = Function("pg_typeof", (REGTYPE,), TEXT, str)
+"""Its result is a text, as in d7b95e6. Where no text fits, it is a `regtype`, as in PostgreSQL."""
+
+
+def as_regtype(expression: Expression) -> Expression:
+    """The `regtype` of a call of `pg_typeof`. Other expressions stay as they are."""
+    return expression.arguments[0] if isinstance(expression, Call) and expression.function is TYPE_OF else expression
 
 
 def coerce(
@@ -88,6 +98,8 @@ def _with_unit(constant: Constant, target: SqlType) -> Constant:
 def _converted(
     expression: Expression, target: SqlType, level: CastLevel, parameters: ParameterTypes
 ) -> Expression | None:
+    if target is REGTYPE or target is OID or target in INTEGERS:
+        expression = as_regtype(expression)
     if target in SEARCH_NAMES and (name := _constant_name(expression, level)) is not None:
         return Constant(text_search.full_name(target, name, current_additions()), target)
     if expression.type is UNKNOWN and (target in (*REGISTERED, *SEARCH_NAMES) or target.element in REGISTERED):
@@ -174,11 +186,11 @@ def matching_type(types: Iterable[SqlType]) -> SqlType | None:
     """Like `common_type`, but returns UNKNOWN if all types are UNKNOWN, and None if there is no common type.
 
     If two types can be cast to each other, such as TEXT and VARCHAR, the first one is chosen. A collation is
-    kept.
+    kept, and a TEXT is not cut to a NAME.
     """
     common = UNKNOWN
     for type_ in with_pauses(types):
-        if type_.collation and not common.collation and _is_wider(type_, common):
+        if (type_.collation and not common.collation and _is_wider(type_, common)) or (common, type_) == (NAME, TEXT):
             common = type_
         elif common is UNKNOWN or (not common.preferred and _is_wider(type_, common) and not _is_wider(common, type_)):
             common = type_ if type_ is not UNKNOWN else common

@@ -18,7 +18,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.names import INTERNAL
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
-from mynode.sql.binding.coercion import coerce, common_type
+from mynode.sql.binding.coercion import as_regtype, coerce, common_type
 from mynode.sql.binding.late import CALLED, collations, routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.parameters import ParameterTypes
@@ -122,6 +122,8 @@ class TypedCalls:
         try:
             return resolve([operand.type for operand in operands]), operands
         except UndefinedFunctionError:
+            if (typed := list(map(as_regtype, operands))) != list(operands):
+                return self._resolved(resolve, typed)
             converted = current_catalog().of_kind("cast") and routines.with_implicit_casts(resolve, operands, self)
             if not converted:
                 raise

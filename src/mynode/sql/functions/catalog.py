@@ -471,7 +471,6 @@ CATALOG: Final = (
         "pg_is_other_temp_schema", (OID,), BOOLEAN, lambda context, oid: oid in context.facts().temporary_schemas()[1]
     ),
     _asking("pg_my_temp_schema", (), OID, lambda context: context.facts().temporary_schemas()[0]),
-    Function("pg_stat_get_numscans", (OID,), BIGINT, lambda _: 0),
     *(Function("pg_size_pretty", (type_,), TEXT, _size_pretty) for type_ in (BIGINT, NUMERIC)),
     *(
         _asking("pg_relation_size", (type_, *more), BIGINT, _own_size)

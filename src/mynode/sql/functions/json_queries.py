@@ -509,6 +509,11 @@ def _match(
     return None
 
 
+def path_matches(document: Jsonb, path: str) -> bool | None:
+    """`document @@ path`."""
+    return _match(document, path, silent=True, in_zone=False)
+
+
 def _functions() -> Iterator[Function]:
     for suffix, in_zone in (("", False), ("_tz", True)):
         for count in (2, 3, 4):

@@ -7,7 +7,7 @@ The rules are those of PostgreSQL (chapter 10 of its manual, "Type Conversion").
 3. Of these, keep those with the most preferred types, such as TEXT or DOUBLE PRECISION, where a cast is needed.
 4. For constants without a type, prefer TEXT, then a type category that all candidates share, then the type that all
    other arguments have.
-5. If several are left, the call is ambiguous.
+5. If several are left, the call is ambiguous, unless all but one came after d7b95e6.
 
 For example, `abs` exists for SMALLINT, INTEGER, BIGINT, NUMERIC, REAL and FLOAT. `abs(1)` is an exact match. `abs('1')`
 chooses FLOAT, the preferred type of numbers.
@@ -94,6 +94,7 @@ from mynode.values.types import (
     has_rows,
     is_comparable,
     is_late_type,
+    is_later_name,
     range_within,
 )
 
@@ -305,6 +306,11 @@ def _functions_for(
     candidates = _candidates(_FUNCTIONS.get(name, ()), name, types)
     plain = tuple(map(_plain, types))
     chosen = _choose_or_narrow(candidates, plain, untyped_parameter)
+    if len(chosen) > 1:  # Later overloads must not make a call of d7b95e6 ambiguous.
+        earlier = [each for each in chosen if not any(is_later_name(type_.name) for type_ in each.parameters)]
+        earlier = choose(earlier, plain, untyped_parameter) if len(earlier) < len(chosen) else earlier
+        if len({each.implementation for each in earlier}) == 1 and len({each.result for each in earlier}) == 1:
+            chosen = earlier[-1:]
     if _may_be_late(chosen, types):
         return _choose_or_narrow(_with_late(candidates, name, types, extensions), plain, untyped_parameter)
     return chosen

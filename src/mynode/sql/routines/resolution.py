@@ -7,6 +7,7 @@ defaults, VARIADIC and polymorphic types are settled before the choice.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final, NoReturn
@@ -27,7 +28,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, is_temporary, real_schema, search_path
 from mynode.relation.routines import Parameter, Routine, TypeReference
 from mynode.sql.binding.binder import Binder
-from mynode.sql.binding.coercion import matching_type
+from mynode.sql.binding.coercion import as_regtype, matching_type
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import current_catalog
@@ -134,6 +135,9 @@ def bind_call(node: ast.FunctionCall, binder: Binder, calls: TypedCalls, *, in_f
             f"{node.name} is not a window function nor an aggregate function", position=node.position
         )
     arguments = [binder.bind(argument) for argument in node.arguments]
+    if (typed := list(map(as_regtype, arguments))) != arguments:
+        with suppress(UndefinedFunctionError):
+            arguments = typed if chosen(node, [each.type for each in typed], catalog, "function") else arguments
     choice = chosen(node, [argument.type for argument in arguments], catalog, "function")
     if choice is None and node.variadic:
         return _spread(node, arguments, calls, catalog)
