@@ -676,7 +676,8 @@ _FIRST_WORDS: Final = """
     int2vector int4 int8 integer interval json jsonb jsonpath name numeric oid oidvector real regclass regnamespace
     regoper regproc regprocedure regrole regtype smallint string text time timestamp timestamptz timetz uuid varchar"""
 """Of the names that d7b95e6 had."""
-_LATER_NAMES: Final = frozenset(name for name in TYPE_NAMES if name.split()[0].lower() not in _FIRST_WORDS.split())
+_FIRST_NAMES: Final = frozenset(_FIRST_WORDS.upper().split())
+_LATER_NAMES: Final = frozenset(name for name in TYPE_NAMES if name.partition(" ")[0] not in _FIRST_NAMES)
 
 
 def is_later_name(name: str) -> bool:

@@ -21,7 +21,7 @@ UNWANTED = {
     "argparse", "importlib.metadata", "importlib.resources", "mynode.postgres.copy_data", *POSTPONED, *POSTPONED_FIRST,
     *(f"mynode.sql.{module}" for module in MEMBERS),
 }  # fmt: skip
-MAX_SOURCE_BYTES = 4_660_000
+MAX_SOURCE_BYTES = 4_650_000
 """Of our modules that a node loads at its start. Each byte of source takes about four in memory."""
 MAX_DATACLASSES = 110
 """Each takes about 15 kB and a millisecond to define. `Frozen` is much cheaper."""

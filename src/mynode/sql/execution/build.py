@@ -33,6 +33,7 @@ from mynode.sql.execution import (
     alter_table,
     changes,
     frames,
+    function_rows,
     grouping,
     index_expressions,
     insert_or,
@@ -60,7 +61,6 @@ from mynode.sql.execution.context import (
     typed_if_deep,
 )
 from mynode.sql.execution.foreign_keys import CascadedTable, ForeignKeys
-from mynode.sql.execution.function_rows import function_rows
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_joined, lookup_joined
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
 from mynode.sql.execution.read_ahead import first_rows_below
@@ -550,7 +550,7 @@ class Builder:
                     (function, Compiler().values(arguments))
                     for function, arguments in zip(node.functions, node.arguments, strict=True)
                 ]
-                return function_rows(calls, is_numbered=node.is_numbered)
+                return function_rows.function_rows(calls, is_numbered=node.is_numbered)
             case plan.CatalogRows(name, columns, (column, value)):
                 return operators.catalog_rows_with(
                     name, node.unused, columns.index(column), Compiler().values((value,))

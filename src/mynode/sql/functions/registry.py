@@ -7,7 +7,7 @@ The rules are those of PostgreSQL (chapter 10 of its manual, "Type Conversion").
 3. Of these, keep those with the most preferred types, such as TEXT or DOUBLE PRECISION, where a cast is needed.
 4. For constants without a type, prefer TEXT, then a type category that all candidates share, then the type that all
    other arguments have.
-5. If several are left, the call is ambiguous, unless all but one came after d7b95e6.
+5. If several are left, the call is ambiguous, unless those with the types of d7b95e6 all do the same work.
 
 For example, `abs` exists for SMALLINT, INTEGER, BIGINT, NUMERIC, REAL and FLOAT. `abs(1)` is an exact match. `abs('1')`
 chooses FLOAT, the preferred type of numbers.
