@@ -32,8 +32,8 @@ def change_databases(
         number = create_database(transaction, change.name)
         if owner.id != SUPERUSER_ID:
             put_database(transaction, Database(number, change.name, owner=owner.id))
-        unused = Notice(f'the locale "{change.collation}" has no effect: texts sort by code points', "01000", "WARNING")
-        return WriteResult(Completion("CREATE DATABASE", -1, notices=() if change.collation is None else (unused,)))
+        warnings = tuple(Notice(text, "01000", "WARNING") for text in change.warnings)
+        return WriteResult(Completion("CREATE DATABASE", -1, notices=warnings))
     notices: tuple[Notice, ...] = ()
     try:
         find_database(transaction, change.name)

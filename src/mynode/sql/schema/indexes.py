@@ -34,9 +34,10 @@ from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, walk
+from mynode.sql.plan.result import Notice
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import bound_as_stored, for_storing
-from mynode.sql.schema.operator_classes import with_checked_classes
+from mynode.sql.schema.operator_classes import lacks_btree_gin, with_checked_classes
 from mynode.sql.schema.renaming import without_table
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
@@ -45,6 +46,10 @@ from mynode.values.types import is_stored
 
 _INDEX: Final = "idx"
 _CONSTRAINT: Final = "key"
+_ONLY_EQUAL: Final = (
+    "a GIN index finds only equal values of an ordinary type, and PostgreSQL would need btree_gin for it. For LIKE and "
+    "similarity, use gin_trgm_ops of pg_trgm"
+)
 _MUTABLE_KEY: Final = "functions in index expression must be marked IMMUTABLE"
 _MUTABLE_CONDITION: Final = "functions in index predicate must be marked IMMUTABLE"
 
@@ -98,6 +103,8 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
     draft = with_checked_classes(table, draft, tables.catalog.additions)
     if draft.is_inverted and any(column.descending or column.nulls_first for column in columns):
         raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')
+    if lacks_btree_gin(table, draft, tables.catalog.additions):
+        tables.notices.append(Notice(_ONLY_EQUAL, "01000", "WARNING"))
     return with_present_reals(table, draft)
 
 

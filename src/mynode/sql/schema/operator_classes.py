@@ -36,6 +36,13 @@ def with_checked_classes(table: Table, index: Index, additions: Additions) -> In
     return replace(index, is_inverted=index.method == "gin" or any(found))
 
 
+def lacks_btree_gin(table: Table, index: Index, additions: Additions) -> bool:
+    """Whether PostgreSQL would refuse the index for that reason. MyNode has always accepted it."""
+    if index.method != "gin" or additions.extension(_FOR_VALUES["gin"]) is not None:
+        return False
+    return not all(inverted_classes(index.method, column_types(table, index), index.classes))
+
+
 def _is_installed(known: OperatorClass, additions: Additions) -> bool:
     return known.extension is None or additions.extension(known.extension) is not None
 
@@ -53,7 +60,7 @@ def _check_whole_values(method: str, type_: SqlType, declared: str | None, addit
     if needed is None or (method == "gist" and (type_ in (INET, TSQUERY) or type_.category.value == "R")):
         return
     is_plain = is_comparable(type_) and type_.element is None and not has_rows(type_)
-    if not is_plain or additions.extension(needed) is None:
+    if not is_plain or (method != "gin" and additions.extension(needed) is None):
         hint = "You must specify an operator class for the index."
         if type_.base in TEXTS:
             hint = f"For LIKE and similarity, use {method}_trgm_ops of pg_trgm. For =, run CREATE EXTENSION {needed}."

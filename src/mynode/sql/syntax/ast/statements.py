@@ -264,13 +264,13 @@ class CreateDatabase(Located):
     """`CREATE DATABASE name [options]`. The parser rejects the options that are not supported.
 
     Attributes:
-        collation: a locale that the options name for sorting, unless it sorts by code points.
+        warnings: about options that have no effect.
     """
 
     name: str
     position: int
     owner: Identifier | None = None
-    collation: str | None = None
+    warnings: tuple[str, ...] = ()
 
 
 class DropDatabase(Located):

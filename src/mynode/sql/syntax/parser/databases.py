@@ -12,12 +12,15 @@ from mynode.sql.syntax.tokens import END
 _ONLY: Final = {
     "template": (("template0", "template1"), "copying another database is"),
     "encoding": (("utf8", "utf-8", "unicode"), "an encoding other than UTF8 is"),
-    "allow_connections": (("true", "on", "1"), "ALLOW_CONNECTIONS false is"),
-    "connection": (("-1",), "CONNECTION LIMIT is"),
-    "is_template": (("false", "off", "0"), "IS_TEMPLATE is"),
-    "tablespace": (("pg_default",), "tablespaces are"),
 }
 """For each of these options, the values that MyNode supports, and what the others would mean."""
+_IGNORED: Final = {
+    "allow_connections": (("true", "on", "1"), "ALLOW_CONNECTIONS has no effect: revoke CONNECT instead"),
+    "connection": (("-1",), "CONNECTION LIMIT has no effect: only each node has a limit"),
+    "is_template": (("false", "off", "0"), "IS_TEMPLATE has no effect: databases cannot be copied"),
+    "tablespace": (("pg_default",), "TABLESPACE has no effect: all databases share the data directory"),
+}
+"""For each of these options, the values that are obeyed, and the warning for the others."""
 _COLLATIONS: Final = ("lc_collate", "locale", "icu_locale")
 _OF_NO_EFFECT: Final = ("strategy", "lc_ctype", "locale_provider", "collation_version", "oid")
 
@@ -27,10 +30,11 @@ def parse_create_database(cursor: Cursor, position: int) -> ast.CreateDatabase:
     cursor.advance()
     name = cursor.name("a database name").value
     cursor.accept("WITH")
-    owner = collation = None
+    owner = None
+    warnings: dict[str, None] = {}
     while cursor.symbol not in (";", END):
         option = cursor.advance()
-        if option.value not in ("owner", *_ONLY, *_COLLATIONS, *_OF_NO_EFFECT):
+        if option.value not in ("owner", *_ONLY, *_IGNORED, *_COLLATIONS, *_OF_NO_EFFECT):
             raise SqlSyntaxError(f'option "{option.value}" not recognized', position=option.position)
         if option.value == "connection":
             cursor.expect("LIMIT")
@@ -40,14 +44,17 @@ def parse_create_database(cursor: Cursor, position: int) -> ast.CreateDatabase:
         sign = "-" * cursor.accept("-")
         if cursor.symbol in (";", END):
             raise cursor.error("a value")
-        if option.value in _ONLY and sign + cursor.token.value.lower() not in _ONLY[option.value][0]:
+        given = sign + cursor.token.value.lower()
+        if option.value in _ONLY and given not in _ONLY[option.value][0]:
             raise cursor.unsupported(_ONLY[option.value][1])
         value = cursor.advance()
         if option.value == "owner":
             owner = ast.Identifier(value.value, value.position)
         elif option.value in _COLLATIONS and value.value.partition(".")[0] not in ("C", "POSIX"):
-            collation = value.value
-    return ast.CreateDatabase(name, position, owner, collation)
+            warnings[f'the locale "{value.value}" has no effect: texts sort by code points'] = None
+        elif option.value in _IGNORED and given not in _IGNORED[option.value][0]:
+            warnings[_IGNORED[option.value][1]] = None
+    return ast.CreateDatabase(name, position, owner, tuple(warnings))
 
 
 def parse_drop_database(cursor: Cursor, position: int) -> ast.DropDatabase:
