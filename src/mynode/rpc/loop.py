@@ -52,7 +52,7 @@ class _TrioSelector(selectors.SelectSelector):
         for event in _WAITS:
             if events & event:
                 scopes.append(trio.CancelScope(shield=True))
-                self._nursery.start_soon(self._watch, key.fd, event, scopes[-1])
+                self._nursery.start_soon(self._watch, key, event, scopes[-1])
         return key
 
     def unregister(self, fileobj: Any) -> selectors.SelectorKey:
@@ -77,15 +77,16 @@ class _TrioSelector(selectors.SelectSelector):
 
     # Ctrl-C must not interrupt asyncio within a callback; Trio raises it in the program's main task instead.
     @trio.lowlevel.enable_ki_protection
-    async def _watch(self, descriptor: int, event: int, scope: trio.CancelScope) -> None:
-        wait, running = _WAITS[event], Running(self._loop)
+    async def _watch(self, key: selectors.SelectorKey, event: int, scope: trio.CancelScope) -> None:
+        wait, running, descriptor = _WAITS[event], Running(self._loop), key.fd
+        reader, writer = key.data
+        handle = reader if event == selectors.EVENT_READ else writer
         with scope:
-            while not scope.cancel_called:
+            while self._keys.get(descriptor) is key:
                 await wait(descriptor)
-                if not scope.cancel_called:
-                    reader, writer = self._keys[descriptor].data
+                if self._keys.get(descriptor) is key:
                     with running:
-                        (reader if event == selectors.EVENT_READ else writer)._run()
+                        handle._run()
 
 
 class Running:

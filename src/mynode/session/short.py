@@ -22,11 +22,11 @@ from mynode.base.sql_errors import UndefinedSettingError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
-from mynode.session.api import Row, StatementRequest, check_columns
+from mynode.session.api import Completion, Row, StatementRequest, check_columns
 from mynode.session.settings import ISOLATION, READ_ONLY
 from mynode.session.steps import WriteResult
 from mynode.sql.engine import PreparedStatement, SqlEngine
-from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.transactions.gate import locks_are_implied
@@ -213,21 +213,13 @@ class Shortcut:
         if transaction.record_reads:
             transaction.rely_on(plan.records)
         context.attempt = "write" if may_write else "query"
-        run = prepared.run_again(context)
         rows: list[Row] = []
-        rows_bytes = 0
-        try:
-            while rows_bytes <= SHORT_ROWS_BYTES:
-                rows += (batch := next(run))
-                rows_bytes += estimated_bytes(batch)
-        except StopIteration as stop:
-            for check in prepared.literal_checks(stop.value.rows_affected > 0) if is_generalized else ():
-                check(context.parameters)
-            is_unfit = may_write and (writes.size_bytes > most_bytes or (not block and changes_catalog(transaction)))
-            if not is_unfit:
-                return WriteResult(stop.value, prepared.columns, rows)
-        run.close()
-        raise NeedsSessionError("the statement returns or writes too much")
+        completion = _collect(prepared.run_again(context), rows)
+        for check in prepared.literal_checks(completion.rows_affected > 0) if is_generalized else ():
+            check(context.parameters)
+        if may_write and (writes.size_bytes > most_bytes or (not block and changes_catalog(transaction))):
+            raise NeedsSessionError("the statement writes too much")
+        return WriteResult(completion, prepared.columns, rows)
 
     def can_repeat(self, data: SessionData, request: StatementRequest) -> bool:
         """Whether `repeat` is possible for the statement that has just run. Raises as `run` does."""
@@ -271,6 +263,20 @@ class Shortcut:
         is_lossy = any(each in VECTORS or _is_lossy(part) for each in returned for part in each.parts())
         plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, is_lossy)
         return plan
+
+
+def _collect(run: Execution, rows: list[Row]) -> Completion:
+    """Add the statement's rows to the list. Catching an exception takes longer in a long function."""
+    rows_bytes = 0
+    try:
+        while rows_bytes <= SHORT_ROWS_BYTES:
+            rows += (batch := next(run))
+            rows_bytes += estimated_bytes(batch)
+    except StopIteration as stop:
+        completion: Completion = stop.value
+        return completion
+    run.close()
+    raise NeedsSessionError("the statement returns too much")
 
 
 def _is_lossy(type_: SqlType) -> bool:

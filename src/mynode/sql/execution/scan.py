@@ -240,16 +240,25 @@ def _entries_with(transaction: Transaction, prefixes: Iterable[bytes], *, revers
 
 def row_at(rows: TableRows, path: AccessPath, key: Keys, give: Given) -> RowsOf:
     """The row with a full key of a unique path, as a list with at most one row."""
-    wanted, find = _wanted(rows, path, key, len(path.columns), (), give), _finder(rows, path, give)
-    return lambda context: find(context.transaction, wanted(context))
+    encode, find = _key_encoder(rows, path), _finder(rows, path, give)
+
+    def rows_of(context: ExecutionContext) -> list[Row]:
+        (values,) = key(context)
+        return [] if None in values else find(context.transaction, (encode(values),))
+
+    return rows_of
+
+
+def _key_encoder(rows: TableRows, path: AccessPath) -> KeyEncoder:
+    if path.columns == (ADDRESS,):
+        return partial(_key_at, rows)
+    return rows.encode_key if path.is_primary else path.encoder()
 
 
 def _wanted(
     rows: TableRows, path: AccessPath, keys: Keys, width: int, null_ordinals: Sequence[int], give: Given
 ) -> Callable[[ExecutionContext], list[bytes]]:
-    encode: KeyEncoder = rows.encode_key if path.is_primary else path.encoder()
-    if path.columns == (ADDRESS,):
-        encode = partial(_key_at, rows)
+    encode = _key_encoder(rows, path)
     compared = [ordinal for ordinal in range(width) if ordinal not in null_ordinals]
 
     def wanted(context: ExecutionContext) -> list[bytes]:
