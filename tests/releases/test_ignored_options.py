@@ -23,3 +23,4 @@ async def test_it_runs(nursery, autojump_clock, sql, warned):
         notices = (await a.session.execute(sql)).notices
         assert [each.message[: len(start)] for each, start in zip(notices, warned, strict=True)] == warned
         assert await a("SELECT owner FROM t WHERE owner = 1 AND title = 'a' AND tags @> '{b}'") == [1]
+        assert await a("CREATE EXTENSION btree_gin", "DROP EXTENSION btree_gin", "SELECT 1") == [1]

@@ -17,7 +17,9 @@ from tests.support.sql_database import SqlDatabase
         ("(SELECT string_agg(t, ',') FROM (SELECT pg_typeof(1) AS t) AS s WHERE t <> 'other')", "integer"),
         ("""'{"a": 2}' @@ '$.a > 1'""", True),
         ("""'{"a": 1}' @@ '$.a != 1'""", False),
+        ("'{}' @@ '1 == 1'", True),
         ("substring('abc' FROM '2' FOR '2')", "bc"),
+        ("substring('abcdef', '00000000002', E'3\\n')", "bcd"),
         ("trunc('1.5')", 1.0),
         ("trunc(NULL)", None),
         ("get_bit('ab'::bytea, '2')", 0),
@@ -40,7 +42,13 @@ def test_as_in_the_release(expression, value):
         "format_type(pg_typeof(1), NULL) = 'integer'",
         "EXISTS (SELECT FROM pg_type WHERE oid = pg_typeof(1) AND typname = 'int4')",
         "number_of(pg_typeof(1)) = 23 AND type_of(1)::oid = 23",
+        "CASE pg_typeof(1) WHEN 'text' THEN false WHEN to_regtype('int4') THEN true END",
+        "coalesce(NULL::regtype, pg_typeof(1)) = ALL (ARRAY[pg_typeof(2), 'int4'::regtype])",
+        "kind_of(1) = 'number' AND kind_of(true) = 'other'",
         "'a fat cat costs $5' @@ 'cat $5'",
+        "'100'::text @@ '$100' AND NOT '5'::text @@ '$'::text",
+        "substring('2' SIMILAR '2' ESCAPE '1') = '2' AND substring('2', '2'::text, '1') = '2'",
+        "bit '101' = B'101' AND '101'::pg_catalog.bit = B'101' AND '101'::bit = B'1' AND pg_catalog.bit '10' = B'10'",
         """substring('foobar' FROM '%#"o_b#"%' FOR '#') = 'oob'""",
     ],
 )
@@ -48,14 +56,52 @@ def test_as_in_postgresql(condition):
     database = SqlDatabase()
     database.execute("CREATE FUNCTION number_of(t regtype) RETURNS oid LANGUAGE sql AS 'SELECT t::oid'")
     database.execute("CREATE FUNCTION type_of(anyelement) RETURNS regtype LANGUAGE sql AS 'SELECT pg_typeof($1)'")
+    database.execute(
+        """CREATE FUNCTION kind_of(x anyelement) RETURNS text LANGUAGE plpgsql AS $$ BEGIN
+        CASE pg_typeof(x) WHEN 'int8'::regtype, 'int4'::regtype THEN RETURN 'number'; ELSE RETURN 'other'; END CASE;
+        END $$"""
+    )
     assert database.rows(f"SELECT {condition}") == [(True,)]
+
+
+def test_parameters_without_a_type():
+    database = SqlDatabase()
+    assert database.rows("SELECT substring('abcdef', $1, $2)", ("\t2", "3")) == [("bcd",)]
+    assert database.rows("SELECT substring('2' SIMILAR $1 ESCAPE $2)", ("2", "1")) == [("2",)]
+    assert database.rows("SELECT $1 @@ $2", ("{}", "1 == 1")) == [(True,)]
+
+
+def test_similar_statements_keep_the_meaning_of_their_literals():
+    database = SqlDatabase()
+    for start, length, part in [("1", "1", "a"), ("2", "2", "bc"), ("3", "1", "c"), ('a#"b#"c', "#", "b")]:
+        assert database.rows(f"SELECT substring('abc', '{start}', '{length}')") == [(part,)]
+
+
+def test_a_procedure_takes_the_type_of_a_value():
+    database = SqlDatabase()
+    database.execute("CREATE PROCEDURE p(t regtype, OUT n oid) LANGUAGE sql AS 'SELECT t::oid'")
+    assert database.rows("CALL p(pg_typeof(1), NULL)") == [(23,)]
+
+
+def test_a_grouping_set_can_leave_out_the_type_of_a_value():
+    query = "SELECT pg_typeof(a)::regtype::text FROM (VALUES (1)) AS t (a) GROUP BY ROLLUP (pg_typeof(a)) ORDER BY 1"
+    assert SqlDatabase().rows(query) == [("integer",), (None,)]
+
+
+def test_a_recursive_query_can_extend_a_name():
+    query = """WITH RECURSIVE q (x) AS (
+            SELECT 'a'::name UNION ALL SELECT x || repeat('b', 50) FROM q WHERE length(x) < 100
+        ) SELECT length(x) FROM q"""
+    assert SqlDatabase().rows(query) == [(1,), (51,), (101,)]
 
 
 def test_definitions_can_have_the_name_of_a_type():
     database = SqlDatabase()
     database.execute("CREATE TABLE t AS SELECT pg_typeof(1) AS a")
     database.execute("ALTER TABLE t ADD CHECK (pg_typeof(a) = 'text')")
-    assert database.rows("INSERT INTO t SELECT a FROM t RETURNING a") == [("integer",)]
+    database.execute("ALTER TABLE t ADD b text GENERATED ALWAYS AS (pg_typeof(a)) STORED")
+    database.execute("CREATE INDEX ON t (pg_typeof(a)) WHERE pg_typeof(b) = 'text'")
+    assert database.rows("INSERT INTO t SELECT a FROM t RETURNING a, b") == [("integer", "text")]
 
 
 def test_no_function_is_defined_twice():

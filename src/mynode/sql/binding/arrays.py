@@ -12,7 +12,7 @@ from mynode.base.sql_errors import (
     UndefinedFunctionError,
 )
 from mynode.sql import plan
-from mynode.sql.binding.coercion import as_regtype, common_type
+from mynode.sql.binding.coercion import as_regtype, beside_regtypes, common_type
 from mynode.sql.binding.documents import part_of_document
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
@@ -63,6 +63,7 @@ def array_value(
         )
     if wanted is RECORD_ARRAY and any(part.type is not UNKNOWN for part in parts):
         wanted = None
+    parts = beside_regtypes(parts)
     of_arrays = any(part.type.element is not None for part in parts)
     common = wanted if wanted is not None else common_type([part.type for part in parts], "ARRAY", position)
     array = array_of(common)

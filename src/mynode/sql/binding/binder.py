@@ -36,7 +36,7 @@ from mynode.sql.binding.aggregate_calls import (
     names_aggregate,
 )
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
-from mynode.sql.binding.coercion import TYPE_OF, as_bits, as_regtype, assignment_mismatch, coerce
+from mynode.sql.binding.coercion import TYPE_OF, as_bits, assignment_mismatch, coerce
 from mynode.sql.binding.domains import in_domain, with_attribute_rules
 from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.literals import integer_value, literal_value
@@ -526,19 +526,15 @@ class Binder:
     def _case(self, node: ast.Case) -> Expression:
         case_id = self._ids.id()
         operand = None if node.operand is None else self.value(node.operand)
-        match node.branches[0].condition:
-            case ast.Cast(type=ast.TypeName("regtype")) if operand is not None:
-                operand = as_regtype(operand)
+        is_type = isinstance(operand, Call) and operand.function is TYPE_OF  # Each comparison chooses its type.
         conditions: list[Expression] = []
         with self._results.conditionally():
             for branch in node.branches:
                 if operand is None:
                     conditions.append(self.condition(branch.condition, "CASE/WHEN"))
                     continue
-                wanted = self.bind(branch.condition)
-                conditions.append(
-                    self._calls.comparison("=", CaseValue(case_id, operand.type), wanted, branch.condition.position)
-                )
+                value, wanted = operand if is_type else CaseValue(case_id, operand.type), self.bind(branch.condition)
+                conditions.append(self._calls.comparison("=", value, wanted, branch.condition.position))
         otherwise = ast.NullLiteral(node.position) if node.otherwise is None else node.otherwise
         with self._results.conditionally():
             results, common = self._same_type([otherwise, *(branch.result for branch in node.branches)], "CASE", node)

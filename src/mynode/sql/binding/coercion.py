@@ -46,11 +46,20 @@ CASTS: Final[ContextVar[Callable[[Cast], Function]]] = ContextVar("the functions
 """An older index has its own (`older_patterns`)."""
 TYPE_OF: Final = Function("pg_typeof", (REGTYPE,), TEXT, str)
 """Its result is a text, as in d7b95e6. Where no text fits, it is a `regtype`, as in PostgreSQL."""
+_REGTYPE_OF: Final = Function("pg_typeof", (TEXT, REGTYPE), REGTYPE, lambda _, type_: type_)
+"""It keeps the call as an argument, because a grouping set can replace that by NULL."""
 
 
 def as_regtype(expression: Expression) -> Expression:
     """The `regtype` of a call of `pg_typeof`. Other expressions stay as they are."""
-    return expression.arguments[0] if isinstance(expression, Call) and expression.function is TYPE_OF else expression
+    if isinstance(expression, Call) and expression.function is TYPE_OF:
+        return Call(_REGTYPE_OF, (expression, *expression.arguments))
+    return expression
+
+
+def beside_regtypes(operands: Sequence[Expression]) -> Sequence[Expression]:
+    """For operands that need a common type: `as_regtype`, if one of them is a `regtype` or an `oid`."""
+    return list(map(as_regtype, operands)) if any(each.type in (REGTYPE, OID) for each in operands) else operands
 
 
 def coerce(

@@ -12,13 +12,14 @@ from typing import Final
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
+    SqlError,
     SqlSyntaxError,
     UndefinedFunctionError,
 )
 from mynode.relation.names import INTERNAL
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
-from mynode.sql.binding.coercion import as_regtype, coerce, common_type
+from mynode.sql.binding.coercion import as_regtype, beside_regtypes, coerce, common_type
 from mynode.sql.binding.late import CALLED, collations, routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.parameters import ParameterTypes
@@ -26,9 +27,10 @@ from mynode.sql.functions import json_oids
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.large_objects import WITH_EFFECTS
 from mynode.sql.functions.registry import resolve_function, resolve_operator
-from mynode.sql.plan.expressions import Call, Expression, ParameterValue
+from mynode.sql.plan.expressions import Call, Constant, Expression, ParameterValue
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
+from mynode.values.text import parse_text
 from mynode.values.types import (
     ANY,
     ANY_ARRAY,
@@ -37,6 +39,7 @@ from mynode.values.types import (
     INTEGER,
     JSON,
     JSONB,
+    JSONPATH,
     SEARCH_NAMES,
     TEXT,
     TEXT_ARRAY,
@@ -91,6 +94,8 @@ class TypedCalls:
         types = [operand.type for operand in operands]
         if symbol == "||" and not _has_own_concatenation(types) and any(type_ in (*TEXTS, UNKNOWN) for type_ in types):
             operands = [self.coerced(operand, TEXT, CastLevel.ASSIGNMENT, position) for operand in operands]
+        if symbol == "@@" and len(operands) == 2:
+            operands = self._as_in_the_release(operands, (JSONB, JSONPATH), position)
         resolve = partial(
             resolve_operator, symbol, position=position, untyped_parameter=_has_untyped_parameter(operands)
         )
@@ -103,6 +108,8 @@ class TypedCalls:
             return collations.on_plain_texts(
                 self, name, arguments, lambda plain: self.function(name, plain, positions, position)
             )
+        if name == "substring" and len(arguments) == 3:
+            arguments = arguments[0], *self._as_in_the_release(arguments[1:], (INTEGER, INTEGER), position)
         resolve = partial(
             resolve_function, name, position=position, untyped_parameter=_has_untyped_parameter(arguments)
         )
@@ -114,6 +121,22 @@ class TypedCalls:
             function = json_oids.for_function(function, tuple(each.type for each in arguments))
         call = self.call_of(function, arguments, positions)
         return text_search.with_objects(call) if arguments and function.parameters[0] in SEARCH_NAMES else call
+
+    def _as_in_the_release(
+        self, operands: Sequence[Expression], types: Sequence[SqlType], position: int
+    ) -> Sequence[Expression]:
+        """If no operand has a type, they get those of d7b95e6 if they can. PostgreSQL would take them as texts."""
+        if any(each.type is not UNKNOWN for each in operands):
+            return operands
+        self._parameters.needs_literals |= _has_untyped_parameter(operands)
+        pairs = list(zip(operands, types, strict=True))
+        try:
+            for operand, type_ in pairs:
+                if isinstance(operand, Constant) and operand.value is not None:
+                    parse_text(str(operand.value), type_)
+        except SqlError:
+            return operands
+        return [self.coerced(operand, type_, CastLevel.IMPLICIT, position) for operand, type_ in pairs]
 
     def _resolved(
         self, resolve: Callable[[Sequence[SqlType]], Function], operands: Sequence[Expression]
@@ -166,7 +189,7 @@ class TypedCalls:
         """The operands, cast to their common type, and this type. Errors name the `construct`, such as "CASE"."""
         if not operands:
             raise SqlSyntaxError(f"{construct} takes at least one argument", position=position)
-        operands = self.agreed(operands)
+        operands = beside_regtypes(self.agreed(operands))
         common = common_type([operand.type for operand in operands], construct, position)
         return tuple(
             self.coerced(operand, common, CastLevel.IMPLICIT, operand_position)

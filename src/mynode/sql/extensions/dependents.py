@@ -40,7 +40,6 @@ _KINDS: Final = {
     Configuration: "text search configuration",
     Dictionary: "text search dictionary",
 }
-_FOR_VALUES: Final = {"gin": "btree_gin", "gist": "btree_gist"}
 
 
 def described(found: Added) -> str:
@@ -101,7 +100,10 @@ def _is_part_of(found: Added, whole: Added) -> bool:
 def _class_owners(table: Table, index: Index) -> Iterator[str | None]:
     types = column_types(table, index)
     for type_, found in zip(types, inverted_classes(index.method, types, index.classes), strict=True):
-        yield found.extension if found else None if type_.category.value in "RI" else _FOR_VALUES.get(index.method)
+        if found:
+            yield found.extension
+        elif index.method == "gist" and type_.category.value not in "RI":
+            yield "btree_gist"
 
 
 def _dependent_objects(dropped: Added, catalog: Catalog) -> Iterator[tuple[str, str]]:

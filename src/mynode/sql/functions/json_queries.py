@@ -509,11 +509,6 @@ def _match(
     return None
 
 
-def path_matches(document: Jsonb, path: str) -> bool | None:
-    """`document @@ path`."""
-    return _match(document, path, silent=True, in_zone=False)
-
-
 def _functions() -> Iterator[Function]:
     for suffix, in_zone in (("", False), ("_tz", True)):
         for count in (2, 3, 4):
@@ -527,7 +522,8 @@ def _functions() -> Iterator[Function]:
                 ("jsonb_path_match", BOOLEAN, _match),
             ):
                 yield Function(f"{name}{suffix}", parameters, result, partial(run, in_zone=in_zone), nullable=True)
-    for symbol, test in (("@?", partial(_exists, silent=True, in_zone=False)), ("@@", path_matches)):
+    for symbol, run in (("@?", _exists), ("@@", _match)):
+        test = partial(run, silent=True, in_zone=False)
         yield Function(symbol, (JSONB, JSONPATH), BOOLEAN, test, nullable=True, is_operator=True)
 
 

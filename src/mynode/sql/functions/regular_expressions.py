@@ -6,7 +6,6 @@ cannot match in this way go to `backtracking`.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache
@@ -25,7 +24,6 @@ from mynode.base.sql_errors import (
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.regular_syntax import Flags, invalid, read_flags, translate
 from mynode.sql.functions.series import returning
-from mynode.sql.functions.strings import substring
 from mynode.values.portions import find, too_long
 from mynode.values.types import BOOLEAN, INTEGER, TEXT, Row, array_of
 
@@ -306,16 +304,8 @@ def _span(matches: Iterator[Match], number: int, group: int) -> tuple[int, int] 
     return None if span[0] < 0 else span
 
 
-_NUMBERS: Final = re.compile(r" *[-+]?[0-9]{1,10} *, *[-+]?[0-9]{1,10} *")
-
-
 def _similar_part(text: str, pattern: str, escape: str) -> str | None:
-    """`substring(text SIMILAR pattern ESCAPE escape)`: the part between two escaped double quotes.
-
-    Two numbers without a type also arrive here. As in d7b95e6, they are the start and the length.
-    """
-    if _NUMBERS.fullmatch(f"{pattern},{escape}"):
-        return substring(text, int(pattern), int(escape))
+    """`substring(text SIMILAR pattern ESCAPE escape)`: the part between two escaped double quotes."""
     parts = pattern.split(f'{escape}"') if escape else [pattern]
     if len(parts) > 3:
         raise EscapeCharacterError(

@@ -29,7 +29,8 @@ def is_immutable(function: Function) -> bool:
     if function.routine is not None:
         return function.routine.volatility == "i"
     name, used = function.name, {*function.parameters, function.result}
-    if function.volatile or function.takes_context or name in _NOT_IMMUTABLE or name.startswith(("pg_", "has_")):
+    asks_catalog = name.startswith(("pg_", "has_")) and name != "pg_typeof"
+    if function.volatile or function.takes_context or name in _NOT_IMMUTABLE or asks_catalog:
         return False
     is_cast = name.startswith(CAST_SYMBOL)
     if any(map(range_within, used)):

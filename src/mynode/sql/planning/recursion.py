@@ -30,7 +30,7 @@ from mynode.sql.plan.expressions import OuterValue, PlanColumn
 from mynode.sql.plan.parts import nodes
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.references import Nesting, named_tables
-from mynode.values.types import RECORD, Row, Value
+from mynode.values.types import NAME, RECORD, TEXT, Row, Value
 
 _Common = TypeVar("_Common", ast.CommonTable, ast.CommonTable | ast.CommonChange)
 
@@ -173,7 +173,8 @@ def recursion(
     if len(values) != len(first.columns):
         position = terms.operands[1].position
         raise SqlSyntaxError("each UNION query must have the same number of columns", position=position)
-    types = [column.type for column in first.columns]
+    pairs = zip(first.columns, values, strict=True)  # A NAME is a TEXT already, and a TEXT must not be cut.
+    types = [TEXT if (column.type, value.type) == (NAME, TEXT) else column.type for column, value in pairs]
     for number, (type_, value) in enumerate(zip(types, values, strict=True), 1):
         common = matching_type((type_, value.type))
         if common is not type_:
@@ -184,7 +185,9 @@ def recursion(
                 hint="Cast the output of the non-recursive term to the correct type.",
             )
     typed = with_types(following, values, types, TypedCalls(parameters), ids, table.position)
-    columns = tuple(ids.column(column.name, column.type, nullable=True) for column in first.columns)
+    columns = tuple(
+        ids.column(each.name, type_, nullable=True) for each, type_ in zip(first.columns, types, strict=True)
+    )
     return plan.Recursion(first, typed, last, columns, terms.distinct)
 
 

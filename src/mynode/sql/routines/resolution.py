@@ -127,6 +127,15 @@ class Choice(Frozen):
         return type_.element or type_ if self.gathers and self.routine.parameters[ordinal].mode == "v" else type_
 
 
+def bound_arguments(node: ast.FunctionCall, binder: Binder, catalog: Catalog, kind: str) -> list[Expression]:
+    """The arguments of a call. One of `pg_typeof` is a `regtype` if a routine takes that."""
+    arguments = [binder.bind(argument) for argument in node.arguments]
+    if (typed := list(map(as_regtype, arguments))) != arguments:
+        with suppress(UndefinedFunctionError):
+            return typed if chosen(node, [each.type for each in typed], catalog, kind) else arguments
+    return arguments
+
+
 def bind_call(node: ast.FunctionCall, binder: Binder, calls: TypedCalls, *, in_from: bool) -> Call:
     """The call of a function, which can still turn out to be a built-in one. Raises `SqlError`."""
     catalog = current_catalog()
@@ -134,10 +143,7 @@ def bind_call(node: ast.FunctionCall, binder: Binder, calls: TypedCalls, *, in_f
         raise WrongObjectTypeError(
             f"{node.name} is not a window function nor an aggregate function", position=node.position
         )
-    arguments = [binder.bind(argument) for argument in node.arguments]
-    if (typed := list(map(as_regtype, arguments))) != arguments:
-        with suppress(UndefinedFunctionError):
-            arguments = typed if chosen(node, [each.type for each in typed], catalog, "function") else arguments
+    arguments = bound_arguments(node, binder, catalog, "function")
     choice = chosen(node, [argument.type for argument in arguments], catalog, "function")
     if choice is None and node.variadic:
         return _spread(node, arguments, calls, catalog)

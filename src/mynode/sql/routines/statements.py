@@ -26,7 +26,7 @@ from mynode.sql.routines.definitions import change_routine, check_language
 from mynode.sql.routines.invocation import Instance
 from mynode.sql.routines.operator_definitions import OperatorChange, change_operator, parse_operator_change
 from mynode.sql.routines.range_types import CreateRange, create_range, parse_range_type
-from mynode.sql.routines.resolution import call_of, chosen
+from mynode.sql.routines.resolution import bound_arguments, call_of, chosen
 from mynode.sql.routines.schema_elements import plan_schema
 from mynode.sql.routines.segments import as_segment
 from mynode.sql.routines.trigger_definitions import change_trigger
@@ -97,7 +97,7 @@ def plan_call(node: ast.FunctionCall, tables: TableNames, parameters: ParameterT
     check_plain_call(node)
     ids = ColumnIds()
     binder = Binder(Scope(), parameters, ids, "CALL arguments")
-    arguments = [binder.bind(argument) for argument in node.arguments]
+    arguments = bound_arguments(node, binder, tables.catalog, "procedure")
     choice = chosen(node, [each.type for each in arguments], tables.catalog, "procedure") or unreachable(
         "none is built in"
     )

@@ -35,9 +35,9 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, walk
 from mynode.sql.plan.result import Notice
+from mynode.sql.schema import operator_classes
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import bound_as_stored, for_storing
-from mynode.sql.schema.operator_classes import lacks_btree_gin, with_checked_classes
 from mynode.sql.schema.renaming import without_table
 from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
@@ -100,10 +100,10 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
         draft = routines.with_copies(draft, tables.catalog)
     if draft.expressions and tables.catalog.additions:
         draft = extensions.with_copies(table, draft, tables.catalog.additions)
-    draft = with_checked_classes(table, draft, tables.catalog.additions)
+    draft = operator_classes.with_checked_classes(table, draft, tables.catalog.additions)
     if draft.is_inverted and any(column.descending or column.nulls_first for column in columns):
         raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')
-    if lacks_btree_gin(table, draft, tables.catalog.additions):
+    if operator_classes.lacks_btree_gin(table, draft, tables.catalog.additions):
         tables.notices.append(Notice(_ONLY_EQUAL, "01000", "WARNING"))
     return with_present_reals(table, draft)
 

@@ -3,32 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from mynode.base.sql_errors import InvalidTextRepresentationError, SqlSyntaxError
 from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.json_queries import path_matches
 from mynode.sql.functions.series import returning
 from mynode.sql.text_search import documents, headlines, inspection, queries, ranking, vectors
 from mynode.sql.text_search.dictionaries import lexizer
 from mynode.sql.text_search.matching import matches
 from mynode.sql.text_search.objects import configuration, default_configuration, dictionary, name_of
-from mynode.values.documents import Jsonb
 from mynode.values.late.tsquery import AND, OR, PHRASE
 from mynode.values.late.tsvector import Vector, written
-from mynode.values.text import parse_text
 from mynode.values.types import (
     BOOLEAN,
     CHAR_BYTE,
     INTEGER,
     JSON,
     JSONB,
-    JSONPATH,
     OID,
     REAL,
     REGCONFIG,
@@ -103,18 +97,14 @@ def _operators() -> Iterator[Function]:
         yield Function(name, parameters, result, work)
         yield from (Function(symbol, parameters, result, work, is_operator=True) for symbol in symbols.split())
     for type_, work in ((TSQUERY, _text_matches), (TEXT, _text_matches_words)):
-        yield Function("@@", (TEXT, type_), BOOLEAN, work, nullable=True, takes_context=True, is_operator=True)
+        yield Function("@@", (TEXT, type_), BOOLEAN, work, takes_context=True, is_operator=True)
 
 
 def _text_matches(context: ExecutionContext, text: str, query: str) -> bool:
     return matches(documents.to_vector(default_configuration(context), text), query)
 
 
-def _text_matches_words(context: ExecutionContext, text: str, words: str) -> bool | None:
-    """A document and a JSON path without types also arrive here. As in d7b95e6, they keep their meaning."""
-    if "$" in words:
-        with suppress(InvalidTextRepresentationError, SqlSyntaxError):
-            return path_matches(Jsonb.parse(text), str(parse_text(words, JSONPATH)))
+def _text_matches_words(context: ExecutionContext, text: str, words: str) -> bool:
     return _text_matches(context, text, queries.plain_to_query(default_configuration(context), words))
 
 

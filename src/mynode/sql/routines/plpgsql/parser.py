@@ -6,6 +6,7 @@ variables that are visible there, and which the parser of SQL reads.
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left
 from collections import ChainMap
 from collections.abc import Callable, Container, Iterator
@@ -71,6 +72,8 @@ _RESERVED: Final = frozenset(
 _REFCURSOR: Final = ast.TypeName("refcursor", (), 0)
 _RECORD: Final = ast.TypeName("record", (), 0)
 _CASE_OPERAND: Final = "case operand"
+_TYPE_OF: Final = re.compile(r"(?:pg_catalog\.)?pg_typeof\s*\([^()]*\)", re.IGNORECASE)
+"""As the operand of CASE, it gets no variable: only the call itself can be compared with a `regtype`."""
 _LEVELS_PER_BLOCK: Final = 2
 
 
@@ -494,16 +497,20 @@ class _Parser:
         return nodes.If(tuple(branches), otherwise, line=line)
 
     def _case(self, line: int) -> nodes.If:
-        value = None if self._peek() == "when" else self._expression("when")
+        subject = [] if self._peek() == "when" else self._skip_to(("when",))
+        value = self._sql(subject, is_expression=True) if subject else None
+        is_type = value is not None and _TYPE_OF.fullmatch(self._text_of(subject))
         branches: list[tuple[Sql, nodes.Statements]] = []
         with self._inside(None):
-            operand = None if value is None else (self._declare(nodes.Variable(_CASE_OPERAND)), value)
+            operand = None if value is None or is_type else (self._declare(nodes.Variable(_CASE_OPERAND)), value)
             while self._accept("when"):
                 tokens = self._skip_to(("then",))
                 text = self._text_of(tokens)
                 if operand is not None:
                     tokens.append(Token(IDENTIFIER, "", _CASE_OPERAND, 0))
                     text = f'"{_CASE_OPERAND}" IN ({text})'
+                elif is_type:
+                    tokens, text = tokens + subject, f"{self._text_of(subject)} IN ({text})"
                 condition = self._sql(tokens, text, is_expression=True)
                 self._advance()
                 branches.append((condition, self._statements("when", "else", "end")))

@@ -28,6 +28,9 @@ from mynode.sql.syntax.parser.windows import parse_over
 from mynode.sql.syntax.tokens import STRING, Token
 from mynode.values.types import is_later_name
 
+_OF_ANY_LENGTH: Final = {"bit": '"bit"'}
+"""Before a string, `bit` does not mean a length of 1. `char` does, since stored indexes may rely on that."""
+
 
 def parse_name(cursor: Cursor) -> ast.Expression:
     """A column, a function call, or a type before a string: `boolean 'yes'`."""
@@ -46,7 +49,11 @@ def parse_name(cursor: Cursor) -> ast.Expression:
     if cursor.symbol == STRING and type_name == "n":
         return parse_string(cursor)  # N'...', the standard's text in a national character set
     if cursor.symbol == STRING:
-        return ast.Cast(parse_string(cursor), ast.TypeName(type_name, (), token.position), token.position)
+        return ast.Cast(
+            parse_string(cursor),
+            ast.TypeName(_OF_ANY_LENGTH.get(type_name, type_name), (), token.position),
+            token.position,
+        )
     if token.symbol in FUNCTION_ONLY:
         raise cursor.error("(")
     return ast.ColumnReference(None, token.value, token.position)
@@ -86,7 +93,8 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
         return parse_call(cursor, column)
     if cursor.symbol == STRING:
         if table.value in TYPE_SCHEMAS:
-            type_ = ast.TypeName(column.value, (), column.position, is_built_in=is_later_name(column.value))
+            name = _OF_ANY_LENGTH.get(column.value, column.value)
+            type_ = ast.TypeName(name, (), column.position, is_built_in=is_later_name(column.value))
         else:
             type_ = ast.TypeName(column.value, (), column.position, schema=table.value)
         return ast.Cast(parse_string(cursor), type_, column.position)
@@ -248,7 +256,12 @@ def _substring(cursor: Cursor) -> _Call:
         cursor.advance()
         pattern = cursor.expression_parser(cursor)
         cursor.expect("ESCAPE")
-        return "substring", (text, pattern, cursor.expression_parser(cursor))
+        escape = cursor.expression_parser(cursor)  # Without a type, it could be taken as a length.
+        return "substring", (
+            text,
+            pattern,
+            ast.Cast(escape, ast.TypeName("text", (), escape.position), escape.position),
+        )
     if cursor.symbol not in ("FROM", "FOR"):
         return "substring", _rest_of_arguments(cursor, text)
     return "substring", (text, *_from_and_for(cursor))

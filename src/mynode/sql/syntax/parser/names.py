@@ -171,6 +171,8 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
         raise cursor.error("a type")
     token = cursor.advance()
     name = token.text if token.text in ('"char"', '"bit"') else token.value  # Without quotes, they have a length.
+    if is_qualified and name == "bit" and cursor.symbol != "VARYING":
+        name = '"bit"'
     if (name, cursor.symbol) in _SECOND_WORDS:
         name += f" {cursor.advance().value}"
     if cursor.symbol == "(" and cursor.following.symbol != INTEGER and other_databases.hint_for_type(name) is not None:
