@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from mynode.relation.paths import primary_path
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import VECTOR_GAIN, cost_of
@@ -66,7 +67,12 @@ def _firsts(
         return None
     if not any(set(groups) <= set(path.keys) for path in usable_paths(table, conditions)) or not has_statistics(table):
         return None
-    best = min(_scans(table, conditions, groups, order), key=cost_of, default=None)
+    scans = _scans(table, conditions, groups, order)
+    if isinstance(old := below_filter(rows), plan.Scan) and old.is_ordered:  # It has replaced a sort.
+        is_merged = isinstance(old.access, plan.KeyGrid) and old.access.merged
+        path = None if order or is_merged else old.path or primary_path(old.table)
+        scans = (replace(each, reverse=old.reverse) for each in scans if each.path == path)
+    best = min(scans, key=cost_of, default=None)
     return best if best and cost_of(best) < (most or cost_of(rows) / VECTOR_GAIN) else None
 
 
