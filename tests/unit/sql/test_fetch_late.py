@@ -47,3 +47,21 @@ def test_the_page_is_the_same(database, sql):
 )
 def test_narrow_rows_long_pages_and_small_sorts_need_no_fetches(database, sql):
     assert not is_late(database, sql)
+
+
+@pytest.mark.parametrize(
+    ("sql", "parameters", "skips"),
+    [
+        ("SELECT * FROM t ORDER BY kind DESC LIMIT 20 OFFSET 2490", (), True),
+        ("SELECT body FROM t WHERE kind IN (1, 4) ORDER BY kind LIMIT $1 OFFSET $2", (20, 2490), True),
+        ("SELECT body FROM t WHERE kind = 5 ORDER BY b, a LIMIT 20 OFFSET 2490", (), True),
+        ("SELECT * FROM t ORDER BY kind LIMIT 20 OFFSET 20", (), False),
+        ("SELECT a, kind FROM t ORDER BY kind LIMIT 20 OFFSET 2490", (), False),
+        ("SELECT * FROM t ORDER BY kind LIMIT 20 OFFSET 2490 FOR UPDATE", (), False),
+    ],
+)
+def test_an_offset_skips_the_entries_of_an_index(database, sql, parameters, skips):
+    plain = SqlDatabase(without_rule=prune_columns)
+    plain.view = database.view
+    assert ("Nested Loop" in str(database.rows(f"EXPLAIN {sql}", parameters))) is skips
+    assert database.rows(sql, parameters) == plain.rows(sql, parameters) != []

@@ -44,25 +44,34 @@ def renamed(expression: Expression, columns: Columns) -> Expression:
     return substitute(expression, change)
 
 
+def _each(expressions: tuple[Expression, ...], columns: Columns) -> tuple[Expression, ...]:
+    return tuple(renamed(expression, columns) for expression in expressions)
+
+
+def with_columns(scan: plan.Scan, columns: Columns) -> plan.Scan:
+    """A scan that reads the table in the same way, but has new columns."""
+    computed = tuple(
+        replace(path, keys=_each(path.keys, columns), conditions=_each(path.conditions, columns))
+        for path in scan.computed
+    )
+    own = tuple(map(columns.__getitem__, scan.table_columns))
+    return replace(scan, table_columns=own, computed=computed, settled=_each(scan.settled, columns))
+
+
 def copied(node: plan.QueryNode, columns: Columns) -> plan.QueryNode:
     """A plain node with new columns."""
-
-    def each(expressions: tuple[Expression, ...]) -> tuple[Expression, ...]:
-        return tuple(renamed(expression, columns) for expression in expressions)
-
     if isinstance(node, plan.Join):
         condition = node.condition and renamed(node.condition, columns)
         return plan.Join(node.kind, copied(node.left, columns), copied(node.right, columns), condition)
     if isinstance(node, plan.Project):
         return plan.Project(
-            copied(node.input, columns), each(node.values), tuple(map(columns.__getitem__, node.columns))
+            copied(node.input, columns), _each(node.values, columns), tuple(map(columns.__getitem__, node.columns))
         )
     scan = below_filter(node)
     if not isinstance(scan, plan.Scan):
         assert isinstance(node, plan.Filter)
         return plan.Filter(copied(scan, columns), renamed(node.condition, columns))
-    computed = (replace(path, keys=each(path.keys), conditions=each(path.conditions)) for path in scan.computed)
-    table = replace(scan, table_columns=tuple(map(columns.__getitem__, scan.table_columns)), computed=tuple(computed))
+    table = with_columns(scan, columns)
     table = replace(table, path=None, access=plan.FullScan(), settled=(), search=None, is_ordered=False, reverse=False)
     whole = without_index(node)
     return use_index(plan.Filter(table, renamed(whole.condition, columns))) if isinstance(whole, plan.Filter) else table

@@ -278,5 +278,8 @@ def _looked_up(
 
 def _joined(join: plan.Join) -> plan.LookupJoin | None:
     if join.condition is None:
-        return None
+        scan = below_filter(join.right)
+        is_one = isinstance(scan, plan.Scan) and finds_single_rows(scan) and estimated_rows(scan) <= 1
+        is_quick = is_one and join.kind is plan.JoinKind.INNER and not is_volatile_plan(join.right)
+        return plan.LookupJoin(join.kind, join.left, join.right, estimated_rows(join)) if is_quick else None
     return lookup_join(replace(join, rows=estimated_rows(join)), join.condition)

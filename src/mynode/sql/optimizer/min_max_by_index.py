@@ -20,7 +20,7 @@ The aggregates stay, because they return NULL for a table without rows.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import chain
 from typing import Final
@@ -32,7 +32,16 @@ from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import uses, without_index
-from mynode.sql.plan.expressions import AggregateCall, Constant, Expression, conjuncts, is_nullable, is_volatile
+from mynode.sql.plan.expressions import (
+    AggregateCall,
+    ColumnValue,
+    Constant,
+    Expression,
+    conjuncts,
+    is_nullable,
+    is_volatile,
+    substitute,
+)
 from mynode.sql.plan.parts import below_filter, looked_up
 from mynode.values.types import BIGINT
 
@@ -44,12 +53,29 @@ def min_max_by_index(node: plan.QueryNode) -> plan.QueryNode:
         return node
     joined: plan.QueryNode | None = None
     for call, column in zip(node.aggregates, node.columns, strict=True):
-        first = _first_row(node.input, call)
+        first = _candidates(node.input, call)
         if first is None:
             return node
         aggregate = plan.Aggregation(first, (), (call,), (column,))
         joined = aggregate if joined is None else plan.Join(plan.JoinKind.INNER, joined, aggregate, None)
     return joined or node
+
+
+def _candidates(node: plan.QueryNode, call: AggregateCall) -> plan.QueryNode | None:
+    """Like `_first_row`, also through a view or a UNION ALL. Each branch gives one row."""
+
+    def below(rows: plan.QueryNode, values: Iterable[Expression]) -> plan.QueryNode | None:
+        given: dict[Expression, Expression] = dict(zip(map(ColumnValue, node.columns), values, strict=True))
+        return _candidates(rows, replace(call, argument=call.argument and substitute(call.argument, given.get)))
+
+    match node:
+        case plan.Project() if not any(map(is_volatile, node.values)):
+            first = below(node.input, node.values)
+            return first and replace(node, input=first)
+        case plan.SetOperation(plan.SetOperator.UNION):
+            left, right = (below(side, map(ColumnValue, side.columns)) for side in (node.left, node.right))
+            return left and right and replace(node, left=left, right=right)
+    return _first_row(node, call)
 
 
 def _first_row(node: plan.QueryNode, call: AggregateCall) -> plan.Limit | None:

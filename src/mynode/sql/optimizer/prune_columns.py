@@ -56,7 +56,7 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
                 node = replace(node, key=None)
             unused = frozenset(ordinal for ordinal, column in enumerate(node.table_columns) if column not in wanted)
             return _covered(replace(node, unused=unused, bare=not wanted and node.key is None))
-        case plan.Limit(input=plan.Sort() as sort) if (late := _fetched_late(node, sort, wanted)) is not None:
+        case plan.Limit() if (late := _fetched_late(node, wanted)) is not None:
             return late
         case plan.Sort(first=(Constant(int(first)), None)) if first <= _FEW_ROWS:
             return replace(node, input=_lightened(node.input, wanted | columns_of(expressions(node))))
@@ -156,11 +156,15 @@ def _has_one_partner(node: plan.Join) -> bool:
     return any(path.is_unique and given.issuperset(keys_of(scan, path)) for path in access_paths(scan.table))
 
 
-def _fetched_late(node: plan.Limit, sort: plan.Sort, wanted: Wanted) -> plan.QueryNode | None:
-    scan = below_filter(sort.input)
-    if sort.first is None or not isinstance(scan, plan.Scan) or scan.table_rows <= plan.UNKNOWN_ROWS:
+def _fetched_late(node: plan.Limit, wanted: Wanted) -> plan.QueryNode | None:
+    sort = node.input if isinstance(node.input, plan.Sort) and node.input.first else None
+    scan = node.input if sort is None else below_filter(sort.input)
+    if not isinstance(scan, plan.Scan) or scan.table_rows <= plan.UNKNOWN_ROWS:
         return None
-    joined = fetch_late.fetch_late(node, sort, scan, wanted)
+    if sort is not None:
+        joined = fetch_late.fetch_late(node, sort, scan, wanted)
+    else:
+        joined = fetch_late.skip_entries(node, scan, wanted) if node.limit and node.offset and scan.fetches else None
     return joined and _pruned(plan.Project(joined, tuple(map(ColumnValue, node.columns)), node.columns), wanted)
 
 

@@ -16,6 +16,7 @@ An outer join limits which conditions may move. For `t LEFT JOIN u`:
     in the WHERE     moves down to `t`              stays: it must see the NULLs of rows without a partner
 
 An OR over both sides stays, but what follows from it for one side moves down (see `implied_conditions`).
+`t.id = u.t_id AND t.id = 1` becomes `u.t_id = 1 AND t.id = 1`, so that `u` can be read in the best way for that value.
 After `FULL JOIN … USING (id)`, a comparison of `id` is copied to both sides.
 
 More limits:
@@ -29,13 +30,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.barriers import admitted, guards_among
-from mynode.sql.optimizer.comparisons import comparison, equated_sides
+from mynode.sql.optimizer.comparisons import comparison, comparisons, equated, equated_sides
 from mynode.sql.optimizer.costs import routine_calls
+from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.implied_conditions import compared, factored, implied, is_plain, is_widening
+from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import (
+    Call,
     Coalesce,
     ColumnValue,
     Constant,
@@ -45,12 +50,16 @@ from mynode.sql.plan.expressions import (
     columns_of,
     conjunction,
     conjuncts,
+    is_steady,
     is_volatile,
     substitute,
     walk,
 )
 from mynode.sql.plan.parts import partition_columns
 from mynode.values.compare import has_equal_forms
+
+_MANY_PARTNERS: Final = 1_000
+"""Fewer are quickly looked up, whatever is done with them."""
 
 
 def push_down_filters(node: plan.QueryNode) -> plan.QueryNode:
@@ -175,10 +184,32 @@ def _filtered_join(node: plan.Join, on: Sequence[Expression], where: Sequence[Ex
             guards = guards_among(where)
             to_left += (*guards, of_sides[0])
             to_right += (*guards, of_sides[1])
+    staying[:0] = () if node.condition is None else conjuncts(node.condition)
+    for part in list(staying) if is_inner and (to_left or to_right) else ():
+        for fixed, other, to_other in ((to_left, node.right, to_right), (to_right, node.left, to_left)):
+            if (with_value := _with_value(part, fixed, other)) is not None:
+                staying.remove(part)
+                if with_value not in to_other:
+                    to_other.append(with_value)
+                break
     left = _filtered(node.left, to_left) if to_left else node.left
     right = _filtered(node.right, to_right) if to_right else node.right
-    condition = conjunction((*(conjuncts(node.condition) if node.condition is not None else ()), *staying))
-    return _filter_above(replace(node, left=left, right=right, condition=condition), above)
+    return _filter_above(replace(node, left=left, right=right, condition=conjunction(tuple(staying))), above)
+
+
+def _with_value(equality: Expression, conditions: Sequence[Expression], other: plan.QueryNode) -> Expression | None:
+    """`b = 1` for `a = b`, if one of the conditions is `a = 1`, and many rows of the other input can have one `b`."""
+    if not isinstance(equality, Call) or equality.function.routine or (pair := equated(equality)) is None:
+        return None
+    for test in comparisons(conditions) if pair[0].type is pair[1].type else ():
+        is_same = isinstance(test.source, Call) and test.source.function == equality.function
+        if is_same and test.operand in pair and is_steady(test.values[0]) and is_plain(test.source):
+            key = pair[test.operand == pair[0]]
+            if isinstance(key, ColumnValue) and (column := known(key, (other,))) is not None:
+                share = max(column.statistics.average_share, *column.statistics.values.shares, 0)
+                if share * estimated_rows(other) >= _MANY_PARTNERS:
+                    return Call(equality.function, (key, test.values[0]))
+    return None
 
 
 def _on_each_side(condition: Expression, join: plan.Join) -> list[Expression]:

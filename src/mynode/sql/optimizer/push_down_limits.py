@@ -31,6 +31,7 @@ from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
+from mynode.sql.optimizer.push_down_sorts import push_down_sorts
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -205,14 +206,15 @@ def _of_first_groups(
     return _limited(plan.Sort(node, tuple(replace(key, value=own[key.value]) for key in sort.keys)), rows)
 
 
-def _sorted_like(sort: plan.Sort, union: plan.SetOperation, side: plan.QueryNode) -> plan.Sort:
+def _sorted_like(sort: plan.Sort, union: plan.SetOperation, side: plan.QueryNode) -> plan.QueryNode:
     """A branch of a UNION ALL, sorted by the keys of the whole union."""
     branch_columns = dict(zip(union.columns, side.columns, strict=True))
 
     def in_branch(expression: Expression) -> Expression | None:
         return ColumnValue(branch_columns[expression.column]) if isinstance(expression, ColumnValue) else None
 
-    return plan.Sort(side, tuple(replace(key, value=substitute(key.value, in_branch)) for key in sort.keys))
+    keys = tuple(replace(key, value=substitute(key.value, in_branch)) for key in sort.keys)
+    return push_down_sorts(plan.Sort(side, keys))
 
 
 def _limited(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:

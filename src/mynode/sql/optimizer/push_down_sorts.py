@@ -20,8 +20,8 @@ from dataclasses import replace
 
 from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import merged_projections
-from mynode.sql.plan.expressions import ColumnValue, columns_of, is_volatile
-from mynode.sql.plan.parts import is_plain_left_join
+from mynode.sql.plan.expressions import ColumnValue, Expression, columns_of, is_volatile, substitute
+from mynode.sql.plan.parts import below_filter, is_plain_left_join
 
 
 def push_down_sorts(node: plan.QueryNode) -> plan.QueryNode:
@@ -35,9 +35,8 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
     used = columns_of(key.value for key in keys)
     match node:
         case plan.Project() if not any(map(is_volatile, node.values)):
-            values = dict(zip(node.columns, node.values, strict=True))
-            below = [replace(key, value=values[key.value.column]) for key in keys if isinstance(key.value, ColumnValue)]
-            if len(below) == len(keys) and all(isinstance(key.value, ColumnValue) for key in below):
+            below = [replace(key, value=_below(node, key.value)) for key in keys]
+            if all(isinstance(key.value, ColumnValue) or _is_indexed(key.value, node.input) for key in below):
                 return replace(node, input=_sorted(node.input, below))
         case plan.Barrier() if all(isinstance(key.value, ColumnValue) for key in keys):
             return replace(node, input=_sorted(node.input, keys))
@@ -49,3 +48,15 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
             # The rules for a page of distinct rows look for one projection above the joins.
             return _sorted(plan.Distinct(merged), keys)
     return plan.Sort(node, tuple(keys))
+
+
+def _below(node: plan.Project, value: Expression) -> Expression:
+    values: dict[Expression, Expression] = dict(zip(map(ColumnValue, node.columns), node.values, strict=True))
+    return substitute(value, values.get)
+
+
+def _is_indexed(value: Expression, node: plan.QueryNode) -> bool:
+    """Whether an index has this expression. Any other would only be computed twice."""
+    if isinstance(node := below_filter(node), plan.Project):
+        return _is_indexed(_below(node, value), node.input)
+    return isinstance(node, plan.Scan) and any(value in path.keys for path in node.computed)

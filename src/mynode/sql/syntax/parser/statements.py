@@ -8,13 +8,12 @@ from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import alter, copying, merge
+from mynode.sql.syntax.parser import alter, copying, explain_options, merge
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.cursors import parse_close, parse_declare, parse_fetch
 from mynode.sql.syntax.parser.ddl import parse_create, parse_drop, parse_truncate
 from mynode.sql.syntax.parser.discard import parse_discard
 from mynode.sql.syntax.parser.dml import parse_delete, parse_insert, parse_update
-from mynode.sql.syntax.parser.explain_options import parse_explain_options
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.locking import parse_lock
 from mynode.sql.syntax.parser.maintenance import parse_comment, parse_maintenance, parse_reindex
@@ -122,7 +121,7 @@ def _parse_explain(cursor: Cursor) -> ast.Explain | ast.ExplainTrace | ast.Execu
     """`EXPLAIN [options] statement`."""
     position = cursor.advance().position
     is_query = cursor.symbol == "(" and cursor.following.symbol in QUERY_STARTS
-    options = ast.ExplainOptions() if is_query else parse_explain_options(cursor)
+    options = ast.ExplainOptions() if is_query else explain_options.parse_explain_options(cursor)
     if cursor.symbol == "EXECUTE":
         return replace(_parse_execute(cursor), explained=options)
     parse = _EXPLAINABLE.get(_first_word(cursor))
