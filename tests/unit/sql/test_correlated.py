@@ -65,3 +65,15 @@ def test_a_sub_query_runs_only_for_the_rows_that_use_it(database: SqlDatabase, e
     database.execute("CREATE SEQUENCE s")
     assert len(database.rows(f"SELECT {expression} FROM t ORDER BY id")) == ROWS
     assert database.rows("SELECT nextval('s')") == [(runs + 1,)]
+
+
+def test_a_row_without_a_group_gets_the_value_for_a_count_of_zero():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE task (id INT PRIMARY KEY)")
+    database.execute("CREATE TABLE step (task_id INT, done BOOLEAN)")
+    database.execute("INSERT INTO task VALUES (1), (2)")
+    database.execute("INSERT INTO step VALUES (1, true)")
+    state = "CASE WHEN count(*) = 0 THEN NULL WHEN bool_and(done) THEN 'done' ELSE 'open' END"
+    query = f"SELECT (SELECT {state} FROM step WHERE task_id = id) FROM task ORDER BY id"
+    assert "Left Join" in str(database.rows(f"EXPLAIN {query}"))
+    assert database.rows(query) == [("done",), (None,)]

@@ -8,7 +8,7 @@ SETUP = """
 CREATE TABLE org (id INT PRIMARY KEY, name TEXT)
 CREATE TABLE post (id INT PRIMARY KEY, org_id INT, day INT NOT NULL, title TEXT)
 INSERT INTO org SELECT g, 'o' || g FROM generate_series(1, 99) g
-INSERT INTO post SELECT g, CASE WHEN g % 3 = 0 THEN 1 ELSE g % 101 END, g % 200, 'T' || g FROM generate_series(1, 20000) g
+INSERT INTO post SELECT g, CASE g % 3 WHEN 0 THEN 1 ELSE g % 101 END, g % 200, 'T' || g FROM generate_series(1, 20000) g
 CREATE INDEX ON post (org_id, title)
 CREATE INDEX ON post (day)
 CREATE INDEX ON post (lower(title))

@@ -163,7 +163,8 @@ def _value_or_empty(value: Expression, source: plan.Aggregation, key: PlanColumn
     )
     joined = _replaced(value, source.columns, [ColumnValue(replace(each, nullable=True)) for each in source.columns])
     otherwise = folded(empty)
-    if isinstance(otherwise, Constant) and otherwise.value is None:
+    of_nulls = folded(_replaced(value, source.columns, [Constant(None, each.type) for each in source.columns]))
+    if all(isinstance(each, Constant) and each.value is None for each in (otherwise, of_nulls)):
         return joined
     return Case(None, 0, ((Not(IsNull(ColumnValue(key))), joined),), otherwise, value.type)
 
