@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from random import Random
-from typing import Final, TypeVar
+from typing import Final, TypeAlias, TypeVar
 
 from msgspec.structs import replace as changed
 
@@ -70,6 +70,7 @@ from mynode.values.text import shortened
 from mynode.values.types import SqlType, python_types
 
 T = TypeVar("T")
+_WithArguments: TypeAlias = Callable[[Transaction], StatementRequest]
 
 _LEVELS: Final = {level.value: level for level in Level}
 _VERSION_DIGITS: Final = 20
@@ -131,7 +132,7 @@ class Runner:
         """The sequence number of the last statement that has committed by itself."""
         self._engine = engine
         self._random = random
-        self._late_arguments: tuple[int, Callable[[Transaction], Row]] | None = None
+        self._late_arguments: tuple[int, _WithArguments] | None = None
         """The number of an EXECUTE outside a transaction, and its arguments. They must read the statement's view."""
 
     # --- what a statement reads --------------------------------------------------------------------------------------
@@ -313,8 +314,8 @@ class Runner:
             columns = TRACE_COLUMNS
         elif isinstance(parsed.control, ast.Execute):
             source = yield from self.source()
-            statement = self._engine.called(self._prepare(parsed.control), parsed.control)
-            _, columns = self._engine.describe(statement, source, ())
+            statement = self._engine.called(prepare := self._prepare(parsed.control), parsed.control)
+            _, columns = self._engine.describe(statement, source, self._engine.declared_by(prepare, source))
         elif isinstance(parsed.control, ast.Fetch) and not parsed.control.moves:
             columns = self.data.cursors.find(parsed.control.cursor).columns
         elif isinstance(parsed.control, ast.DeclareCursor):
@@ -334,7 +335,7 @@ class Runner:
         self,
         request: StatementRequest,
         call: ast.Execute,
-        locked: Callable[[Coordinator, ParsedStatement, Callable[[Transaction], Row], TransactionBlock], Steps[Row]],
+        locked: Callable[[Coordinator, ParsedStatement, _WithArguments, TransactionBlock], Steps[StatementRequest]],
     ) -> Steps[tuple[StatementRequest, ParsedStatement]]:
         """The request that the client would have sent without EXECUTE: the prepared statement, with the arguments as
         parameters.
@@ -345,27 +346,31 @@ class Runner:
         self.data.check_usable()
         prepare, block = self._prepare(call), self.data.block
 
-        def arguments(transaction: Transaction) -> Row:
+        statement = self._engine.called(prepare, call)
+        bare = replace(request, sql=statement.text, parameters=(), parameter_types=(), more=())
+
+        def arguments(transaction: Transaction) -> StatementRequest:
             if block is None and any(isinstance(each, ast.FunctionCall) for each in ast.walk(call.arguments)):
                 transaction.notes.statements += 1  # The next run may get other values, so it must not be a recheck.
-            return self._engine.arguments(prepare, call, self._context(transaction, request.parameters, self.now()))
+            values = self._engine.arguments(prepare, call, self._context(transaction, request.parameters, self.now()))
+            types = self._engine.declared_by(prepare, transaction)[: len(values)]
+            return replace(bare, parameters=values, parameter_types=types)
 
-        statement = self._engine.called(prepare, call)
-        values: Row = ()
         if block is None:
             self._late_arguments = request.sequence, arguments
-        else:
-            values = yield from locked((yield from self.opened(block)), statement, arguments, block)
-            if self.data.advisory.is_used:  # The runs of the statement would forget these calls.
-                self.data.settle_advisory_locks()
-        return replace(request, sql=statement.text, parameters=values, parameter_types=(), more=()), statement
+            return bare, statement
+        called = yield from locked((yield from self.opened(block)), statement, arguments, block)
+        if self.data.advisory.is_used:  # The runs of the statement would forget these calls.
+            self.data.settle_advisory_locks()
+        return called, statement
 
     def with_arguments(self, request: StatementRequest, transaction: Transaction) -> StatementRequest:
         """The request, with the arguments of its EXECUTE if it has one. Each run computes them again."""
         late = self._late_arguments
         if late is None or late[0] != request.sequence:
             return request
-        return replace(request, parameters=late[1](transaction))
+        called = late[1](transaction)
+        return replace(request, parameters=called.parameters, parameter_types=called.parameter_types)
 
     def _prepare(self, call: ast.Execute) -> ParsedStatement:
         return self._engine.parse(self.data.state.text_of(call.name))

@@ -102,7 +102,7 @@ from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import parse, parse_stored_query
 from mynode.sql.syntax.parser.frequent import parse_frequent
 from mynode.sql.syntax.similar import General, Opening, Shape, general_of, narrowed, opening_of, shape_of, widened
-from mynode.values.types import JSON, TEXT, Row, SqlType, python_types, uncollated
+from mynode.values.types import JSON, TEXT, Row, SqlType, is_user_defined, python_types, uncollated
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
 """The parameter types known before planning, by parameter number."""
@@ -339,6 +339,12 @@ class SqlEngine:
         """The statement that this EXECUTE runs, or that EXPLAIN EXECUTE explains."""
         explain = "" if call.explained is None else f"EXPLAIN {call.explained} "
         return self.parse(explain + _prepare_of(prepare).text)
+
+    def declared_by(self, prepare: ParsedStatement, source: ReadView | Transaction) -> tuple[str, ...]:
+        """The types that this PREPARE declares, as a client would name them. A NULL or an empty array needs them."""
+        use_types(self.catalog(source))
+        types = declared_types(_prepare_of(prepare)).values()
+        return tuple(str(each.oid) if is_user_defined(each.element or each) else each.name for each in types)
 
     def arguments(self, prepare: ParsedStatement, call: ast.Execute, context: ExecutionContext) -> Row:
         """The values that this EXECUTE gives to the parameters. Raises an `SqlError` if they do not fit."""

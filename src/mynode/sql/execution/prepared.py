@@ -68,6 +68,8 @@ def _argument(
             position=node.position,
             hint="You will need to rewrite or cast the expression.",
         )
+    if (type_.element or type_).subtype is not None:  # Like a client, send a range as its text.
+        return coerce(coerced, TEXT, CastLevel.EXPLICIT, parameters, node.position) or coerced
     return coerced
 
 

@@ -19,7 +19,7 @@ from mynode.sql.binding.late import extensions, inverted, large_objects, materia
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.catalog.show import show_columns, show_indexes, show_view_columns
+from mynode.sql.catalog import show
 from mynode.sql.planning import with_changes
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
@@ -227,11 +227,13 @@ class Planner:
     def _show_columns(self, name: ast.TableName) -> plan.Select:
         view = self._tables.view(name)
         if view is not None:
-            return show_view_columns(self._queries().view(view, name).columns, self.ids)
-        return show_columns(self._tables.find_stored(name), self.ids)
+            return show.show_view_columns(self._queries().view(view, name).columns, self.ids)
+        return show.show_columns(self._tables.find_stored(name), self.ids)
 
     def _show_indexes(self, name: ast.TableName) -> plan.Select:
-        return show_indexes(None if self._tables.view(name) is not None else self._tables.find_stored(name), self.ids)
+        return show.show_indexes(
+            None if self._tables.view(name) is not None else self._tables.find_stored(name), self.ids
+        )
 
     def _drop_table(self, statement: ast.DropTable) -> plan.DropTable:
         dropped: dict[RelationKey, Table] = {}
