@@ -77,3 +77,21 @@ def test_a_row_without_a_group_gets_the_value_for_a_count_of_zero():
     query = f"SELECT (SELECT {state} FROM step WHERE task_id = id) FROM task ORDER BY id"
     assert "Left Join" in str(database.rows(f"EXPLAIN {query}"))
     assert database.rows(query) == [("done",), (None,)]
+
+
+@pytest.mark.parametrize(
+    ("value", "results"),
+    [
+        ("(SELECT sum(10 / x) FROM u WHERE u.k = t.k)", [2, None]),
+        ("(SELECT sum(s::int) FROM u WHERE u.k = t.k)", [1, None]),
+        ("(SELECT json_object_agg(s, x)::jsonb::text FROM u WHERE u.k = t.k)", ['{"1": 5}', None]),
+        ("(SELECT nullif(rank(9) WITHIN GROUP (ORDER BY x), 1) FROM u WHERE u.k = t.k)", [2, None]),
+        ("(SELECT count(*) FROM t AS o WHERE o.k = t.k AND k IN (SELECT s::int FROM u WHERE u.k = o.k))", [1, 0]),
+    ],
+)
+def test_rows_that_nobody_asked_for_do_not_fail(value, results):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT generate_series(1, 2) AS k")
+    database.execute("CREATE TABLE u (k INT, x INT, s TEXT)")
+    database.execute("INSERT INTO u VALUES (1, 5, '1'), (7, 0, 'abc'), (8, 1, NULL)")
+    assert database.rows(f"SELECT {value} FROM t ORDER BY k") == [(each,) for each in results]

@@ -10,7 +10,8 @@ becomes
 The ELSE value is the aggregate over no rows. For `max` it is NULL, and no CASE is needed.
 
 A sub-query stays as it is if the outer query has only one row, or if an index finds the rows of `u`, unless
-statistics show that so many look-ups cost more than computing the groups.
+statistics show that so many look-ups cost more than computing the groups. It also stays if a group that nobody asked
+for could fail, as with `sum(1 / u.b)`.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.optimizer.reduce_groups import reduce_groups
 from mynode.sql.optimizer.rewriting import change_inputs, new_column, rewrite_query
 from mynode.sql.optimizer.trial import final_cost
@@ -63,6 +65,8 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
         value, source = source.values[0], source.input
     if not isinstance(source, plan.Aggregation) or source.keys or estimated_rows(node.input) <= 1:
         return node
+    if not _are_safe([each for each in nodes(source) if not isinstance(each, plan.Filter | plan.Join)]):
+        return node  # Conditions can be tested in any order, but a value is computed only for the rows that pass.
     others: list[plan.Apply] = []
     lowest = node
     # The join goes below deferred sub-queries, because its projection would ask them for every row.
@@ -106,14 +110,23 @@ def _without_lookups(node: plan.QueryNode) -> plan.QueryNode:
 
 def fails_for_no_row(query: plan.QueryNode) -> bool:
     """Whether the query can run for rows that nobody asked for, without the risk of an error."""
-    calls = (part for each in nodes(query) for top in expressions(each) for part in walk(top) if isinstance(part, Call))
-    return not any(isinstance(each, plan.Apply) for each in nodes(query)) and all(map(_cannot_fail, calls))
+    return _are_safe(list(nodes(query)))
+
+
+def _are_safe(parts: Sequence[plan.QueryNode]) -> bool:
+    calls = (part for each in parts for top in expressions(each) for part in walk(top) if isinstance(part, Call))
+    names = (call.aggregate.name for each in parts if isinstance(each, plan.Aggregation) for call in each.aggregates)
+    if any(isinstance(each, plan.Apply) for each in parts) or any(name.endswith("object_agg") for name in names):
+        return False
+    return all(map(_cannot_fail, calls))
 
 
 def _cannot_fail(call: Call) -> bool:
     function = call.function
     is_exact = function.name in ("+", "-", "*") and call.type.base is NUMERIC
-    return function.routine is None and (function.name in COMPARISONS or is_exact or is_steady(call))
+    return function.routine is None and (
+        function.name in COMPARISONS or is_exact or is_widening(call) or is_steady(call)
+    )
 
 
 def _joined(node: plan.Apply, value: Expression, source: plan.Aggregation) -> plan.Project | None:
@@ -156,16 +169,11 @@ def _equality(condition: Expression, outer: Set[PlanColumn]) -> tuple[Expression
 
 def _value_or_empty(value: Expression, source: plan.Aggregation, key: PlanColumn) -> Expression:
     """The value where the join found a group, and the value over no rows where `key` is NULL."""
-    empty = _replaced(
-        value,
-        source.columns,
-        [Constant(call.aggregate.finish(call.aggregate.initial), call.type) for call in source.aggregates],
-    )
+    empty = [Constant(call.aggregate.finish(call.aggregate.initial), call.type) for call in source.aggregates]
     joined = _replaced(value, source.columns, [ColumnValue(replace(each, nullable=True)) for each in source.columns])
-    otherwise = folded(empty)
-    of_nulls = folded(_replaced(value, source.columns, [Constant(None, each.type) for each in source.columns]))
-    if all(isinstance(each, Constant) and each.value is None for each in (otherwise, of_nulls)):
-        return joined
+    otherwise = folded(_replaced(value, source.columns, empty))
+    if all(isinstance(each, Constant) and each.value is None for each in (otherwise, *empty)):
+        return joined  # The NULLs of the join are the aggregates over no rows.
     return Case(None, 0, ((Not(IsNull(ColumnValue(key))), joined),), otherwise, value.type)
 
 

@@ -31,6 +31,7 @@ from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCK_ROW
 from mynode.sql.optimizer.comparisons import equated_sides
+from mynode.sql.optimizer.implied_conditions import is_plain
 from mynode.sql.optimizer.rewriting import merged_projections
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated
 from mynode.sql.plan.expressions import (
@@ -121,8 +122,8 @@ def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
         if isinstance(source, plan.Project):
             values, source = tuple(as_inner(value, outer) for value in source.values), source.input
         equalities = _equalities(node.question, values, negated=negated)
-        if equalities is None:
-            return None
+        if equalities is None or (is_correlated and not all(map(is_plain, values))):
+            return None  # A join computes the values for all rows, and an unrelated one could fail.
         tests = equalities
     elif not is_correlated or not isinstance(node.question, plan.AnyRow):
         return None
@@ -148,8 +149,8 @@ def _equalities(question: plan.AnyMatch, values: Sequence[Expression], *, negate
         Call(compare, (operand, value))
         for operand, value, compare in zip(question.operands, values, question.compare, strict=True)
     )
-    is_plain = all(test.function.name == "=" for test in tests) and not (negated and any(map(is_nullable, tests)))
-    return tests if is_plain and not any(map(is_volatile, question.operands)) else None  # A join tests each pair.
+    are_equal = all(test.function.name == "=" for test in tests) and not (negated and any(map(is_nullable, tests)))
+    return tests if are_equal and not any(map(is_volatile, question.operands)) else None  # A join tests each pair.
 
 
 def _unsorted(node: plan.Apply) -> plan.Apply:
