@@ -522,9 +522,9 @@ def _functions() -> Iterator[Function]:
                 ("jsonb_path_match", BOOLEAN, _match),
             ):
                 yield Function(f"{name}{suffix}", parameters, result, partial(run, in_zone=in_zone), nullable=True)
-    for symbol, run in (("@?", _exists), ("@@", _match)):
-        test = partial(run, silent=True, in_zone=False)
-        yield Function(symbol, (JSONB, JSONPATH), BOOLEAN, test, nullable=True, is_operator=True)
+    for symbol, test in (("@?", _exists), ("@@", _match)):
+        run = partial(test, silent=True, in_zone=False)
+        yield Function(symbol, (JSONB, JSONPATH), BOOLEAN, run, nullable=True, is_operator=True)
 
 
 FUNCTIONS: Final = tuple(_functions())

@@ -27,7 +27,7 @@ from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.optimizer.reduce_groups import reduce_groups
-from mynode.sql.optimizer.rewriting import change_inputs, new_column, rewrite_query
+from mynode.sql.optimizer.rewriting import change_inputs, new_column, replaced, rewrite_query
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated, uses
 from mynode.sql.optimizer.use_index import use_index, without_index
@@ -44,7 +44,6 @@ from mynode.sql.plan.expressions import (
     conjunction,
     is_nullable,
     is_steady,
-    substitute,
     walk,
 )
 from mynode.sql.plan.parts import below_filter, expressions, is_volatile_plan, nodes, outer_columns
@@ -170,13 +169,8 @@ def _equality(condition: Expression, outer: Set[PlanColumn]) -> tuple[Expression
 def _value_or_empty(value: Expression, source: plan.Aggregation, key: PlanColumn) -> Expression:
     """The value where the join found a group, and the value over no rows where `key` is NULL."""
     empty = [Constant(call.aggregate.finish(call.aggregate.initial), call.type) for call in source.aggregates]
-    joined = _replaced(value, source.columns, [ColumnValue(replace(each, nullable=True)) for each in source.columns])
-    otherwise = folded(_replaced(value, source.columns, empty))
+    joined = replaced(value, source.columns, [ColumnValue(replace(each, nullable=True)) for each in source.columns])
+    otherwise = folded(replaced(value, source.columns, empty))
     if all(isinstance(each, Constant) and each.value is None for each in (otherwise, *empty)):
         return joined  # The NULLs of the join are the aggregates over no rows.
     return Case(None, 0, ((Not(IsNull(ColumnValue(key))), joined),), otherwise, value.type)
-
-
-def _replaced(value: Expression, columns: Sequence[PlanColumn], by: Sequence[Expression]) -> Expression:
-    new_values = dict(zip(columns, by, strict=True))
-    return substitute(value, lambda part: new_values.get(part.column) if isinstance(part, ColumnValue) else None)

@@ -30,6 +30,7 @@ from mynode.sql.optimizer.bets import bet, rows_worth
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.late import key_grids
+from mynode.sql.optimizer.rewriting import replaced
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import uses, without_index
 from mynode.sql.plan.expressions import (
@@ -40,7 +41,6 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_nullable,
     is_volatile,
-    substitute,
 )
 from mynode.sql.plan.parts import below_filter, looked_up
 from mynode.values.types import BIGINT
@@ -65,8 +65,8 @@ def _candidates(node: plan.QueryNode, call: AggregateCall) -> plan.QueryNode | N
     """Like `_first_row`, also through a view or a UNION ALL. Each branch gives one row."""
 
     def below(rows: plan.QueryNode, values: Iterable[Expression]) -> plan.QueryNode | None:
-        given: dict[Expression, Expression] = dict(zip(map(ColumnValue, node.columns), values, strict=True))
-        return _candidates(rows, replace(call, argument=call.argument and substitute(call.argument, given.get)))
+        argument = call.argument and replaced(call.argument, node.columns, values)
+        return _candidates(rows, replace(call, argument=argument))
 
     match node:
         case plan.Project() if not any(map(is_volatile, node.values)):

@@ -38,6 +38,7 @@ from mynode.sql.optimizer.comparisons import comparison, comparisons, equated, e
 from mynode.sql.optimizer.costs import routine_calls
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.implied_conditions import compared, factored, implied, is_plain, is_widening
+from mynode.sql.optimizer.rewriting import replaced
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import (
     Call,
@@ -121,8 +122,7 @@ def _tells_equals_apart(condition: Expression) -> bool:
 def _renamed(
     conditions: Sequence[Expression], old: Sequence[PlanColumn], new: Sequence[PlanColumn]
 ) -> list[Expression]:
-    values: dict[Expression, Expression] = dict(zip(map(ColumnValue, old), map(ColumnValue, new), strict=True))
-    return [substitute(part, values.get) for part in conditions]
+    return [replaced(part, old, map(ColumnValue, new)) for part in conditions]
 
 
 def _filtered_below(

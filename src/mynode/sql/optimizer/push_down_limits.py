@@ -32,6 +32,7 @@ from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
+from mynode.sql.optimizer.rewriting import replaced
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -40,7 +41,6 @@ from mynode.sql.plan.expressions import (
     ParameterValue,
     WindowCall,
     conjuncts,
-    substitute,
 )
 from mynode.sql.plan.parts import below_filter, is_plain_left_join
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
@@ -208,12 +208,8 @@ def _of_first_groups(
 
 def _sorted_like(sort: plan.Sort, union: plan.SetOperation, side: plan.QueryNode) -> plan.QueryNode:
     """A branch of a UNION ALL, sorted by the keys of the whole union."""
-    branch_columns = dict(zip(union.columns, side.columns, strict=True))
-
-    def in_branch(expression: Expression) -> Expression | None:
-        return ColumnValue(branch_columns[expression.column]) if isinstance(expression, ColumnValue) else None
-
-    keys = tuple(replace(key, value=substitute(key.value, in_branch)) for key in sort.keys)
+    in_branch = list(map(ColumnValue, side.columns))
+    keys = tuple(replace(key, value=replaced(key.value, union.columns, in_branch)) for key in sort.keys)
     return push_down_sorts(plan.Sort(side, keys))
 
 

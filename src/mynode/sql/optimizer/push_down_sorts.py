@@ -19,8 +19,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from mynode.sql import plan
-from mynode.sql.optimizer.rewriting import merged_projections
-from mynode.sql.plan.expressions import ColumnValue, Expression, columns_of, is_volatile, substitute
+from mynode.sql.optimizer.rewriting import merged_projections, replaced
+from mynode.sql.plan.expressions import ColumnValue, Expression, columns_of, is_volatile
 from mynode.sql.plan.parts import below_filter, is_plain_left_join
 
 
@@ -35,7 +35,7 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
     used = columns_of(key.value for key in keys)
     match node:
         case plan.Project() if not any(map(is_volatile, node.values)):
-            below = [replace(key, value=_below(node, key.value)) for key in keys]
+            below = [replace(key, value=replaced(key.value, node.columns, node.values)) for key in keys]
             if all(isinstance(key.value, ColumnValue) or _is_indexed(key.value, node.input) for key in below):
                 return replace(node, input=_sorted(node.input, below))
         case plan.Barrier() if all(isinstance(key.value, ColumnValue) for key in keys):
@@ -50,13 +50,8 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
     return plan.Sort(node, tuple(keys))
 
 
-def _below(node: plan.Project, value: Expression) -> Expression:
-    values: dict[Expression, Expression] = dict(zip(map(ColumnValue, node.columns), node.values, strict=True))
-    return substitute(value, values.get)
-
-
 def _is_indexed(value: Expression, node: plan.QueryNode) -> bool:
     """Whether an index has this expression. Any other would only be computed twice."""
     if isinstance(node := below_filter(node), plan.Project):
-        return _is_indexed(_below(node, value), node.input)
+        return _is_indexed(replaced(value, node.columns, node.values), node.input)
     return isinstance(node, plan.Scan) and any(value in path.keys for path in node.computed)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from itertools import count
 from typing import TypeAlias, TypeVar, assert_never
@@ -18,6 +18,7 @@ from mynode.sql.plan.expressions import (
     children,
     is_nullable,
     is_volatile,
+    substitute,
     with_children,
 )
 from mynode.sql.plan.parts import nodes
@@ -46,6 +47,12 @@ def with_key(scan: plan.Scan) -> tuple[plan.Scan, PlanColumn]:
     """The scan with a column for the key of each row, and that column. It tells equal rows apart."""
     key = scan.key or new_column("(key)", TEXT, nullable=False)
     return replace(scan, key=key), key
+
+
+def replaced(value: Expression, columns: Sequence[PlanColumn], by: Iterable[Expression]) -> Expression:
+    """The value with an expression in place of each of these columns."""
+    new_values = dict(zip(columns, by, strict=True))
+    return substitute(value, lambda part: new_values.get(part.column) if isinstance(part, ColumnValue) else None)
 
 
 def merged_projections(outer: plan.Project) -> plan.Project | None:

@@ -19,8 +19,6 @@ _OF_VALUES: Final = re.compile(
     "(?:_pattern|_minmax|_minmax_multi|_bloom|_inclusion)?_ops"
 )
 """The classes that index whole values. They have no effect, because each type has only one order here."""
-_FOR_VALUES: Final = {"gin": "btree_gin", "gist": "btree_gist"}
-"""The extensions that let these methods index whole values of ordinary types."""
 
 
 def with_checked_classes(table: Table, index: Index, additions: Additions) -> Index:
@@ -38,7 +36,7 @@ def with_checked_classes(table: Table, index: Index, additions: Additions) -> In
 
 def lacks_btree_gin(table: Table, index: Index, additions: Additions) -> bool:
     """Whether PostgreSQL would refuse the index for that reason. MyNode has always accepted it."""
-    if index.method != "gin" or additions.extension(_FOR_VALUES["gin"]) is not None:
+    if index.method != "gin" or additions.extension("btree_gin") is not None:
         return False
     return not all(inverted_classes(index.method, column_types(table, index), index.classes))
 
@@ -56,16 +54,17 @@ def _check_whole_values(method: str, type_: SqlType, declared: str | None, addit
             f'operator class "{declared}" does not exist for access method "{method}"',
             hint=owner and f"Run CREATE EXTENSION {owner}.",
         )
-    needed = _FOR_VALUES.get(method)
-    if needed is None or (method == "gist" and (type_ in (INET, TSQUERY) or type_.category.value == "R")):
+    if method not in ("gin", "gist") or (
+        method == "gist" and (type_ in (INET, TSQUERY) or type_.category.value == "R")
+    ):
         return
     is_plain = is_comparable(type_) and type_.element is None and not has_rows(type_)
-    if not is_plain or (method != "gin" and additions.extension(needed) is None):
+    if not is_plain or (method == "gist" and additions.extension("btree_gist") is None):
         hint = "You must specify an operator class for the index."
         if type_.base in TEXTS:
-            hint = f"For LIKE and similarity, use {method}_trgm_ops of pg_trgm. For =, run CREATE EXTENSION {needed}."
+            hint = "For LIKE and similarity, use gist_trgm_ops of pg_trgm. For =, run CREATE EXTENSION btree_gist."
         elif is_plain:
-            hint = f"Run CREATE EXTENSION {needed}."
+            hint = "Run CREATE EXTENSION btree_gist."
         raise UndefinedObjectError(
             f'data type {type_.base} has no default operator class for access method "{method}"', hint=hint
         )
