@@ -26,7 +26,7 @@ from mynode.actors.protocol import (
     Unlock,
 )
 from mynode.base.errors import NodeBusyError, OperationRefusedError, OutcomeUnknownError
-from mynode.base.ids import ProposalId, Version
+from mynode.base.ids import TRACED, ProposalId, Version
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.base.measures import Measures
 from mynode.base.versions import PARTS_FORMAT
@@ -43,10 +43,15 @@ HURRY_INTERVAL_S: Final = 0.25
 
 
 class ProposalIds:
-    """Ids for the proposals of this process: 8 random bytes, lower than `TRACED`, then a counter of 4 bytes."""
+    """Ids for the proposals of this process: 8 random bytes, lower than `TRACED`, then a counter of 4 bytes.
+
+    Invariant: all prefixes are equally likely. Two processes with the same one would take each other's outcomes.
+    """
 
     def __init__(self, random: Random) -> None:
-        self._prefix = min(random.randbytes(8), b"\xfe" * 8)
+        self._prefix = TRACED
+        while self._prefix >= TRACED:
+            self._prefix = random.randbytes(8)
         self._numbers = itertools.count(1)
 
     def next(self) -> ProposalId:
