@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
 import trio
+from trio.lowlevel import current_task, reschedule, wait_task_rescheduled
 
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import invariant, unreachable
@@ -18,12 +19,18 @@ class Inbox(Generic[T]):
 
     Senders either `post`, which never waits and returns False if the inbox is full, or `send`, which waits. The owner
     takes all waiting messages at once, so that their work can be shared: one append, one fsync, one frame.
+
+    The owner of an empty inbox sleeps here, and not in the channel's `receive`, which takes a third longer.
+
+    Invariant: `_sleeper` is set only while the channel is open and empty.
     """
 
     def __init__(self, capacity: int) -> None:
         self._sender, self._receiver = trio.open_memory_channel[T](capacity)
         self._capacity = capacity
         self._waiting = 0
+        self._is_open = True
+        self._sleeper: trio.lowlevel.Task | None = None
 
     def __len__(self) -> int:
         """How many messages wait, including those whose senders wait in `send`."""
@@ -46,6 +53,9 @@ class Inbox(Generic[T]):
         except (trio.WouldBlock, trio.BrokenResourceError, trio.ClosedResourceError):
             return False
         self._waiting += 1
+        if (sleeper := self._sleeper) is not None:
+            self._sleeper = None
+            reschedule(sleeper)
         return True
 
     async def send(self, message: T) -> None:
@@ -67,7 +77,12 @@ class Inbox(Generic[T]):
 
     async def drain(self, most: int | None = None) -> list[T]:
         """Wait for a message, then take up to `most` waiting messages, in order."""
-        batch = [await self._receiver.receive()]
+        if self._waiting or not self._is_open:
+            batch = [await self._receiver.receive()]
+        else:
+            self._sleeper = current_task()
+            await wait_task_rescheduled(self._abort)
+            batch = [self._receiver.receive_nowait()]
         if self._waiting > 1:
             receive_nowait = self._receiver.receive_nowait
             try:
@@ -77,6 +92,10 @@ class Inbox(Generic[T]):
                 pass  # A sender that waited was cancelled.
         self._waiting -= len(batch)
         return batch
+
+    def _abort(self, _raise_cancel: object) -> trio.lowlevel.Abort:
+        self._sleeper = None
+        return trio.lowlevel.Abort.SUCCEEDED
 
     def clear(self) -> list[T]:
         """Take all waiting messages, which may be none, without waiting."""
@@ -93,6 +112,9 @@ class Inbox(Generic[T]):
         left = self.clear()
         self._receiver.close()
         self._sender.close()
+        self._is_open, sleeper, self._sleeper = False, self._sleeper, None
+        if sleeper is not None:
+            reschedule(sleeper)
         return left
 
 
@@ -121,21 +143,21 @@ class Reply(Generic[T]):
         invariant(self._answer is None, "a request is answered only once")
         self._answer = value
         if self._task is not None:
-            trio.lowlevel.reschedule(self._task)
+            reschedule(self._task)
             self._task = None
 
     def interrupt(self) -> None:
         """Let `arrived` return without an answer, and mark the request as abandoned."""
         if self._task is not None:
-            trio.lowlevel.reschedule(self._task)
+            reschedule(self._task)
             self._abort(None)
 
     async def arrived(self, *, shield: bool = False) -> None:
         """Wait for the answer without taking it. A cancellation marks the request as abandoned, unless `shield`."""
         if self._answer is None:
             invariant(self._task is None, "one task waits for an answer")
-            self._task = trio.lowlevel.current_task()
-            await trio.lowlevel.wait_task_rescheduled(_go_on_waiting if shield else self._abort)
+            self._task = current_task()
+            await wait_task_rescheduled(_go_on_waiting if shield else self._abort)
 
     def take(self) -> T:
         """Return the answer, which must have arrived, or raise it if it is an error."""

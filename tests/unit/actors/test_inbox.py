@@ -1,0 +1,64 @@
+"""The owner of an inbox sleeps outside its channel, so each way to end that sleep has a test."""
+
+import pytest
+import trio
+from trio.testing import assert_checkpoints, wait_all_tasks_blocked
+
+from mynode.actors.plumbing.mailbox import Inbox
+
+
+async def sleeping_owner(nursery, inbox):
+    taken = []
+
+    async def own():
+        try:
+            while True:
+                taken.append(await inbox.drain())
+        except trio.ClosedResourceError:
+            taken.append("closed")
+
+    nursery.start_soon(own)
+    await wait_all_tasks_blocked()
+    return taken
+
+
+async def test_messages_wake_the_owner_once_and_closing_ends_it(nursery):
+    inbox = Inbox(2)
+    taken = await sleeping_owner(nursery, inbox)
+    assert [inbox.post(message) for message in "abc"] == [True, True, False]
+    await wait_all_tasks_blocked()
+    assert inbox.close() == []
+    await wait_all_tasks_blocked()
+    assert taken == [["a", "b"], "closed"]
+
+
+async def test_closing_returns_a_message_whose_owner_has_not_run_yet(nursery):
+    inbox = Inbox(1)
+    taken = await sleeping_owner(nursery, inbox)
+    inbox.post("a")
+    assert inbox.close() == ["a"]
+    await wait_all_tasks_blocked()
+    assert taken == ["closed"]
+    with pytest.raises(trio.ClosedResourceError):
+        await inbox.drain()
+
+
+async def test_a_cancelled_sleep_loses_nothing(autojump_clock):
+    inbox = Inbox(1)
+    with trio.move_on_after(1):
+        await inbox.drain()
+    assert inbox.post("a")
+    with assert_checkpoints():
+        assert await inbox.drain() == ["a"]
+
+
+async def test_senders_that_wait_for_room_keep_their_order(nursery):
+    inbox = Inbox(1)
+    taken = await sleeping_owner(nursery, inbox)
+    for number in range(20):
+        await inbox.send(number)
+    await wait_all_tasks_blocked()
+    assert [number for batch in taken for number in batch] == list(range(20))
+    assert len(inbox) == 0
+    inbox.close()
+    await wait_all_tasks_blocked()
