@@ -36,6 +36,7 @@ from mynode.session.effects import (
     Backoff,
     CollectMarks,
     Emit,
+    KeepStep,
     Limit,
     Lock,
     OpenEarlyView,
@@ -271,7 +272,7 @@ class _Statement:
                 return result
             case Backoff(attempt):
                 await back_off(attempt, services.random)
-            case RunInBatch() | OpenEarlyView() | AwaitFreshView():
+            case RunInBatch() | OpenEarlyView() | AwaitFreshView() | KeepStep():
                 unreachable("a statement that runs alone is not part of a batch")
             case _:
                 assert_never(effect)

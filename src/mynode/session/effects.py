@@ -9,6 +9,7 @@ from mynode.base.ids import NodeId, ProposalId
 from mynode.mvcc.view import ReadView
 from mynode.session.api import StatementReply
 from mynode.session.batch_messages import Job
+from mynode.transactions.effects import KeepStep as KeepStep
 from mynode.transactions.effects import Lock as Lock
 from mynode.transactions.effects import OpenFreshView as OpenFreshView
 from mynode.transactions.effects import OpenView as OpenView
@@ -71,7 +72,7 @@ class Emit(Frozen):
     reply: StatementReply
 
 
-ShortEffect: TypeAlias = RunInBatch | OpenEarlyView | AwaitFreshView
+ShortEffect: TypeAlias = RunInBatch | OpenEarlyView | AwaitFreshView | KeepStep
 """The effects that only short statements have."""
 SessionEffect: TypeAlias = (
     OpenView | OpenFreshView | Lock | Propose | ShortEffect | Limit | Backoff | CollectMarks | Emit

@@ -81,10 +81,12 @@ class ExplicitTransactions:
         parsed: ParsedStatement,
         work: Callable[[Transaction], T],
         block: TransactionBlock,
+        *,
+        in_step: bool = False,
     ) -> Steps[T]:
         """See `Runner.locked`. Programs that write at SERIALIZABLE retry after 40001, but need not know 40P01."""
         try:
-            return (yield from self._runner.locked(coordinator, work, block))
+            return (yield from self._runner.locked(coordinator, work, block, in_step=in_step))
         except DeadlockError as error:
             if isinstance(parsed.ast, ast.Query | ast.LockTable):
                 raise

@@ -250,6 +250,7 @@ class Runner:
         block: TransactionBlock | None,
         *,
         waits: bool = True,
+        in_step: bool = False,
     ) -> Steps[T]:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
         data = self.data
@@ -270,7 +271,7 @@ class Runner:
                 data.set_variables()
             return work(transaction)
 
-        return coordinator.run(run, waits=waits)
+        return coordinator.run(run, waits=waits, in_step=in_step)
 
     def for_past(self, request: StatementRequest, parsed: ParsedStatement, past: ReadView, newest: ReadView) -> Runner:
         """The runner for a query of the past. Privileges and policies hold both as they were and as they are.

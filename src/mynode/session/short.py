@@ -108,11 +108,13 @@ class Shared:
         plans: by text. Finding a plan here takes a third of the time that `SqlEngine.prepare` takes.
         reads: by database, the transaction and the time of the queries that share a fresh view. Its owner clears this
             before it waits, which releases the view.
+        in_step: whether so many statements run at once that they gain from `KeepStep`.
     """
 
-    __slots__ = ("plans", "reads")
+    __slots__ = ("in_step", "plans", "reads")
 
     def __init__(self) -> None:
+        self.in_step = False
         self.plans: dict[str, ShortPlan] = {}
         self.reads: dict[str, tuple[Transaction, datetime]] = {}
 

@@ -61,7 +61,7 @@ from mynode.relation.databases import was_dropped
 from mynode.relation.keys import CATALOG_END, row_prefix
 from mynode.transactions import loads, lock_order
 from mynode.transactions.advisory import AdvisoryLocks
-from mynode.transactions.effects import OpenFreshView, OpenView, Steps, offer, open_view
+from mynode.transactions.effects import KeepStep, OpenFreshView, OpenView, Steps, offer, open_view
 from mynode.transactions.gate import FENCE, fences, implied_locks, locks_are_implied
 from mynode.transactions.guards import Guard, all_hold
 from mynode.transactions.held_locks import HeldLocks
@@ -81,6 +81,7 @@ _OF_VALUES: Final = "22", "23"
 """The classes of the errors that are about values and rows. Any other error may be due to any part of the catalog."""
 _GUARDS_COMPARED: Final = 16
 """A guard of whole tables is not kept if one of so many before it says the same."""
+_KEEP_STEP: Final = KeepStep()
 
 
 class Level(Enum):
@@ -230,18 +231,20 @@ class Coordinator:
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
-    def run(self, work: Callable[[Transaction], T], *, waits: bool = True) -> Steps[T]:
+    def run(self, work: Callable[[Transaction], T], *, waits: bool = True, in_step: bool = False) -> Steps[T]:
         """Run a statement until it has its locks and its result is valid. `work` can be called several times.
 
         Raises the errors of `work` and of `Lock`, or `SerializationFailureError`. Without `waits`, it also raises that
-        if a lock is busy, or if the second run is not valid either.
+        if a lock is busy, or if the second run is not valid either. For `in_step`, see `KeepStep`.
         """
         writes, mark = self.transaction.writes, self.locks.mark()
         if self._schema is not None:  # A transaction that has let go of its view can find itself on a newer one.
             self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
-            result = yield from self._run_until_valid(work, savepoint, mark, waits)
+            if in_step:
+                yield _KEEP_STEP
+            result = yield from self._run_until_valid(work, savepoint, mark, waits, in_step)
             if self._advisory is not None and self._advisory.is_used:
                 self._advisory.check_runs()
         except BaseException:
@@ -253,7 +256,9 @@ class Coordinator:
         finally:
             writes.release(savepoint)
 
-    def _run_until_valid(self, work: Callable[[Transaction], T], savepoint: int, mark: int, waits: bool) -> Steps[T]:
+    def _run_until_valid(
+        self, work: Callable[[Transaction], T], savepoint: int, mark: int, waits: bool, in_step: bool
+    ) -> Steps[T]:
         transaction, locks = self.transaction, self.locks
         busy: set[bytes] = set()
         restarts, is_first_write = 0, not transaction.writes
@@ -273,6 +278,8 @@ class Coordinator:
                 recheck = None
                 transaction.writes.rollback_to(savepoint)
                 continue
+            if in_step := in_step and not statement.notes.is_explicit:  # Others must see its claims before they run.
+                yield _KEEP_STEP
             whole = self._large | self._loaded if self._loaded and not statement.notes.intents else self._large
             written = transaction.writes.written_since(savepoint, whole)
             is_plain = self._is_plain(statement, written)
@@ -290,6 +297,8 @@ class Coordinator:
                 loaded=self._loaded,
                 room=self._room,
             )
+            if in_step:
+                yield _KEEP_STEP
             try:
                 granted = yield from self._acquire(statement, needs, waits)
             except DeadlockError:

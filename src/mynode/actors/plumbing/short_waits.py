@@ -31,6 +31,7 @@ from mynode.session.batch_messages import BatchAnswers, BatchRequests, Job, Retu
 from mynode.session.effects import (
     Answer,
     AwaitFreshView,
+    KeepStep,
     Lock,
     OpenEarlyView,
     OpenFreshView,
@@ -94,6 +95,8 @@ class ShortWaits(Generic[T]):
         elif type(effect) is OpenEarlyView:
             self._readers.append(statement)
             self._early.append(statement)
+        elif type(effect) is KeepStep:
+            self.ready.append((statement, None))
         elif type(effect) is OpenFreshView:
             self._readers.append(statement)
         elif type(effect) is Lock:
