@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from mynode.base.errors import DiskFullError
 from mynode.base.invariant import invariant
-from mynode.storage.pages.format import Extent
+from mynode.storage.pages.format import MAX_PAGES, Extent
 
 
 class FreeSpace:
@@ -41,7 +42,7 @@ class FreeSpace:
         return sorted(self._length_at.items())
 
     def allocate(self, pages: int) -> int:
-        """Take `pages` consecutive pages; returns the first one."""
+        """Take `pages` consecutive pages; returns the first one. Raises `DiskFullError` beyond `MAX_PAGES`."""
         if self._starts is None:
             self._starts, self._first_fit = sorted(self._length_at), {}
         starts, at = self._starts, self._first_fit.get(pages)
@@ -51,6 +52,8 @@ class FreeSpace:
             at += 1
         self._first_fit[pages] = at
         if at == len(starts):
+            if self.end + pages > MAX_PAGES:
+                raise DiskFullError(f"the page file has reached its limit of {MAX_PAGES:,} pages")
             self.end += pages
             return self.end - pages
         start = starts[at]

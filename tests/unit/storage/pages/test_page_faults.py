@@ -6,8 +6,9 @@ import pytest
 
 from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.errors import DiskError, DiskFullError, InvariantViolation
+from mynode.storage.pages import free_space
 from mynode.storage.pages.engine import PageEngine
-from mynode.storage.pages.format import FILE_NAME, PAGE_BYTES
+from mynode.storage.pages.format import FILE_NAME, MAX_PAGES, PAGE_BYTES
 from tests.support.page_engine import PageWorkload, assert_sound
 
 
@@ -63,6 +64,31 @@ def test_a_crash_after_a_full_disk() -> None:
         workload.checkpoint()
         workload.check()
         assert_sound(disk)
+
+
+def test_no_page_lies_beyond_what_a_ref_can_name() -> None:
+    space = free_space.FreeSpace([(10, 1)], MAX_PAGES - 2)
+    with pytest.raises(DiskFullError):
+        space.allocate(3)
+    assert [space.allocate(2), space.allocate(1)] == [MAX_PAGES - 2, 10]
+    with pytest.raises(DiskFullError):
+        space.allocate(1)
+
+
+@pytest.mark.parametrize("room_pages", [0, 1, 40])
+def test_a_file_of_the_largest_size_is_like_a_full_disk(room_pages: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    disk = MemoryDisk()
+    workload = checkpointed(disk)
+    acknowledged = workload.acknowledged
+    with monkeypatch.context() as patch:
+        patch.setattr(free_space, "MAX_PAGES", disk.open(FILE_NAME).size() // PAGE_BYTES + room_pages)
+        workload.apply(200)
+        with pytest.raises(DiskFullError):
+            workload.checkpoint()
+    assert PageEngine.open(disk.copy()).applied_index == acknowledged
+    workload.checkpoint()
+    workload.check()
+    assert_sound(disk)
 
 
 def test_pages_come_back_after_a_full_disk() -> None:
