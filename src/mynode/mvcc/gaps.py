@@ -5,19 +5,26 @@ would walk over more tombstones each time:
 
     x x x x x x x x x x x x x x x 8 9 …       scan from the beginning: 15 tombstones, then row 8
     └──── gap, as of version 40 ──┘           the next scan begins at row 8, if nothing in the gap is newer than 40
+
+The catalog keeps its tombstones forever: one for each name that was ever dropped, including those of temporary tables.
+It is scanned after each change of the schema, so its scans remember the few values of each twig that has few.
 """
 
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Iterator
 from typing import Final
 
 from mynode.base.ids import Version
+from mynode.storage.nodes import Inner, Record
 from mynode.storage.tree import Tree
 
 WORTH_NOTING: Final = 128
 """A scan notes a gap if it finds at least this many tombstones before the first value."""
 _GAPS: Final = 1_024
+_FEW_VALUES: Final = 128
+"""Of the 2,300 or so records of a twig."""
 
 
 class Gaps:
@@ -28,10 +35,12 @@ class Gaps:
     Invariant: the end of each range is beyond its start, in the direction of the scan.
     """
 
-    __slots__ = ("_found",)
+    __slots__ = ("_found", "_sparse")
 
     def __init__(self) -> None:
         self._found: OrderedDict[tuple[bytes, bool], tuple[bytes, Version]] = OrderedDict()
+        self._sparse: dict[bytes, tuple[bytes, Version, list[bytes], list[Record]]] = {}
+        """By the start of a twig of the catalog: its end, its newest version, and the records that have values."""
 
     def __len__(self) -> int:
         return len(self._found)
@@ -54,3 +63,21 @@ class Gaps:
         self._found.move_to_end((start, reverse))
         if len(self._found) > _GAPS:
             self._found.popitem(last=False)
+
+    def scan_catalog(self, tree: Tree, low: bytes, high: bytes) -> Iterator[tuple[list[bytes], list[Record]]]:
+        """Like `Tree.scan_leaves` for a range of the catalog, but it may leave out tombstones.
+
+        No record ever leaves the catalog, so the newest version in a range identifies the range's content.
+        """
+        for start, end, (twig,) in tree.twigs(low, high, 1):
+            if start == low or end == high or not isinstance(twig, Inner):
+                yield from tree.scan_leaves(start, end)
+                continue
+            newest, known = max(twig.newest), self._sparse.get(start)
+            if known is None or known[:2] != (end, newest):
+                found = {key: record for key, record in tree.scan(start, end) if record[1] is not None}
+                known = end, newest, list(found), list(found.values())
+                if len(found) <= _FEW_VALUES:
+                    self._sparse[start] = known
+            if known[2]:
+                yield known[2:]

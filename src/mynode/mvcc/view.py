@@ -12,7 +12,7 @@ from mynode.base.ids import Version
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.gaps import WORTH_NOTING, Gaps
-from mynode.mvcc.keyspace import is_of_table
+from mynode.mvcc.keyspace import ROWS, is_of_table
 from mynode.storage.tree import Tree
 
 _value_of: Final[Any] = itemgetter(1)
@@ -54,8 +54,12 @@ class ReadView:
         if start is not None:
             begin = self.gaps.end(self.tree, self.version, start, reverse=reverse)
             low, high = (low, begin) if reverse else (begin, high)
+        if high is not None and high <= ROWS and not reverse:
+            leaves = self.gaps.scan_catalog(self.tree, low, high)
+        else:
+            leaves = self.tree.scan_leaves(low, high, reverse=reverse)
         deleted, has_begun = 0, False
-        for all_keys, records in self.tree.scan_leaves(low, high, reverse=reverse):
+        for all_keys, records in leaves:
             keys, values = all_keys, list(map(_value_of, records))
             if not all(values):  # some are None or empty
                 values = [value for value in values if value is not None]

@@ -10,8 +10,9 @@ from hypothesis import strategies as st
 
 from mynode.mvcc import view as views
 from mynode.mvcc.gaps import WORTH_NOTING, Gaps
+from mynode.mvcc.keyspace import CATALOG, ROWS
 from mynode.mvcc.view import ReadView
-from mynode.storage.tree import Tree
+from mynode.storage.tree import Tree, TreeEditor
 from tests.support.examples import examples
 
 KEYS = 12
@@ -72,3 +73,43 @@ def test_gaps_are_bounded() -> None:
         gaps.note(1, key(number), key(number + 1), reverse=False)
     assert len(gaps) < 3_000
     assert gaps.end(Tree.empty(), 1, key(2_999), reverse=False) == key(3_000)
+
+
+def name(number: int) -> bytes:
+    return CATALOG + b"t%06d" % number
+
+
+def catalog_with_dropped(count: int) -> TreeEditor:
+    editor = Tree.empty().edit()
+    editor.put_all([(name(number), None) for number in range(count)], 1)
+    return editor
+
+
+def test_scans_of_the_catalog_give_what_is_there_among_many_dropped_names() -> None:
+    """On new views and on old ones, while names come and go, and twigs split or fill up."""
+    random, editor, gaps = Random(1), catalog_with_dropped(15_000), Gaps()
+    views = []
+    for version in range(2, 80):
+        first, count = random.randrange(15_000), random.choice((1, 1, 1, 300, 1_000))
+        suffix, value = random.choice((b"", b"%d" % version)), random.choice((None, None, b"", b"%d" % version))
+        editor.put_all([(name(number) + suffix, value) for number in range(first, first + count)], version)
+        views.append(ReadView(version, editor.commit(), gaps=gaps))
+        view, (low, high) = random.choice(views[-3:]), (name(random.randrange(5_000)), name(20_000))
+        wanted = [(key, value) for key, (_, value) in view.tree.scan(low, high) if value is not None]
+        assert list(view.scan(low, high)) == wanted
+
+
+def test_a_change_of_the_catalog_does_not_make_a_scan_read_all_dropped_names(monkeypatch: pytest.MonkeyPatch) -> None:
+    editor, gaps, read, scan_leaves = catalog_with_dropped(100_000), Gaps(), [], Tree.scan_leaves
+    editor.put(name(0), 1, b"table")
+    assert len(ReadView(1, editor.commit(), gaps=gaps).records(CATALOG, ROWS)) == 1
+    editor.put(name(50_000), 2, b"table")
+
+    def counting(*arguments, **options):
+        for keys, records in scan_leaves(*arguments, **options):
+            read.extend(keys)
+            yield keys, records
+
+    monkeypatch.setattr(Tree, "scan_leaves", counting)
+    assert list(ReadView(2, editor.commit(), gaps=gaps).records(CATALOG, ROWS)) == [name(0), name(50_000)]
+    assert len(read) < 15_000
