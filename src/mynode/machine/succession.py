@@ -16,13 +16,14 @@ GENERATION: Final = 10**12
 """More entries than any cluster ever writes."""
 
 
-def first_version(old: Version) -> Version:
-    """The new cluster's first version: the next multiple of `GENERATION` after the inherited version `old`.
+def first_version(old: Version, now_us: int) -> Version:
+    """The first version of a new cluster that inherits version `old`: the time in µs since 1970.
 
-    Clients may have seen versions newer than `old` in the old cluster, and will ask for at least those. So the new
-    cluster must not reuse any version number of the old one.
+    Clients may have seen newer versions, in the old cluster or in one that was restored before, and will ask for at
+    least those. The time is above all of them, because no cluster writes an entry each microsecond. If the clock is
+    behind even `old`, the result is at least above the versions of the old cluster.
     """
-    return (old // GENERATION + 1) * GENERATION
+    return now_us if now_us > old else old + GENERATION
 
 
 def inherited(records: Iterable[tuple[bytes, Record]], version: Version) -> Iterator[tuple[bytes, bytes]]:

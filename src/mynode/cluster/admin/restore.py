@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
+from time import time_ns
 
 from mynode.backup.chain import open_backups
 from mynode.backup.format import Title
@@ -65,7 +66,7 @@ def make_cluster(directory: Path, nodes: int, records: Iterator[tuple[bytes, Rec
         DiskError, OSError: the disk failed or is full.
     """
     local_members(nodes, 1)
-    cluster_id, begins_at = secrets.token_hex(8), first_version(version)
+    cluster_id, begins_at = secrets.token_hex(8), first_version(version, time_ns() // 1000)
     progress = Progress("restored")
     with new_directory(directory) as draft:
         make_nodes(draft, cluster_id, nodes, _counted(inherited(records, begins_at), progress), begins_at)
