@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from mynode.base.sql_errors import DivisionByZeroError, NumericOutOfRangeError
 from tests.support.sql_database import SqlDatabase
 
 ROWS = 300
@@ -87,6 +88,7 @@ def test_a_row_without_a_group_gets_the_value_for_a_count_of_zero():
         ("(SELECT json_object_agg(s, x)::jsonb::text FROM u WHERE u.k = t.k)", ['{"1": 5}', None]),
         ("(SELECT nullif(rank(9) WITHIN GROUP (ORDER BY x), 1) FROM u WHERE u.k = t.k)", [2, None]),
         ("(SELECT count(*) FROM t AS o WHERE o.k = t.k AND k IN (SELECT s::int FROM u WHERE u.k = o.k))", [1, 0]),
+        ("(SELECT min(k) FROM t AS o WHERE k IN (SELECT DISTINCT s::int FROM u WHERE u.k = o.k))", [1, 1]),
     ],
 )
 def test_rows_that_nobody_asked_for_do_not_fail(value, results):
@@ -95,3 +97,17 @@ def test_rows_that_nobody_asked_for_do_not_fail(value, results):
     database.execute("CREATE TABLE u (k INT, x INT, s TEXT)")
     database.execute("INSERT INTO u VALUES (1, 5, '1'), (7, 0, 'abc'), (8, 1, NULL)")
     assert database.rows(f"SELECT {value} FROM t ORDER BY k") == [(each,) for each in results]
+
+
+@pytest.mark.parametrize("rows", [ROWS, 20_000], ids=["rows", "vectors"])
+def test_joined_arithmetic_fails_only_for_the_groups_that_are_used(database: SqlDatabase, rows: int) -> None:
+    database.execute(f"CREATE TABLE v AS SELECT 1 AS k, 5 AS x FROM generate_series(1, {rows})")
+    database.execute("INSERT INTO v VALUES (2, NULL), (-1, 0), (-2, 2000000000)")
+    value = "(SELECT sum(10 / x) + count(x * x) FILTER (WHERE x > 0) FROM v WHERE k = t.c)"
+    query = f"SELECT DISTINCT c, {value} FROM t ORDER BY c"
+    assert "Left Join" in str(database.rows(f"EXPLAIN {query}"))
+    assert database.rows(query) == [(0, None), (1, 3 * rows), (2, None)]
+    for key, error in ((-1, DivisionByZeroError), (-2, NumericOutOfRangeError)):
+        database.execute(f"UPDATE t SET c = {key} WHERE id = 0")
+        with pytest.raises(error):
+            database.rows(query)

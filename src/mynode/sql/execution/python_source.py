@@ -41,6 +41,7 @@ from mynode.sql.execution.runtime import (
     reached,
 )
 from mynode.sql.functions.arithmetic import FOR_POSITIVE_DIVISOR, out_of_range
+from mynode.sql.functions.attempts import is_attempt
 from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.optimizer.optional_conditions import tests_rows
 from mynode.sql.plan.expressions import (
@@ -206,6 +207,9 @@ class PythonSource:
                 return _Code(self._known_values[expression.id], nullable=True, simple=True)
             case Call(function, (value, array)) if function.name in _MEMBERSHIPS and tests_rows(value, array):
                 return self._in_array(expression)
+            case Call(function, (value,)) if is_attempt(function):
+                name, _, arguments = self._outline(self.value(value).text).partition("(")
+                return _Code(f"{self.global_name(function.implementation)}(c, {name}, {arguments}", nullable=True)
             case Call():
                 return self._call(expression)
             case And() | Or():

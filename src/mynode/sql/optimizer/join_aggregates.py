@@ -10,8 +10,11 @@ becomes
 The ELSE value is the aggregate over no rows. For `max` it is NULL, and no CASE is needed.
 
 A sub-query stays as it is if the outer query has only one row, or if an index finds the rows of `u`, unless
-statistics show that so many look-ups cost more than computing the groups. It also stays if a group that nobody asked
-for could fail, as with `sum(1 / u.b)`.
+statistics show that so many look-ups cost more than computing the groups.
+
+A group that nobody asked for must not fail the query. So `sum(1 / u.b)` becomes `sum(or_null(1 / u.b))` and
+`min(error_of(1 / u.b))`, and the error is raised after the join. That pays only for arithmetic over many rows.
+Otherwise, a sub-query stays if it could fail.
 """
 
 from __future__ import annotations
@@ -22,6 +25,9 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
+from mynode.sql.functions.attempts import RAISE_ERROR, attempts, is_attempt
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.registry import resolve_aggregate
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.fold_constants import folded
@@ -32,6 +38,7 @@ from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated, uses
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.plan.expressions import (
+    AggregateCall,
     Call,
     Case,
     ColumnValue,
@@ -40,17 +47,18 @@ from mynode.sql.plan.expressions import (
     IsNull,
     Not,
     PlanColumn,
+    children,
     columns_in,
     conjunction,
     is_nullable,
     is_steady,
-    walk,
 )
 from mynode.sql.plan.parts import below_filter, expressions, is_volatile_plan, nodes, outer_columns
-from mynode.values.types import NUMERIC
+from mynode.values.types import INTEGER, NUMERIC, Category
 
 _CHEAPER: Final = 0.9
 """A join that looks up each group costs nearly the same as the sub-query, but later rules can do less with it."""
+_ARITHMETIC: Final = ("+", "-", "*", "/", "%", "abs", CAST_SYMBOL)
 
 
 def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
@@ -64,6 +72,9 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
         value, source = source.values[0], source.input
     if not isinstance(source, plan.Aggregation) or source.keys or estimated_rows(node.input) <= 1:
         return node
+    is_large = any(each.table_rows > plan.UNKNOWN_ROWS for each in nodes(source) if isinstance(each, plan.Scan))
+    if is_large or estimated_rows(node.input) > FEW_LOOKUPS:
+        value, source = _with_late_errors(value, source)
     if not _are_safe([each for each in nodes(source) if not isinstance(each, plan.Filter | plan.Join)]):
         return node  # Conditions can be tested in any order, but a value is computed only for the rows that pass.
     others: list[plan.Apply] = []
@@ -78,6 +89,31 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
     for other in reversed(others):
         joined = joined and replace(other, input=joined)
     return joined or node
+
+
+def _with_late_errors(value: Expression, source: plan.Aggregation) -> tuple[Expression, plan.Aggregation]:
+    """The aggregation with more columns for the errors of its arithmetic, and the value that raises them."""
+    calls, columns = list(source.aggregates), list(source.columns)
+    for ordinal, call in enumerate(source.aggregates):
+        if call.argument is not None and not call.aggregate.keeps_values and _is_arithmetic(call.argument):
+            or_null, error_of = (Call(each, (call.argument,)) for each in attempts(call.argument.type))
+            calls[ordinal] = replace(call, argument=or_null)
+            calls.append(AggregateCall(resolve_aggregate("min", [INTEGER], 0), error_of, False, call.filter))
+            columns.append(new_column("error", INTEGER, nullable=True))
+            succeeds = IsNull(Call(RAISE_ERROR, (ColumnValue(columns[-1]),)))
+            value = Case(None, 0, ((succeeds, value),), Constant(None, value.type), value.type)
+    return value, replace(source, aggregates=tuple(calls), columns=tuple(columns))
+
+
+def _is_arithmetic(value: Expression) -> bool:
+    """Whether it can fail, but only in arithmetic or a cast between numbers. These have few different errors."""
+    risky = [part.function for part in _risky_calls(value)]
+    return bool(risky) and all(
+        each.routine is None
+        and each.name.startswith(_ARITHMETIC)
+        and all(type_.category is Category.NUMBER for type_ in (each.result, *each.parameters))
+        for each in risky
+    )
 
 
 def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregation) -> plan.QueryNode | None:
@@ -113,11 +149,17 @@ def fails_for_no_row(query: plan.QueryNode) -> bool:
 
 
 def _are_safe(parts: Sequence[plan.QueryNode]) -> bool:
-    calls = (part for each in parts for top in expressions(each) for part in walk(top) if isinstance(part, Call))
     names = (call.aggregate.name for each in parts if isinstance(each, plan.Aggregation) for call in each.aggregates)
     if any(isinstance(each, plan.Apply) for each in parts) or any(name.endswith("object_agg") for name in names):
         return False
-    return all(map(_cannot_fail, calls))
+    return not any(call for each in parts for top in expressions(each) for call in _risky_calls(top))
+
+
+def _risky_calls(value: Expression) -> list[Call]:
+    if isinstance(value, Call) and is_attempt(value.function):
+        return []
+    own = [value] if isinstance(value, Call) and not _cannot_fail(value) else []
+    return own + [call for part in children(value) for call in _risky_calls(part)]
 
 
 def _cannot_fail(call: Call) -> bool:

@@ -17,6 +17,7 @@ These sub-queries stay as they are:
 - EXISTS that uses no column of `t`: it runs only once anyway;
 - those with a volatile function, except for an IN that runs only once, like `IN (SELECT … ORDER BY random() LIMIT 5)`;
 - sub-queries below an OR or a CASE, because a join would drop rows that the rest of the condition keeps;
+- a correlated IN whose values could fail, like `IN (SELECT 1 / u.b …)`;
 - NOT IN with values that can be NULL: an anti join would treat `1 NOT IN (NULL)` as TRUE, but it is NULL;
 - `> ANY`, `< ALL` and the like: `execution.subqueries` computes them from the least and greatest value.
 """
@@ -119,6 +120,8 @@ def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
     if isinstance(node.question, plan.AnyMatch):
         values: tuple[Expression, ...] = tuple(map(ColumnValue, node.subquery.columns))
         source = node.subquery
+        if is_correlated and isinstance(source, plan.Distinct):
+            source = source.input
         if isinstance(source, plan.Project):
             values, source = tuple(as_inner(value, outer) for value in source.values), source.input
         equalities = _equalities(node.question, values, negated=negated)

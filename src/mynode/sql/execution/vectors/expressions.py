@@ -42,6 +42,7 @@ from mynode.sql.execution.vectors.columns import (
     as_numbers,
     as_objects,
     concatenated,
+    only_nulls,
     portions,
     repeated,
     vector_of,
@@ -49,6 +50,7 @@ from mynode.sql.execution.vectors.columns import (
 from mynode.sql.execution.vectors.kernels import COMPARISONS, Kernel, kernel_of, shortened
 from mynode.sql.execution.vectors.keys import same_values
 from mynode.sql.execution.vectors.kinds import Kind, kind_of
+from mynode.sql.functions.attempts import is_attempt
 from mynode.sql.plan.expressions import (
     And,
     Call,
@@ -222,6 +224,9 @@ def _value(expression: Expression) -> Evaluate:
     match expression:
         case ColumnValue(column) if not column.deferred:
             return lambda batch, _: batch[column.id]
+        case Call(function, (attempted,)) if is_attempt(function):
+            value = _value(attempted)  # After an error, the code for rows takes over.
+            return value if function.name == "or_null" else lambda *given: only_nulls(len(value(*given)))
         case _ if not columns_in(expression):
             operand = _operand(expression)
             return lambda batch, context: repeated(operand(batch, context), len(batch))
