@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import databases, sequences, types
+from mynode.sql.syntax.parser import databases, sequences, types, views
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.indexes import parse_create_index
 from mynode.sql.syntax.parser.names import parse_cascade, parse_relations, parse_tables
@@ -13,7 +13,6 @@ from mynode.sql.syntax.parser.refused import refuse
 from mynode.sql.syntax.parser.roles import ROLE_WORDS, parse_create_role, parse_drop_role, parse_owned
 from mynode.sql.syntax.parser.schemas import parse_create_schema, parse_drop_schema
 from mynode.sql.syntax.parser.tables import in_temporary_schema, parse_create_table
-from mynode.sql.syntax.parser.views import parse_create_view
 
 # --- CREATE ---------------------------------------------------------------------------------------------------------
 
@@ -46,7 +45,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
         return parse_create_table(cursor, position)
     cursor.hint("VIEW")
     if cursor.symbol in ("VIEW", "RECURSIVE"):
-        return parse_create_view(cursor, or_replace=False, position=position)
+        return views.parse_create_view(cursor, or_replace=False, position=position)
     if cursor.accept("INDEX"):
         return parse_create_index(cursor, unique=False, position=position)
     if cursor.accept("UNIQUE"):
@@ -55,7 +54,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     if cursor.accept_words("OR", "REPLACE"):
         is_temporary = cursor.token.value in ("temp", "temporary") and cursor.advance()
         refuse(cursor, "CREATE")
-        view = parse_create_view(cursor, or_replace=True, position=position)
+        view = views.parse_create_view(cursor, or_replace=True, position=position)
         return replace(view, view=in_temporary_schema(view.view)) if is_temporary else view
     raise cursor.error()
 
@@ -71,7 +70,7 @@ def _parse_create_temporary(cursor: Cursor, position: int) -> ast.SchemaChange:
         return parse_create_table(cursor, position, is_temporary=True)
     cursor.hint("VIEW")
     if cursor.symbol in ("VIEW", "RECURSIVE"):
-        view = parse_create_view(cursor, or_replace=False, position=position)
+        view = views.parse_create_view(cursor, or_replace=False, position=position)
         return replace(view, view=in_temporary_schema(view.view))
     if cursor.token.value == "sequence":
         sequence = sequences.parse_create_sequence(cursor, position)

@@ -10,10 +10,10 @@ from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.relation.names import TEMPORARY, qualified
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import BARE_ALIASES
+from mynode.sql.syntax.parser import grouping
 from mynode.sql.syntax.parser.calls import parse_qualified_column
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import QUERY_TAILS, parse_expression
-from mynode.sql.syntax.parser.grouping import parse_group_by
 from mynode.sql.syntax.parser.locking import parse_locking
 from mynode.sql.syntax.parser.names import parse_columns, parse_table
 from mynode.sql.syntax.parser.order import parse_order_by
@@ -304,7 +304,7 @@ def _parse_select(cursor: Cursor) -> ast.Select:
     group_by: tuple[ast.Expression, ...] = ()
     sets: tuple[tuple[int, ...], ...] = ()
     if cursor.accept_words("GROUP", "BY"):
-        group_by, sets = parse_group_by(cursor)
+        group_by, sets = grouping.parse_group_by(cursor)
         is_one_group = not (group_by or sets)
     having = parse_expression(cursor) if cursor.accept("HAVING") else None
     if is_one_group and having is None:
