@@ -330,6 +330,14 @@ async def test_the_condition_of_a_copy_sees_the_types_of_the_columns(client: Cli
     assert await client.replies() == ["G", "COPY 1", "ZI"]
 
 
+@pytest.mark.parametrize("target", ["date", "shown"])
+async def test_a_copy_with_a_condition_needs_no_row_type(client: Client, target: str) -> None:
+    await client.ask(run("CREATE TYPE size AS ENUM ('s', 'l')", "CREATE TABLE date (a size)"))
+    await client.ask(run("CREATE VIEW shown AS SELECT a FROM date"))
+    await client.send(query(f"COPY {target} FROM stdin WHERE a > 's'") + message(b"d", b"s\nl\n") + COPY_DONE)
+    assert await client.replies() == ["G", "COPY 1", "ZI"]
+
+
 # --- until the connection ends ---------------------------------------------------------------------------------------
 
 

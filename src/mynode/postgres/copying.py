@@ -35,7 +35,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
 from mynode.values.sizes import estimated_bytes, has_long_value
-from mynode.values.types import Category, Value, is_later_name, is_user_defined
+from mynode.values.types import Category, SqlType, Value, is_later_name, is_user_defined
 
 ROWS_AT_ONCE: Final = 4_096
 _LONGEST_SHOWN: Final = 100
@@ -209,6 +209,7 @@ class _Insert:
         self._types = [column.sql_type for column in columns]
         self._is_binary = copy.options.format is ast.CopyFormat.BINARY
         self._sql = insert_of(copy, columns)
+        self._declared = tuple(map(_declared, self._types)) if copy.condition else ()
         self._waiting: list[Row] = []
         self._lines: list[int] = []
         """The line on which each of them ends."""
@@ -218,7 +219,7 @@ class _Insert:
     async def check_condition(self) -> None:
         """Raises `StatementFailed` if the condition is invalid."""
         try:
-            await self._session.describe(self._sql)
+            await self._session.describe(self._sql, self._declared)
         except StatementFailed as failed:
             raise failed.without_position() from None
 
@@ -285,7 +286,8 @@ class _Insert:
     async def _insert(self) -> None:
         """Insert the rows that wait. If the node stops before the last of them, the others keep waiting."""
         _check_cancelled(self._session)
-        self._session.start(self._sql, self._waiting[0], more=tuple(self._waiting[1:ROWS_AT_ONCE]))
+        more = tuple(self._waiting[1:ROWS_AT_ONCE])
+        self._session.start(self._sql, self._waiting[0], more=more, types=self._declared)
         try:
             while (completion := (await self._session.next_reply()).completion) is None:
                 pass
@@ -364,17 +366,21 @@ def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     """
     if not copy.condition:
         return f"VALUES ({', '.join(f'${number}' for number in range(1, len(columns) + 1))})"
-    values = ", ".join(_typed(f"${number}", column, copy) for number, column in enumerate(columns, 1))
+    values = ", ".join(_typed(f"${number}", column) for number, column in enumerate(columns, 1))
     names = ", ".join(always_quoted(column.name) for column in columns)
     row = f"(VALUES ({values})) AS {always_quoted(copy.table.name if copy.table else '')} ({names})"
     return f"SELECT * FROM {row} WHERE {copy.condition}"
 
 
-def _typed(parameter: str, column: ColumnInfo, copy: ast.Copy) -> str:
-    """The schema of a user's type is not known here, so its column stands for it."""
+def _declared(type_: SqlType) -> str | None:
+    """The oid of a user's type. A cast cannot name it, because its schema is not known here."""
+    return str(type_.oid) if is_user_defined(type_.element or type_) else None
+
+
+def _typed(parameter: str, column: ColumnInfo) -> str:
+    if _declared(column.sql_type):
+        return parameter
     single = (column.sql_type.element or column.sql_type).base
-    if is_user_defined(single):
-        return f"coalesce({parameter}, (NULL::{_table(copy)}).{always_quoted(column.name)})"
     name = column.sql_type.base.name if column.type is None else "text"
     return f"{parameter}::{'pg_catalog.' * is_later_name(single.name)}{name}"
 
