@@ -50,6 +50,7 @@ def test_as_in_the_release(expression, value):
         "substring('2' SIMILAR '2' ESCAPE '1') = '2' AND substring('2', '2'::text, '1') = '2'",
         "bit '101' = B'101' AND '101'::pg_catalog.bit = B'101' AND '101'::bit = B'1' AND pg_catalog.bit '10' = B'10'",
         """substring('foobar' FROM '%#"o_b#"%' FOR '#') = 'oob'""",
+        """substring('abc' SIMILAR 'a#"b#"c#' ESCAPE '#') = 'b' AND substring('a#"', 'a##"', '#') = 'a#"'""",
     ],
 )
 def test_as_in_postgresql(condition):

@@ -6,6 +6,7 @@ cannot match in this way go to `backtracking`.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache
@@ -306,7 +307,9 @@ def _span(matches: Iterator[Match], number: int, group: int) -> tuple[int, int] 
 
 def _similar_part(text: str, pattern: str, escape: str) -> str | None:
     """`substring(text SIMILAR pattern ESCAPE escape)`: the part between two escaped double quotes."""
-    parts = pattern.split(f'{escape}"') if escape else [pattern]
+    pairs = re.finditer(f"{re.escape(escape)}.", pattern, re.DOTALL) if escape else ()
+    cuts = [at for pair in with_pauses(pairs) if pair[0].endswith('"') for at in pair.span()]
+    parts = [pattern[start:end] for start, end in zip([0, *cuts[1::2]], [*cuts[::2], None], strict=True)]
     if len(parts) > 3:
         raise EscapeCharacterError(
             "SQL regular expression may not contain more than two escape-double-quote separators"
@@ -314,7 +317,7 @@ def _similar_part(text: str, pattern: str, escape: str) -> str | None:
     before, middle, after = (("", *parts, "") if len(parts) == 1 else (*parts, ""))[:3]
     tests = [_of_standard(each, escape)[1:-1] for each in (before, middle, after)]
     rest = _expression(f"^({tests[1]}){tests[2]}$")
-    if not similar(text, f"({before})({middle})({after})", escape):
+    if not matches(text, f"^{''.join(tests)}$"):
         return None
     for start in with_pauses(range(len(text) + 1)):  # The first part takes as little as it can.
         if matches(text[:start], f"^{tests[0]}$") and (match := rest.first(text[start:])):
