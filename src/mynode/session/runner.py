@@ -353,8 +353,8 @@ class Runner:
         def arguments(transaction: Transaction) -> StatementRequest:
             if block is None and any(isinstance(each, ast.FunctionCall) for each in ast.walk(call.arguments)):
                 transaction.notes.statements += 1  # The next run may get other values, so it must not be a recheck.
-            values = self._engine.arguments(prepare, call, self._context(transaction, request.parameters, self.now()))
-            types = self._engine.declared_by(prepare, transaction)[: len(values)]
+            context = self._context(transaction, request.parameters, self.now())
+            values, types = self._engine.arguments(prepare, call, context)
             return replace(bare, parameters=values, parameter_types=types)
 
         if block is None:

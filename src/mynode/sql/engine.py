@@ -67,6 +67,7 @@ from mynode.sql.binding.parameters import (
     converter,
     from_texts,
     known_value_types,
+    type_names,
     types_by_number,
     types_by_value,
 )
@@ -102,7 +103,7 @@ from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import parse, parse_stored_query
 from mynode.sql.syntax.parser.frequent import parse_frequent
 from mynode.sql.syntax.similar import General, Opening, Shape, general_of, narrowed, opening_of, shape_of, widened
-from mynode.values.types import JSON, TEXT, Row, SqlType, is_user_defined, python_types, uncollated
+from mynode.values.types import JSON, TEXT, Row, SqlType, python_types, uncollated
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
 """The parameter types known before planning, by parameter number."""
@@ -343,11 +344,12 @@ class SqlEngine:
     def declared_by(self, prepare: ParsedStatement, source: ReadView | Transaction) -> tuple[str, ...]:
         """The types that this PREPARE declares, as a client would name them. A NULL or an empty array needs them."""
         use_types(self.catalog(source))
-        types = declared_types(_prepare_of(prepare)).values()
-        return tuple(str(each.oid) if is_user_defined(each.element or each) else each.name for each in types)
+        return type_names(declared_types(_prepare_of(prepare)).values())
 
-    def arguments(self, prepare: ParsedStatement, call: ast.Execute, context: ExecutionContext) -> Row:
-        """The values that this EXECUTE gives to the parameters. Raises an `SqlError` if they do not fit."""
+    def arguments(
+        self, prepare: ParsedStatement, call: ast.Execute, context: ExecutionContext
+    ) -> tuple[Row, tuple[str, ...]]:
+        """The values that this EXECUTE gives to the parameters, and their declared types. Raises an `SqlError`."""
         tree, source = _prepare_of(prepare), context.transaction
         use_types(self.catalog(source))
         declared = declared_types(tree)
@@ -361,7 +363,7 @@ class SqlEngine:
         unused = (declared[number] for number in range(len(used) + 1, len(declared) + 1))
         context.engine = self
         compute = called_with(call, [*used, *unused], python_types(context.parameters))
-        return compute(context)[: len(used)]
+        return compute(context)[: len(used)], type_names(declared.values())[: len(used)]
 
     def check_deferred(self, context: ExecutionContext, deferral: Deferral) -> tuple[Notice, ...]:
         """`Deferral.settle` at the end of a transaction."""

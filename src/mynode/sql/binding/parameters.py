@@ -9,8 +9,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import call
 from typing import Final, TypeAlias
 
+from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import FeatureNotSupportedError, ParameterCountError
 from mynode.relation.catalog import Catalog
+from mynode.sql.functions.conversions import cast_function
 from mynode.sql.plan.expressions import Call, Expression, ParameterValue
 from mynode.sql.syntax import ast
 from mynode.values.arrays import change_elements, even
@@ -19,6 +21,7 @@ from mynode.values.datetimes import in_utc
 from mynode.values.infinite_times import Infinite, admitted
 from mynode.values.text import check_text, parse_texts, text_parser
 from mynode.values.types import (
+    REGISTERED,
     TEXT,
     TEXT_ARRAY,
     TIMESTAMPTZ,
@@ -29,6 +32,7 @@ from mynode.values.types import (
     Value,
     WideInteger,
     array_of,
+    is_user_defined,
     python_types,
     type_from_text,
     type_of_python,
@@ -73,7 +77,13 @@ class ParameterTypes:
 
     def value(self, number: int) -> Expression:
         """What a use of the parameter means."""
-        return self._values[number - 1] if self._values else ParameterValue(number, self.use(number))
+        if self._values:
+            return self._values[number - 1]
+        type_ = self.use(number)
+        if self.variables is None and (sent := _as_sent(type_)) is not type_:
+            cast = find_cast(sent, type_, CastLevel.EXPLICIT) or unreachable("a text can name any object")
+            return Call(cast_function(cast), (ParameterValue(number, sent),))
+        return ParameterValue(number, type_)
 
     def infer(self, number: int, wanted: SqlType) -> SqlType:
         """Give the parameter a type if it has none. Returns its type."""
@@ -82,6 +92,16 @@ class ParameterTypes:
     def types(self) -> tuple[SqlType, ...]:
         """The types of all parameters, from number 1."""
         return tuple(self._types.get(number, UNKNOWN) for number in range(1, self.count + 1))
+
+
+def _as_sent(type_: SqlType) -> SqlType:
+    """A client sends a `regclass` or the like as a text, which is looked up when the statement runs."""
+    return TEXT if type_ in REGISTERED else TEXT_ARRAY if type_.element in REGISTERED else type_
+
+
+def type_names(types: Iterable[SqlType]) -> tuple[str, ...]:
+    """How a client declares these types. This is the inverse of `types_by_number`."""
+    return tuple(str(each.oid) if is_user_defined(each.element or each) else each.name for each in types)
 
 
 def types_by_number(names: Sequence[str | None], catalog: Catalog) -> dict[int, SqlType]:
@@ -158,14 +178,16 @@ def are_texts(value_types: Iterable[type]) -> bool:
 
 def from_texts(types: Sequence[SqlType], rows: Sequence[Row]) -> list[Row]:
     """Convert many rows of texts and NULLs. This is faster than a `converter`, and raises the same errors."""
-    columns = [parse_texts(texts, type_) for type_, texts in zip(types, zip(*rows, strict=True), strict=True)]
+    columns = [parse_texts(texts, _as_sent(type_)) for type_, texts in zip(types, zip(*rows, strict=True), strict=True)]
     return list(zip(*columns, strict=True)) if types else [()] * len(rows)
 
 
 def _step(wanted: SqlType, python_type: type) -> Callable[..., Value] | None:
     """A function from values of the Python type to the SQL type; None if they can be used as they are."""
     if python_type is str:
-        return check_text if wanted in (TEXT, VARCHAR, UNKNOWN) else text_parser(wanted)
+        return check_text if wanted in (TEXT, VARCHAR, UNKNOWN) else text_parser(_as_sent(wanted))
+    if wanted in REGISTERED and python_type is not type(None):
+        return str
     if wanted.element is not None and issubclass(python_type, tuple):
         read = _element_reader(wanted.element.base)
         return lambda array: change_elements(even(array), read)

@@ -16,7 +16,7 @@ from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.plan.expressions import Expression
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import TEXT, UNKNOWN, Row, SqlType
+from mynode.values.types import REGISTERED, TEXT, UNKNOWN, Row, SqlType, is_composite
 
 
 def declared_types(statement: ast.Prepare) -> dict[int, SqlType]:
@@ -68,7 +68,8 @@ def _argument(
             position=node.position,
             hint="You will need to rewrite or cast the expression.",
         )
-    if (type_.element or type_).subtype is not None:  # Like a client, send a range as its text.
+    single = type_.element or type_
+    if single.subtype is not None or is_composite(single) or single in REGISTERED:  # A client sends these as texts.
         return coerce(coerced, TEXT, CastLevel.EXPLICIT, parameters, node.position) or coerced
     return coerced
 
