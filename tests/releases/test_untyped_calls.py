@@ -108,3 +108,11 @@ def test_definitions_can_have_the_name_of_a_type():
 def test_no_function_is_defined_twice():
     counts = Counter((each.name, each.parameters) for each in all_functions())
     assert [signature for signature, count in counts.items() if count > 1] == []
+
+
+def test_a_stored_cast_to_bit_keeps_its_length():
+    database = SqlDatabase()
+    columns = "a varbit DEFAULT '101'::bit, b varbit DEFAULT '101'::bit(2), c varbit DEFAULT '101'::bit varying"
+    database.execute(f"CREATE TABLE t ({columns}, d varbit DEFAULT BIT '101', e varbit[] DEFAULT '{{10}}'::bit[])")
+    database.execute("INSERT INTO t DEFAULT VALUES")
+    assert database.rows("SELECT * FROM t") == [("1", "10", "101", "101", ("1",))]

@@ -78,7 +78,7 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
         if isinstance(node, ast.TypeName) and (schema := schema_of_type(node)) is not None:
             yield node.position, str(Name(Kind.TYPE, schema, node.identifier))
         elif isinstance(node, ast.TypeName) and can_be_hidden(node):
-            yield node.position, f"pg_catalog.{node.name}"
+            yield node.position, f"pg_catalog.{'bit(1)' if node.name == 'bit' else node.name}"
         elif isinstance(node, ast.FunctionCall) and (routine := notes.routine(node)) is not None:
             yield node.position, str(Name(Kind.FUNCTION, routine.schema, routine.name))
         elif isinstance(node, ast.TypeName | ast.FunctionCall) and node.schema is not None:
