@@ -15,6 +15,7 @@ from itertools import product
 import pytest
 
 import mynode.machine.machine
+from mynode.machine.machine import Machine
 from mynode.session.batch import Batch
 from mynode.verification.checkers.linearizable import Kind, Operation, is_linearizable
 from mynode.verification.simulation.main import Focus, run_simulations, simulate
@@ -64,6 +65,19 @@ def test_without_faults_writers_wait_and_run_in_batches(seed, monkeypatch):
 @pytest.mark.parametrize("seed", range(100) if IS_SOAK else [1])
 def test_large_transactions_are_whole_under_faults(seed):
     simulate(seed, 6 if IS_SOAK else 1, lambda _: None, focus=Focus(("large transactions",)))
+
+
+def test_retries_stay_exact_while_outcomes_and_history_expire(monkeypatch):
+    statuses, view = [], Machine.view
+
+    def noted(machine):
+        statuses.append(machine.status())
+        return view(machine)
+
+    monkeypatch.setattr(Machine, "view", noted)
+    simulate(3, 1, lambda _: None, focus=Focus(("counter", "list-append")))
+    assert statuses[-1].horizon > 0
+    assert statuses[-1].watermark > 0
 
 
 def test_the_command_fails_with_the_verdict(

@@ -33,6 +33,7 @@ import trio
 import trio._core._run as trio_run
 from trio.testing import MockClock
 
+from mynode.actors.auxiliary import collector
 from mynode.base.errors import DiskFullError, NoQuorumError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Term, Version
@@ -42,6 +43,7 @@ from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.machine import staging
+from mynode.machine.machine import Machine
 from mynode.mvcc import chunks
 from mynode.mvcc.overlay import overlays_of
 from mynode.mvcc.view import ReadView
@@ -76,6 +78,9 @@ CALLS_PER_TURN: Final = 5
 SMALL_PARTS: Final = {"STAGED_PART_WRITES": 3}
 SMALL_FOLDS: Final = {"FOLDED_PARTS": 2, "FOLDED_LEAVES": 1}
 """Far smaller than in production, so that statements and faults meet large transactions that are partly folded."""
+SHORT_MEMORY: Final = {"max_outcomes": 6, "retention_entries": 20}
+EAGER_COLLECTOR: Final = {"COLLECT_INTERVAL_S": 0.3}
+"""For seeds that end in 3 or 8. Outcomes are then evicted and history expires, as in an old cluster."""
 _POLL_INTERVAL_S: Final = 0.05
 
 Say = Callable[[str], None]
@@ -176,11 +181,14 @@ def simulate(
             the cluster does not work after all faults are repaired.
         Exception: whatever a node or a client raised.
     """
+    is_old = seed % 5 == 3
     with (
         deterministic_scheduling(seed),
         counted_turns(CALLS_PER_TURN),
         patch.dict(vars(chunks), SMALL_PARTS),
         patch.dict(vars(staging), SMALL_FOLDS),
+        patch.dict(Machine.__init__.__kwdefaults__, SHORT_MEMORY if is_old else {}),
+        patch.dict(vars(collector), EAGER_COLLECTOR if is_old else {}),
     ):
         simulation = _Simulation(seed, say, lease_reads, recorder, focus)
         trio.run(simulation.run, steps, clock=MockClock(autojump_threshold=0))
