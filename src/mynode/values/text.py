@@ -202,6 +202,8 @@ def text_parser(target: SqlType) -> Callable[[str], Value]:
     """`parse_text` for one type. This is faster for integers and texts."""
     if target in (TEXT, VARCHAR):
         return check_text
+    if target is BPCHAR:
+        return lambda text: check_text(text).rstrip(" ")
     most = SURE_CHARS.get(target)
     if most is None:
         return lambda text: parse_text(text, target)
