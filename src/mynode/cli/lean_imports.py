@@ -47,7 +47,8 @@ _OWN: Final = """
     transactions.loads transactions.lock_order sql.schema.analyze sql.schema.truncate session.as_of
     sql.plan.expression_text sql.execution.older_nodes sql.execution.function_rows
     sql.syntax.parser.databases sql.syntax.parser.partitions sql.execution.literal_casts sql.schema.operator_classes
-    sql.syntax.parser.explain_options sql.catalog.show sql.syntax.parser.views sql.syntax.parser.grouping"""
+    sql.syntax.parser.explain_options sql.catalog.show sql.syntax.parser.views sql.syntax.parser.grouping
+    sql.syntax.parser.cursors"""
 POSTPONED_FIRST: Final = ("msgspec.inspect", "msgspec.toml", "msgspec.yaml")
 """These come with `mynode.base.errors`, before the command line is read."""
 POSTPONED: Final = (*_OF_LIBRARIES.split(), *(f"mynode.{name}" for name in _OWN.split()))

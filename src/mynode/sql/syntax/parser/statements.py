@@ -8,9 +8,8 @@ from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import alter, copying, explain_options, merge
+from mynode.sql.syntax.parser import alter, copying, cursors, explain_options, merge
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.cursors import parse_close, parse_declare, parse_fetch
 from mynode.sql.syntax.parser.ddl import parse_create, parse_drop, parse_truncate
 from mynode.sql.syntax.parser.discard import parse_discard
 from mynode.sql.syntax.parser.dml import parse_delete, parse_insert, parse_update
@@ -146,6 +145,12 @@ def _parse_merge(cursor: Cursor) -> ast.DataStatement:
     return merge.parse_merge(cursor)  # A table that named this function would load its module.
 
 
+def _parse_cursor_statement(cursor: Cursor) -> ast.Statement:
+    if cursor.token.value == "declare":
+        return cursors.parse_declare(cursor)
+    return cursors.parse_close(cursor) if cursor.token.value == "close" else cursors.parse_fetch(cursor)
+
+
 def _parse_alter(cursor: Cursor) -> _Explained:
     return alter.parse_alter(cursor)  # See `_parse_merge`.
 
@@ -257,11 +262,8 @@ _STATEMENTS: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
 _STATEMENTS_BY_NAME: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "call": _parse_call,
     "cancel": parse_cancel,
-    "close": parse_close,
-    "declare": parse_declare,
     "discard": parse_discard,
-    "fetch": parse_fetch,
-    "move": parse_fetch,
+    **dict.fromkeys(("close", "declare", "fetch", "move"), _parse_cursor_statement),
     "copy": lambda cursor: copying.parse_copy(cursor, _parse_data_statement),
     "listen": parse_listen,
     "unlisten": parse_unlisten,
