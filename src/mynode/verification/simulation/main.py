@@ -181,7 +181,7 @@ def simulate(
             the cluster does not work after all faults are repaired.
         Exception: whatever a node or a client raised.
     """
-    is_old = seed % 5 == 3
+    is_old = seed % 5 == 3 and not focus.is_calm  # A forgotten outcome is unknown, which a calm run forbids.
     with (
         deterministic_scheduling(seed),
         counted_turns(CALLS_PER_TURN),
