@@ -265,3 +265,17 @@ async def test_large_objects_keep_their_owners_and_privileges_where_the_roles_ex
     assert "7 o'wner reader=r*/" in said
     assert "8 mynode =w/" in said
     assert 'role "absent" does not exist' in said
+
+
+async def test_the_condition_of_a_copy_compares_enums_in_their_order(tmp_path: Path) -> None:
+    (tmp_path / "sizes.txt").write_text("small\nlarge\n")
+    lines = [
+        "CREATE TYPE size AS ENUM ('small', 'large'); CREATE TABLE t (a size);",
+        f"\\copy t from '{tmp_path}/sizes.txt' where a > 'small'",
+        "COPY t TO STDOUT;",
+    ]
+    (tmp_path / "script.sql").write_text("\n".join(lines))
+    code, said = await run_mynode("sql", "--embedded", str(tmp_path / "data"), "-f", str(tmp_path / "script.sql"))
+    assert code == 0, said
+    assert "large" in said
+    assert "small" not in said

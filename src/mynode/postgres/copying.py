@@ -208,7 +208,7 @@ class _Insert:
         self._reader = reader_for(copy.options, [column.name for column in columns], number_columns(columns))
         self._types = [column.sql_type for column in columns]
         self._is_binary = copy.options.format is ast.CopyFormat.BINARY
-        self._sql = insert_of(copy, columns)
+        self._sql = insert_of(copy, columns, declares_types=True)
         self._declared = tuple(map(_declared, self._types)) if copy.condition else ()
         self._waiting: list[Row] = []
         self._lines: list[int] = []
@@ -348,9 +348,13 @@ def field_at_fault(columns: Sequence[ColumnInfo], row: Row, message: str) -> int
     return None
 
 
-def insert_of(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
-    """The INSERT for one row of data of a COPY FROM."""
-    return f"{_into(copy, columns)} {_source(copy, columns) if columns else 'DEFAULT VALUES'}"
+def insert_of(copy: ast.Copy, columns: Sequence[ColumnInfo], *, declares_types: bool = False) -> str:
+    """The INSERT for one row of data of a COPY FROM.
+
+    Args:
+        declares_types: whether its sender declares the parameters of users' types. MyNode's own client cannot.
+    """
+    return f"{_into(copy, columns)} {_source(copy, columns, declares_types) if columns else 'DEFAULT VALUES'}"
 
 
 def _into(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
@@ -358,7 +362,7 @@ def _into(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     return f"INSERT INTO {_table(copy)}" + (f" ({names}) OVERRIDING SYSTEM VALUE" if columns else "")
 
 
-def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
+def _source(copy: ast.Copy, columns: Sequence[ColumnInfo], declares_types: bool) -> str:
     """What is inserted for one row of data.
 
     A condition sees the values with the types of their columns, but without length limits: a cast would truncate them
@@ -366,7 +370,7 @@ def _source(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
     """
     if not copy.condition:
         return f"VALUES ({', '.join(f'${number}' for number in range(1, len(columns) + 1))})"
-    values = ", ".join(_typed(f"${number}", column) for number, column in enumerate(columns, 1))
+    values = ", ".join(_typed(f"${number}", column, copy, declares_types) for number, column in enumerate(columns, 1))
     names = ", ".join(always_quoted(column.name) for column in columns)
     row = f"(VALUES ({values})) AS {always_quoted(copy.table.name if copy.table else '')} ({names})"
     return f"SELECT * FROM {row} WHERE {copy.condition}"
@@ -377,10 +381,13 @@ def _declared(type_: SqlType) -> str | None:
     return str(type_.oid) if is_user_defined(type_.element or type_) else None
 
 
-def _typed(parameter: str, column: ColumnInfo) -> str:
-    if _declared(column.sql_type):
+def _typed(parameter: str, column: ColumnInfo, copy: ast.Copy, declares_types: bool) -> str:
+    """Unless a user's type is declared, the table's column stands for it. That needs the table's row type."""
+    if declares_types and _declared(column.sql_type):
         return parameter
     single = (column.sql_type.element or column.sql_type).base
+    if is_user_defined(single):
+        return f"coalesce({parameter}, (NULL::{_table(copy)}).{always_quoted(column.name)})"
     name = column.sql_type.base.name if column.type is None else "text"
     return f"{parameter}::{'pg_catalog.' * is_later_name(single.name)}{name}"
 
