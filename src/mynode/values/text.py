@@ -203,7 +203,8 @@ def text_parser(target: SqlType) -> Callable[[str], Value]:
     if target in (TEXT, VARCHAR):
         return check_text
     if target is BPCHAR:
-        return lambda text: check_text(text).rstrip(" ")
+        without_padding = _PARSERS[BPCHAR]
+        return lambda text: without_padding(check_text(text))
     most = SURE_CHARS.get(target)
     if most is None:
         return lambda text: parse_text(text, target)
