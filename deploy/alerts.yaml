@@ -18,6 +18,10 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} has a problem; `mynode status` says which"}
+      - alert: MyNodeWarning
+        expr: mynode_warnings > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} needs attention soon, such as a new certificate; see `mynode status`"}
       - alert: MyNodeDiskFull
         expr: mynode_disk_full == 1
         labels: {severity: critical}

@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import shutil
 import ssl
+import sys
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from struct import pack
+from subprocess import PIPE
 
 import asyncpg
 import grpc
 import psycopg
 import pytest
 import trio
+from cryptography import x509
 
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.address import Address
@@ -22,11 +28,13 @@ from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedEr
 from mynode.base.security.access import Access, parse_target
 from mynode.base.security.certificates import Certificates
 from mynode.cluster.admin.certificates import create_ca, create_client, create_node
+from mynode.cluster.admin.status import show_status
 from mynode.config import NodeConfig
 from mynode.embedded import open_embedded
 from mynode.node.running import find_certificates, run_node
 from mynode.rpc.channel import GrpcTransport
 from mynode.rpc.peer import GrpcPeerTransport
+from mynode.testing.cluster import free_addresses
 from mynode.trio import connect
 from tests.support.grpc import TOKEN, IndependentClient, serving
 from tests.support.ports import ScriptedNode
@@ -203,6 +211,65 @@ async def test_an_expired_certificate(certs: Path, monkeypatch: pytest.MonkeyPat
     async with serving(ScriptedNode(), certificates=of(certs / "foreign", "node-2")) as address:
         with pytest.raises(ConnectionFailedError, match="certificate has expired"):
             await GrpcTransport(address, Access(Certificates(certs / "foreign" / "ca.crt"))).status()
+
+
+@pytest.mark.parametrize(
+    ("days", "later", "expected"),
+    [
+        (365, 334, []),
+        (365, 336, ["its certificate expires"]),
+        (365, 366, ["its certificate expired"]),
+        (10, 8.5, []),
+        (10, 9.5, ["its certificate expires"]),
+        (20_000, 3630, ["the CA's certificate expires"]),
+        (20_000, 19_990, ["its certificate expires", "the CA's certificate expired"]),
+    ],
+)
+def test_warnings_before_certificates_expire(own: Path, days: int, later: float, expected: list[str]) -> None:
+    create_node(own, 1, [], days)
+    warnings = of(own, "node-1").warnings(datetime.now(UTC) + timedelta(days=later))
+    assert [words.split(" on ")[0] for words in warnings] == expected
+
+
+def test_a_chain_ends_with_its_first_certificate_and_a_ca_file_with_its_last(own: Path) -> None:
+    create_node(own, 1, [], 365)
+    create_node(own, 2, [], 0)
+    ended = (own / "node-2.crt").read_bytes()
+    (own / "ca.crt").write_bytes(ended + (own / "ca.crt").read_bytes())
+    assert of(own, "node-1").warnings(datetime.now(UTC)) == ()
+    (own / "node-1.crt").write_bytes(((own / "node-1.crt").read_bytes() + ended).replace(b"\n", b"\r\n"))
+    end = x509.load_pem_x509_certificate(ended).not_valid_after_utc
+    [words] = of(own, "node-1").warnings(datetime.now(UTC))
+    assert words.startswith(f"its certificate expired on {end:%Y-%m-%d at %H:%M} UTC")
+
+
+async def test_a_node_with_a_warning_stays_ready(own: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    create_node(own, 1, [], 0)
+    [address] = free_addresses(1)
+    files = {"ca_file": own / "ca.crt", "cert_file": own / "node-1.crt", "key_file": own / "node-1.key"}
+    settings = {"node_id": 1, "cluster_id": "c", "listen": address, "data_dir": own / "data", "insecure": True}
+    variables = os.environ | {f"MYNODE_{name.upper()}": str(value) for name, value in (settings | files).items()}
+
+    async def page(path: str) -> bytes:
+        async with await trio.open_tcp_stream(address.host, address.port) as stream:
+            await stream.send_all(f"GET {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n".encode())
+            return b"".join([chunk async for chunk in stream])
+
+    with trio.fail_after(60):
+        async with trio.open_nursery() as nursery:
+            start = partial(trio.run_process, [sys.executable, "-m", "mynode", "node"], env=variables, stderr=PIPE)
+            process, said = await nursery.start(start), b""
+            while not (b"role=leader" in said and b"listening" in said):
+                said += await process.stderr.receive_some()
+            assert b"its certificate expired" in said
+            assert (await page("/health/ready")).startswith(b"HTTP/1.1 200")
+            assert b"\nmynode_warnings 1.0" in await page("/metrics")
+            await in_thread(lambda: show_status(str(address), as_json=False))
+            assert "\nnode 1: its certificate expired on " in capsys.readouterr().out
+            create_node(own, 1, [], 30)
+            assert b"\nmynode_warnings 0.0" in await page("/metrics")
+            nursery.cancel_scope.cancel()
+    await process.stderr.aclose()
 
 
 # --- members ---------------------------------------------------------------------------------------------------------

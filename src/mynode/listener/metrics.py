@@ -49,6 +49,7 @@ class NodeCollector(Collector):
             ("uptime_seconds", "Seconds since the node started.", status.uptime_ms / 1000),
             ("disk_full", "1 while the disk is full, else 0.", int(status.disk_full)),
             ("problems", "Problems of the node, as `mynode status` shows them.", len(status.troubles)),
+            ("warnings", "Things that need an operator soon, as `mynode status` shows them.", len(status.warnings)),
         ):
             yield GaugeMetricFamily(f"mynode_{name}", text, value)
 

@@ -501,6 +501,11 @@ class Node:
         """See `ClusterPort.troubles`."""
         return self.health.troubles
 
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """See `NodeStatus.warnings`."""
+        return self._surroundings.warnings(self._surroundings.now())
+
     def _refusal(self) -> MyNodeError | None:
         """The error that sends clients to other nodes; None if this node is fine, or if no others can serve them."""
         if (refusal := self.health.refusal()) is None:
@@ -694,4 +699,5 @@ class Node:
             uptime_ms=round(1000 * (self._surroundings.monotonic() - self._started_s)),
             tick_ms=self._timing.tick_ms,
             troubles=self.troubles,
+            warnings=self.warnings,
         )

@@ -77,6 +77,7 @@ def status_report(
     uptime_ms: int,
     tick_ms: int,
     troubles: tuple[str, ...],
+    warnings: tuple[str, ...],
 ) -> NodeStatus:
     """The node's own status. It includes only peers whose address is known."""
     peers = tuple(
@@ -111,4 +112,5 @@ def status_report(
         disk_full=raft_log.is_disk_full,
         troubles=troubles,
         durable_index=raft.durable_index,
+        warnings=warnings,
     )

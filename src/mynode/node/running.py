@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from functools import partial
 from math import inf
+from typing import Final
 
 import structlog
 import trio
@@ -34,6 +35,8 @@ from mynode.rpc.joining import check_cluster
 from mynode.rpc.peer import GrpcPeerTransport
 
 log = structlog.get_logger(__name__)
+
+_WARNING_INTERVAL_S: Final = 3600
 
 
 async def run_until_cancelled(node: Node, *services: Callable[[], Awaitable[None]]) -> None:
@@ -173,6 +176,7 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
                     transport=transport,
                     memory=process_memory(),
                     is_busy=watch_loop(measures).is_busy,
+                    warnings=(lambda _: ()) if certificates is None else certificates.warnings,
                     measures=measures,
                     run_log_work=run_log_work,
                 ),
@@ -192,10 +196,19 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
                 trusts_network=config.insecure,
             )
             services = [partial(serve_here, sessions=node.front, cluster=node, peers=node)]
+            if certificates is not None:
+                services.append(partial(_log_warnings, node))
             if config.otlp_traces_url is not None:
                 services.append(partial(_export_spans, config.otlp_traces_url, identity, node))
             await run_until_cancelled(node, *services)
             log.info("node stopped", node=config.node_id)
+
+
+async def _log_warnings(node: Node) -> None:
+    while True:
+        for words in node.warnings:
+            log.warning("needs attention", what=words)
+        await trio.sleep(_WARNING_INTERVAL_S)
 
 
 async def _export_spans(url: str, identity: NodeIdentity, node: Node) -> None:

@@ -61,6 +61,8 @@ class Surroundings:
     """Measures this process. None turns the memory limit off, for example for a node inside a user's program."""
     is_busy: Callable[[], bool] = lambda: False
     """Whether the event loop has not served the network for too long; see `actors.plumbing.turns`."""
+    warnings: Callable[[datetime], tuple[str, ...]] = lambda _: ()
+    """What needs an operator soon, as seen at this time; see `NodeStatus.warnings`."""
     run_blocking: RunBlocking = in_thread
     run_log_work: RunBlocking | None = None
     """Replaces `run_blocking` for the raft log."""

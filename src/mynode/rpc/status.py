@@ -36,6 +36,7 @@ def status_to_message(status: NodeStatus) -> v1.StatusResponse:
         "leader_id": status.leader_id or 0,
         "leader_address": str(status.leader_address or ""),
         "troubles": list(status.troubles),
+        "warnings": list(status.warnings),
         "peers": [v1.PeerStatus(**_fields(PeerStatus, peer) | {"address": str(peer.address)}) for peer in status.peers],
     }
     return v1.StatusResponse(**_fields(NodeStatus, status) | converted)
@@ -49,6 +50,7 @@ def status_from_message(message: v1.StatusResponse) -> NodeStatus:
             "leader_id": message.leader_id or None,
             "leader_address": Address.parse(message.leader_address) if message.leader_address else None,
             "troubles": tuple(message.troubles),
+            "warnings": tuple(message.warnings),
             "peers": tuple(
                 PeerStatus(**_fields(PeerStatus, peer) | {"address": Address.parse(peer.address)})
                 for peer in message.peers

@@ -180,6 +180,8 @@ class NodeStatus(Frozen):
     """A sentence for each problem of the node; see `actors.plumbing.health`."""
     durable_index: LogIndex = 0
     """The newest log entry that is safe on the node's disk."""
+    warnings: tuple[str, ...] = ()
+    """A sentence for each thing that needs an operator soon. Unlike `troubles`, these leave the node ready."""
 
     def fields(self) -> dict[str, object]:
         """The status as JSON fields."""

@@ -14,13 +14,15 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Callable, Mapping
+from datetime import datetime
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
 from mynode.base.log_throttle import LogThrottle
+from mynode.base.security.expiry import expiry_warnings
 
 GRPC: Final = "h2"
 HTTP: Final = "http/1.1"
@@ -30,9 +32,10 @@ PROTOCOLS: Final = (POSTGRESQL, HTTP, GRPC)
 
 
 class ServerContext(ssl.SSLContext):
-    """A context that remembers the certificate that it shows, which `ssl` does not tell."""
+    """A context that remembers the certificates that it shows and trusts, which `ssl` does not tell."""
 
     pem = b""
+    ca_pem = b""
 
     @cached_property
     def end_point(self) -> bytes | None:
@@ -82,6 +85,11 @@ class Certificates:
         """
         return self._current(self._make_for_server)
 
+    def warnings(self, now: datetime) -> tuple[str, ...]:
+        """A sentence for each certificate that a node has in use, and that expires soon."""
+        context = cast("ServerContext", self.for_server())
+        return expiry_warnings(context.pem, context.ca_pem, now)
+
     def _make_for_clients(self) -> ssl.SSLContext:
         context = self._loaded(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
         context.set_alpn_protocols([GRPC])
@@ -103,7 +111,7 @@ class Certificates:
                 reading = self._cert
                 context.load_cert_chain(reading, self._key, password="")  # Without this, OpenSSL asks the terminal.
                 if isinstance(context, ServerContext):
-                    context.pem = reading.read_bytes()
+                    context.pem, context.ca_pem = reading.read_bytes(), self._ca.read_bytes()
         except (OSError, ValueError) as error:  # ssl.SSLError is an OSError
             reason = error.reason if isinstance(error, ssl.SSLError) else getattr(error, "strerror", None)
             raise ConfigError(

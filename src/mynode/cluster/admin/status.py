@@ -111,8 +111,12 @@ def status_rows(reports: Sequence[Report]) -> list[list[str]]:
 
 
 def troubles(reports: Iterable[Report]) -> list[str]:
-    """One line for each problem that a node reports."""
-    return [f"node {report['node_id']}: {words}" for report in reports for words in report.get("troubles", ())]
+    """One line for each problem and each warning that a node reports."""
+    return [
+        f"node {report['node_id']}: {words}"
+        for report in reports
+        for words in (*report.get("troubles", ()), *report.get("warnings", ()))
+    ]
 
 
 def _row(report: Report, lag: int | None) -> list[str]:

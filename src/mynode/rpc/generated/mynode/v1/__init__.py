@@ -544,6 +544,11 @@ class StatusResponse(betterproto2.Message):
     The newest log entry that is safe on the node's disk.
     """
 
+    warnings: "list[str]" = betterproto2.field(20, betterproto2.TYPE_STRING, repeated=True)
+    """
+    A sentence for each thing that needs an operator soon, such as a certificate that is about to expire.
+    """
+
 
 default_message_pool.register_message("mynode.v1", "StatusResponse", StatusResponse)
 
