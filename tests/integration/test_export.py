@@ -5,7 +5,10 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from mynode.embedded import open_embedded
 from tests.support.forked_nodes import run_mynode
+from tests.support.grpc import serving
+from tests.support.ports import ScriptedNode
 
 SCRIPT = r"""
 CREATE TABLE city (id INTEGER GENERATED ALWAYS AS IDENTITY PRIMARY KEY, name VARCHAR(30) UNIQUE, CHECK (id > 0));
@@ -275,7 +278,12 @@ async def test_the_condition_of_a_copy_compares_enums_in_their_order(tmp_path: P
         "COPY t TO STDOUT;",
     ]
     (tmp_path / "script.sql").write_text("\n".join(lines))
-    code, said = await run_mynode("sql", "--embedded", str(tmp_path / "data"), "-f", str(tmp_path / "script.sql"))
-    assert code == 0, said
-    assert "large" in said
-    assert "small" not in said
+    script = ("-f", str(tmp_path / "script.sql"))
+    embedded = await succeed("sql", "--embedded", str(tmp_path / "data"), *script)
+    assert "large" in embedded
+    assert "small" not in embedded
+    async with (
+        open_embedded(tmp_path / "served") as transport,
+        serving(ScriptedNode(), sessions=transport.sessions) as address,
+    ):
+        assert await succeed("sql", str(address), *script) == embedded

@@ -35,7 +35,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
 from mynode.values.sizes import estimated_bytes, has_long_value
-from mynode.values.types import Category, SqlType, Value, is_later_name, is_user_defined
+from mynode.values.types import Category, SqlType, Value, is_later_name, is_user_defined, type_from_text
 
 ROWS_AT_ONCE: Final = 4_096
 _LONGEST_SHOWN: Final = 100
@@ -386,7 +386,8 @@ def _typed(parameter: str, column: ColumnInfo, copy: ast.Copy, declares_types: b
     if declares_types and _declared(column.sql_type):
         return parameter
     single = (column.sql_type.element or column.sql_type).base
-    if is_user_defined(single):
+    is_unknown = column.type is None and type_from_text(column.type_name) is None  # A client gets only the name.
+    if is_unknown or is_user_defined(single):
         return f"coalesce({parameter}, (NULL::{_table(copy)}).{always_quoted(column.name)})"
     name = column.sql_type.base.name if column.type is None else "text"
     return f"{parameter}::{'pg_catalog.' * is_later_name(single.name)}{name}"
