@@ -57,7 +57,7 @@ from mynode.session.api import (
     StatementRequest,
 )
 from mynode.session.batch_messages import BatchAnswers
-from mynode.session.effects import Answer, AwaitFreshView, OpenEarlyView, OpenFreshView, OpenView
+from mynode.session.effects import Answer, AwaitFreshView, Lock, OpenEarlyView, OpenFreshView, OpenView
 from mynode.session.short import NeedsSessionError, Shared
 from mynode.session.short_statements import ShortSteps
 from mynode.session.statistics import StatementCounts
@@ -517,7 +517,9 @@ class RpcFrontActor:
         except Exception as error:  # If it comes again when the statement runs alone, the client gets it.
             log.error("internal error", sql=statement.counts.text, exception=without_message(error))
         else:
-            session.effect = effect
+            last, session.effect = session.effect, effect
+            if type(effect) is Lock or type(last) is OpenView:  # The latter may have brought a stored timeout.
+                self._wake_by(slot, session.deadline(statement.request))
             if session.locks.releases:
                 session.send_releases()
             self._waits.begin(statement, effect)

@@ -21,6 +21,7 @@ from mynode.base.ids import Version
 from mynode.base.limits import IDLE_HOLD_S, IDLE_VIEW_S
 from mynode.session.api import StatementReply, StatementRequest, TransactionStatus
 from mynode.session.backends import terminated
+from mynode.session.effects import Lock
 from mynode.session.session import Session
 from mynode.session.statistics import StatementCounts
 from mynode.session.vacuum import Vacuum
@@ -165,10 +166,12 @@ class OpenSession:
         return self._first_version if transaction is None else min(self._first_version, transaction.version)
 
     def deadline(self, request: StatementRequest) -> float:
-        """When the statement must end, by the limits of its client, its session and the node."""
+        """When the short statement must end, by the limits of its client, its session and the node."""
         own_ms = self._data.state.settings.effective.statement_timeout_ms
         limit_s = (self.timeouts.statement_s if own_ms is None else own_ms / 1000) or inf
-        return self.started + min(request.timeout_ms / 1000, limit_s)
+        deadline = self.started + min(request.timeout_ms / 1000, limit_s)
+        waits_with_view = type(self.effect) is Lock and self._data.block is not None
+        return min(deadline, self.view_deadline) if waits_with_view else deadline
 
     def took_view(self, now: float) -> None:
         """The statement has got a view."""
