@@ -152,3 +152,33 @@ async def test_a_write_reports_no_limit_that_only_an_outdated_view_exceeds(autoj
         await trio.sleep(LATENCY_S)
         crowd.cluster.network.heal()
         assert await crowd.answers(1) == [[]]
+
+
+@pytest.mark.parametrize("sessions", [1, len(SESSIONS)])
+async def test_queries_that_time_out_do_not_pile_up(sessions, runs, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await settle(crowd, COUNT, runs)
+        crowd.cluster.network.cut = {(crowd.node_id, other) for other in crowd.cluster.nodes}  # It keeps its leader.
+        for _ in range(10):
+            requests = [replace(crowd.request(session, COUNT), timeout_ms=100) for session in range(sessions)]
+            assert await crowd.run(requests) == ["57P03"] * sessions
+        await trio.sleep(1)
+        assert not crowd.node.raft._readers
+        assert not crowd.node.front._waits._readers
+        crowd.cluster.network.heal()
+        assert await crowd.both(COUNT) == [[(0,)]] * 2
+
+
+async def test_a_query_that_was_held_back_outlives_those_before_it(runs, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.open(4)
+        await settle(crowd, COUNT, runs)
+        crowd.isolate()
+        requests = ask(crowd)
+        await trio.sleep(LATENCY_S)
+        crowd.connection.submit([crowd.request(3, COUNT)])
+        crowd.connection.submit([CancelRequest(each.session_id, each.sequence) for each in requests])
+        assert await crowd.answers(3) == ["57014"] * 3
+        await trio.sleep(0.3)
+        crowd.cluster.network.heal()
+        assert await crowd.answers(1) == [[(0,)]]

@@ -459,6 +459,7 @@ class RpcFrontActor:
     def _interrupt(self, slot: _Slot, reason: Reason) -> None:
         """End the running statement early, if there is one. Only one that runs alone can tell its client why."""
         if slot.short is not None:
+            self._waits.forget(slot.short)
             self._continue(slot.short, NeedsSessionError("the statement must end early"))
         if slot.alone is not None:
             slot.alone.request(reason)

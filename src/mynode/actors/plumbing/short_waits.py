@@ -82,6 +82,8 @@ class ShortWaits(Generic[T]):
         self._early: list[T] = []
         self._fresh: Reply[ReadView] | None = None
         """The request whose statements have run early, until the next one may leave."""
+        self._asked: dict[Reply[ReadView], list[T]] = {}
+        """The requests for views that are neither answered nor abandoned, with their statements."""
         self._jobs: list[tuple[T, Job]] = []
         self._sent: dict[int, tuple[T, float]] = {}
         self._number = 0
@@ -103,7 +105,9 @@ class ShortWaits(Generic[T]):
             granted: Forwarded[ReadView | Busy] = Forwarded(self._front.post, [statement])
             self._access.ask_locks(effect, granted)
         elif type(effect) is OpenView:
-            self._access.ask_view(effect.at_least, Forwarded(self._front.post, [statement]))
+            view: Forwarded[ReadView] = Forwarded(self._front.post, waiting := [statement])
+            self._asked[view] = waiting
+            self._access.ask_view(effect.at_least, view)
         elif type(effect) is not AwaitFreshView:
             unreachable(f"a short statement cannot wait for {effect}")
 
@@ -132,15 +136,30 @@ class ShortWaits(Generic[T]):
             self._access.ask_fresh_view(fresh, meanwhile if len(early) >= FEWEST_EARLY else None)
         except MyNodeError as error:
             self.ready += zip(readers, repeat(error))
+        else:
+            self._asked[fresh] = readers
+
+    def forget(self, statement: T) -> None:
+        """The statement waits no more. A node that cannot reach its leader would otherwise keep it and its session."""
+        for waiting in (self._readers, self._early, *self._asked.values()):
+            if statement in waiting:
+                waiting.remove(statement)
+        for reply in [reply for reply, waiting in self._asked.items() if not waiting]:
+            del self._asked[reply]
+            reply.abandoned = True
+            if reply is self._fresh:
+                self._fresh = None
 
     def run_early(self, message: RunEarly) -> None:
         """Let the statements run, and hold further requests for a fresh view back."""
         self.ready += zip(message.statements, repeat(Unconfirmed(message.view)))
-        self._fresh = message.fresh
+        if not message.fresh.abandoned:  # It may never be answered.
+            self._fresh = message.fresh
 
     def take(self, reply: Forwarded[Any], statements: list[T]) -> None:
         """Take a view or a lock for these statements."""
         self.ready += zip(statements, repeat(reply.outcome()))
+        self._asked.pop(reply, None)
         if reply is self._fresh:
             self.is_gathering = bool(self._readers)
             if not self.is_gathering:
