@@ -438,6 +438,16 @@ async def test_workers_take_different_jobs_by_index(nursery, autojump_clock):
         assert "Seq Scan" not in "".join(await everybody[0](f"EXPLAIN {take}"))
 
 
+@pytest.mark.parametrize(("changed", "answer"), [(500, "40001"), (902, [])])
+async def test_a_worker_depends_on_the_jobs_before_its_own(nursery, autojump_clock, changed, answer):
+    jobs = "INSERT INTO t SELECT n, CASE WHEN n > 900 THEN -n ELSE 10 * n END FROM generate_series(4, 999) AS n"
+    take = "DELETE FROM t WHERE id = (SELECT id FROM t WHERE n % 2000 < 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED)"
+    async with users(nursery, *TABLE, jobs, level="serializable") as (_, (a, b, _)):
+        assert await a("BEGIN", f"{take} RETURNING id") == [901]
+        await b(f"UPDATE t SET n = -1 WHERE id = {changed}")
+        assert await a("COMMIT") == answer
+
+
 async def test_serializable_writers_need_to_know_only_40001(nursery, autojump_clock):
     async with users(nursery, *TABLE, level="serializable") as (_, (a, b, _)):
         await a("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1")

@@ -145,3 +145,10 @@ async def test_long_statements_that_conflict_wait_for_each_other(monkeypatch, au
                 crowd.connection.submit([crowd.request(int.from_bytes(reply.session_id), sql)])
         assert len(set(taken)) == len(taken)
         assert len(runs) < 90
+
+
+async def test_workers_of_two_kinds_do_not_conflict_over_claimed_jobs(autojump_clock):
+    async with crowd_on(1) as crowd:
+        await crowd.script(0, f"{FILL}; UPDATE t SET n = 2 WHERE id = 5; BEGIN; {TAKE}")
+        assert await crowd.script(1, f"BEGIN; {TAKE.replace('n = 0', 'n = 2')}") == [[], [(5,)]]
+        assert [await crowd.script(session, "COMMIT") for session in (0, 1)] == [[[]]] * 2

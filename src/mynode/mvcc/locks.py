@@ -134,6 +134,7 @@ class LockNotes(Struct):
     Attributes:
         busy: keys that other transactions were found to hold in an earlier run; for SKIP LOCKED and NOWAIT.
         claimed: the modes in which others are known to hold a row, without asking the leader; for SKIP LOCKED.
+        claims: every row for which `claimed` may return a mode. Not given in a batch, which validates skipped rows too.
         recheck: the snapshot of an earlier run, if the statement keeps it.
         open_newest: at REPEATABLE READ, returns a view that is no older than the statement.
         keeps_view: whether the statement fails if what it has read changes, instead of running again.
@@ -145,7 +146,7 @@ class LockNotes(Struct):
         is_merge: whether it is a MERGE.
         skipped: the rows that SKIP LOCKED has left out.
         predicates: see `Transaction.for_search_in`. Exclusion constraints note them at every isolation level.
-        reads_exactly: whether scans must not read ahead, because every row that they read can conflict.
+        reads_exactly: whether the read set must end at the last row that was used, because any later one can conflict.
         builds_online: whether the session builds an index of a big table in batches, while others write to it.
         are_ignored: whether nobody will ask for these locks, as for a plain query in a transaction.
         is_copy: whether it inserts rows of a COPY.
@@ -158,6 +159,7 @@ class LockNotes(Struct):
 
     busy: Set[bytes] = frozenset()
     claimed: Callable[[ReadView, bytes], Modes] | None = None
+    claims: Set[bytes] = frozenset()
     recheck: Recheck | None = None
     open_newest: Callable[[], ReadView] | None = None
     intents: Mapping[bytes, Modes] = _NO_LOCKS

@@ -283,6 +283,7 @@ class Transaction:
         longest: int,
         decoder: Decoder | None = None,
         all_keys: bool = True,
+        sift: Callable[[Iterator[Run]], Iterator[Run]] | None = None,
     ) -> Iterator[Run]:
         """Like `scan`, but in runs, which the caller must not change; the last run can be empty.
 
@@ -290,6 +291,8 @@ class Transaction:
             first: how many items the first run has. Each run is twice as long as the one before, up to `longest`.
             decoder: decodes the values.
             all_keys: if false, a decoded run may lack any key but its last, which saves time.
+            sift: drops items and splits runs. The walked range ends at the last item that it has passed on, so the
+                items after that one must have no effect.
         """
         walk = _Walk(low, high, reverse=reverse)
         if (own := self.writes.chunks(low, high, reverse=reverse)) is not None:
@@ -300,6 +303,7 @@ class Transaction:
             runs = _resized(self.view.scan_leaves(low, high, reverse=reverse), first, longest)
         else:
             runs = _decoded(self.view, walk, decoder, first, longest, all_keys=all_keys)
+        runs = runs if sift is None else sift(runs)
         return self._recorded(runs, walk) if self.record_reads else runs
 
     def _recorded(self, runs: Iterator[Run], walk: _Walk) -> Iterator[Run]:

@@ -269,7 +269,8 @@ class Coordinator:
                 busy -= set(transaction.view.tree.newer(busy, busy_since))
             busy_since = transaction.version
             statement = transaction.for_statement(busy)
-            statement.notes.claimed, statement.notes.recheck = locks.claimed, recheck
+            statement.notes.claimed, statement.notes.claims = locks.claimed, locks.claims
+            statement.notes.recheck = recheck
             statement.notes.loaded, statement.notes.keeps_view = self._loaded, self.keeps_view
             if self.level is Level.REPEATABLE_READ:
                 statement.notes.open_newest = _NewestView()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Set
 from itertools import islice
 from typing import Final
 
@@ -66,6 +66,11 @@ class HeldLocks:
     def holder(self, *, is_batched: bool = False) -> Holder:
         """The session with its current statement."""
         return Holder(self.pid, self.session, self.sequence, is_batched)
+
+    @property
+    def claims(self) -> Set[bytes]:
+        """The rows that the sessions of the node have claimed."""
+        return self._claims.keys()
 
     def claimed(self, view: ReadView, key: bytes) -> Modes:
         """The modes in which another session of the node has claimed this row, unless this one holds it too.

@@ -14,7 +14,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from copy import copy
 from dataclasses import replace
 from functools import cache, partial
-from typing import TYPE_CHECKING, Final, assert_never
+from itertools import filterfalse
+from typing import TYPE_CHECKING, Final, TypeGuard, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LargeLateModule, LateModule
@@ -70,6 +71,7 @@ from mynode.sql.execution.scan import (
     Given,
     Limits,
     Ranges,
+    Sieve,
     key_points,
     key_range,
     key_ranges,
@@ -110,6 +112,7 @@ from mynode.sql.plan.expressions import (
     Expression,
     PlanColumn,
     WindowCall,
+    columns_in,
     conjunction,
     conjuncts,
     is_volatile,
@@ -470,7 +473,7 @@ class Builder:
             self._chosen.update((id(top), scans) for top, scans in chosen_parts(node))
         waiting = [node]
         for each in waiting:  # the list grows during the loop
-            waiting += self._sources(each)
+            waiting += filterfalse(self._can_sift, self._sources(each))
             self._first_rows.update(first_rows_below(each))
             if isinstance(each, plan.Project):
                 self._lazy.update(_lazy_below(each))
@@ -485,6 +488,18 @@ class Builder:
             return inputs(node)
         source = self._below_filter(node.input)[0]
         return inputs(source) if self._is_merged(source) else (source,)
+
+    def _can_sift(self, node: plan.QueryNode) -> TypeGuard[plan.Scan]:
+        """Whether the node is a scan that takes a `Sieve`. It is built together with the operator above it."""
+        if not isinstance(node, plan.Scan) or self._measures or self._calls_writers:
+            return False
+        return node.is_locked and node.key is not None and not node.fetches and node.partitions is None
+
+    def _to_test(self, node: plan.QueryNode, condition: Expression | None) -> Batches:
+        """The operator of a node whose rows go to a filter with this condition."""
+        if condition is None or not self._can_sift(node):
+            return self.query(node)
+        return self._scan(node, _sieve(node, condition))
 
     def _is_merged(self, node: plan.QueryNode) -> bool:
         """Whether the operator of this node also does the filter and the projection directly above it."""
@@ -569,7 +584,7 @@ class Builder:
             case plan.Filter() | plan.Project() if self._is_on_demand(node):
                 return operators.computed(operators.row_by_row(self.query(node.input)), _computed(node))
             case plan.Filter():
-                return operators.computed(self.query(node.input), _computed(node))
+                return operators.computed(self._to_test(node.input, _tested(node)), _computed(node))
             case plan.Project():
                 return self._project(node)
             case plan.Sort():
@@ -627,7 +642,7 @@ class Builder:
             builder._read_whole.update(map(id, nodes_read_whole(node)))
         return builder.query(node)
 
-    def _scan(self, node: plan.Scan) -> Batches:
+    def _scan(self, node: plan.Scan, sieve: Sieve | None = None) -> Batches:
         is_read_whole = id(node) in self._read_whole
         if node.partitions is not None:
             return node.partitions.operator(partial(self._of_partition, is_read_whole=is_read_whole))
@@ -635,7 +650,7 @@ class Builder:
         # A range with an open end can begin with the deleted rows of a queue, which only small batches skip.
         is_closed = isinstance(access := node.access, plan.KeyRange) and bool(access.low and access.high)
         give = _given(node, is_read_whole=is_read_whole, in_full_batches=(is_closed or node.fetches) and is_read_whole)
-        give = replace(give, first_rows=self._first_rows.pop(id(node), give.first_rows))
+        give = replace(give, first_rows=self._first_rows.pop(id(node), give.first_rows), sieve=sieve)
         if path is None:
             table = scan(rows, None, whole((rows.low, rows.high)), give)
             return table if node.search is None else inverted.searched(rows, node, node.search, table, give)
@@ -671,7 +686,7 @@ class Builder:
         compiler = Compiler(source.columns)
         if condition is None and compiler.is_identity(node.values):
             return self.query(source)
-        return operators.computed(self.query(source), compiler.rows(condition, node.values))
+        return operators.computed(self._to_test(source, condition), compiler.rows(condition, node.values))
 
     def _sort(self, node: plan.Sort) -> Batches:
         return sorted_rows(self.query(node.input), sort_passes(node.keys, node.input.columns), limits_of(node))
@@ -883,6 +898,17 @@ def _given(node: plan.Scan, *, is_read_whole: bool = False, in_full_batches: boo
         in_full_batches=in_full_batches,
         first_rows=lambda _: 0,
     )
+
+
+def _sieve(node: plan.Scan, condition: Expression) -> Sieve | None:
+    """The parts of the condition that need only the table's columns, and can be tested early and twice."""
+
+    def fits(part: Expression) -> bool:
+        functions = (each.function for each in walk(part) if isinstance(each, Call))
+        return node.key not in columns_in(part) and not any(each.routine or each.is_query for each in functions)
+
+    early = None if is_volatile(condition) else conjunction(tuple(filter(fits, conjuncts(condition))))
+    return None if early is None else Compiler(node.table_columns).positions(early)
 
 
 def _from_entries(node: plan.Scan) -> FromEntries | None:

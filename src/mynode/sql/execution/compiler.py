@@ -89,6 +89,12 @@ class Compiler:
             f"def f(rows, c):\n p = c.parameters\n return [{row} for r in {self._source.batch(row, test)}{test}]"
         )
 
+    def positions(self, condition: Expression) -> Callable[[Sequence[Row], Context], list[int]]:
+        """The positions of the rows for which the condition is TRUE."""
+        test = self._source.test(condition, True)
+        loop = f"for at, r in enumerate({self._source.batch(test)})"
+        return self._source.function(f"def f(rows, c):\n p = c.parameters\n return [at {loop} if {test}]")
+
     def each(self, value: Expression) -> Callable[[Iterable[Row], Context], list[Value]]:
         """One value for each row."""
         text = self._source.value(value).text

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.transaction import Item, Transaction, runs_of
 from mynode.relation.covering import FromEntries
@@ -24,6 +26,8 @@ Ranges: TypeAlias = Callable[[ExecutionContext], list[KeyLimits]]
 Keys: TypeAlias = Callable[[ExecutionContext], Sequence[Row]]
 FirstRows: TypeAlias = Callable[[ExecutionContext], int]
 """The size of a scan's first batch; 0 for the usual one. See `read_ahead`."""
+Sieve: TypeAlias = Callable[[Sequence[Row], ExecutionContext], Sequence[int]]
+"""The positions of the rows that the filter above a scan may accept. It has no effects."""
 
 _FIRST_STEP: Final = 16
 """The size of the first batch. Each later batch doubles in size, so that a LIMIT reads few unused rows."""
@@ -44,6 +48,7 @@ class Given(Frozen):
         from_entries: makes them from what the path has, for a scan that is index-only or needs no columns.
         is_read_whole: all rows will be read.
         in_full_batches: from the first batch on, because of that.
+        sieve: for locked rows in the order of their table; see `_sifted`.
     """
 
     reverse: bool
@@ -55,6 +60,7 @@ class Given(Frozen):
     is_read_whole: bool
     in_full_batches: bool
     first_rows: FirstRows
+    sieve: Sieve | None = None
 
     def reads_exactly(self, transaction: Transaction) -> bool:
         """See `LockNotes.reads_exactly`."""
@@ -77,8 +83,7 @@ def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         low, high = limits(context)
         if low < high:
-            transaction = context.transaction.for_scan(is_locked=give.is_locked)
-            yield from rows_between(rows, path, low, high, give, transaction, give.first_rows(context))
+            yield from rows_between(rows, path, low, high, give, context, give.first_rows(context))
 
     return run
 
@@ -89,24 +94,55 @@ def rows_between(
     low: bytes,
     high: bytes,
     give: Given,
-    transaction: Transaction,
+    context: ExecutionContext,
     first: int = 0,
 ) -> Iterator[list[Row]]:
     """The result of `scan` for these keys. For `first`, see `FirstRows`."""
+    transaction = context.transaction.for_scan(is_locked=give.is_locked)
     if path is not None and give.fetches:
         return rows_of(rows, path.rows(transaction, low, high, reverse=give.reverse), give, transaction, first)
-    if give.reads_exactly(transaction):
+    is_exact = give.reads_exactly(transaction)
+    if is_exact and give.sieve is None:
         return rows_of(rows, transaction.scan(low, high, reverse=give.reverse), give, transaction)
     runs = transaction.scan_runs(
         low,
         high,
         reverse=give.reverse,
-        first=first or (ROWS_PER_BATCH if give.in_full_batches else _FIRST_STEP),
+        first=1 if is_exact else first or (ROWS_PER_BATCH if give.in_full_batches else _FIRST_STEP),
         longest=ROWS_PER_BATCH,
         decoder=None if give.from_entries else give.decoder,
         all_keys=give.with_key,
+        sift=give.sieve and partial(_sifted, rows, give.sieve, context, is_exact),
     )
     return _batches(rows, runs, give, transaction)
+
+
+def _sifted(
+    rows: TableRows, sieve: Sieve, context: ExecutionContext, is_exact: bool, runs: Iterator[Run]
+) -> Iterator[Run]:
+    """The rows that the sieve lets through; one at a time if `is_exact`.
+
+    A row that may be locked is costly: it gets its key, `rechecked` and SKIP LOCKED look at it, and an exact scan hands
+    it over by itself. The finished jobs of a queue need none of this. The filter above still decides, so it is always
+    right to let a row through.
+    """
+    notes = context.transaction.notes
+    for keys, values in runs:
+        pause_if_due()
+        batch = list(map(rows.arrange, values)) if rows.arrange else values
+        found: Sequence[int] = range(len(keys))
+        with suppress(SqlError):  # The filter raises it again, if the statement gets as far as that row.
+            if is_exact or not sieve(batch[:1], context):  # Where most rows pass, testing them twice does not pay.
+                found = sieve(batch, context)
+        for taken in (notes.busy, notes.claims) if notes.reads_exactly else ():
+            if taken and not taken.isdisjoint(keys):  # Only the rows that SKIP LOCKED sees are spared validation.
+                found = sorted({*found, *(at for at, key in enumerate(keys) if key in taken)})
+        if is_exact:
+            yield from (([keys[at]], [values[at]]) for at in found)
+        elif len(found) == len(keys):
+            yield keys, values
+        elif found:
+            yield [keys[at] for at in found], [values[at] for at in found]
 
 
 def rows_of(
@@ -227,7 +263,7 @@ def key_points(
             yield from rows_of(rows, path.fetched(transaction, items) if fetches else items, give, transaction, first)
             return
         for prefix in wanted(context):
-            yield from rows_between(rows, path, prefix, prefix + ABOVE, give, transaction, first)
+            yield from rows_between(rows, path, prefix, prefix + ABOVE, give, context, first)
 
     return run
 
