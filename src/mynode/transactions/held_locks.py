@@ -103,8 +103,8 @@ class HeldLocks:
         holder = self.holder(is_batched=is_batched)
         if self._fences:  # Commits wait for a fence, so its holder must not wait for their locks.
             answer = yield from self._request(holder, {key: modes | NOWAIT for key, modes in missing.items()})
-            if not isinstance(answer, Busy):
-                return answer
+            if not isinstance(answer, Busy) or any(missing.get(key, 0) & NOWAIT for key in answer.keys):
+                return answer  # It does not wait. SKIP LOCKED still needs the fence for the row that it takes instead.
             self._reduce(dict.fromkeys(self._fences, 0))
         return (yield from self._request(holder, missing))
 
