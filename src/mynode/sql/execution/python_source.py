@@ -208,8 +208,8 @@ class PythonSource:
             case Call(function, (value, array)) if function.name in _MEMBERSHIPS and tests_rows(value, array):
                 return self._in_array(expression)
             case Call(function, (value,)) if is_attempt(function):
-                name, _, arguments = self._outline(self.value(value).text).partition("(")
-                return _Code(f"{self.global_name(function.implementation)}(c, {name}, {arguments}", nullable=True)
+                name, arguments = self._define(self.value(value).text)
+                return _Code(f"{self.global_name(function.implementation)}(c, {name}, {arguments})", nullable=True)
             case Call():
                 return self._call(expression)
             case And() | Or():
@@ -470,10 +470,15 @@ class PythonSource:
 
     def _outline(self, text: str) -> str:
         """Move a Python expression into a new function. Returns the call of this function."""
+        name, arguments = self._define(text)
+        return f"{name}({arguments})"
+
+    def _define(self, text: str) -> tuple[str, str]:
+        """Define a function that computes a Python expression. Returns its name and its arguments."""
         name = f"f{next(self._numbers)}"
         arguments = ", ".join((*self._rows, "p", "c", *self._known_values.values()))
         self._execute(f"def {name}({arguments}):\n return {text}")
-        return f"{name}({arguments})"
+        return name, arguments
 
     def function(self, source: str) -> Callable[..., Any]:
         """Compile source that defines a function `f`. Returns the function."""
