@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping
 from datetime import datetime
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
@@ -87,8 +87,8 @@ class Certificates:
 
     def warnings(self, now: datetime) -> tuple[str, ...]:
         """A sentence for each certificate that a node has in use, and that expires soon."""
-        context = cast("ServerContext", self.for_server())
-        return expiry_warnings(context.pem, context.ca_pem, now)
+        context = self.for_server()
+        return expiry_warnings(context.pem, context.ca_pem, now) if isinstance(context, ServerContext) else ()
 
     def _make_for_clients(self) -> ssl.SSLContext:
         context = self._loaded(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
