@@ -607,3 +607,12 @@ class TriggeredDataChangeError(SqlError):
 
 class CheckOptionViolationError(SqlError):
     sqlstate = "44000"
+
+
+def still_needed(what: str, details: list[str], hint: str = "") -> DependentObjectsError:
+    """The error for dropping something that other objects depend on."""
+    return DependentObjectsError(
+        f"cannot drop {what} because other objects depend on it",
+        detail="\n".join(details),
+        hint=hint or "Use DROP ... CASCADE to drop the dependent objects too.",
+    )

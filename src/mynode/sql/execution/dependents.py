@@ -18,6 +18,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import TypeAlias
 
+from mynode.base.sql_errors import still_needed
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
     Catalog,
@@ -50,7 +51,6 @@ from mynode.sql.execution import older_nodes
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.functions.conversions import reads_times
 from mynode.sql.schema.defining import stored_form
-from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import edited, parse_stored
 from mynode.sql.syntax.keywords import string_literal

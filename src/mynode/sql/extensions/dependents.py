@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.base.sql_errors import FeatureNotSupportedError, still_needed
 from mynode.relation.catalog import Catalog, put_additions, put_table
 from mynode.relation.extensions import Added, Additions, Collation, Configuration, Dictionary, Extension
 from mynode.relation.keys import additions_key
@@ -26,7 +26,6 @@ from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.plan.expressions import Call, Constant, Expression, walk
 from mynode.sql.routines.dependents import notes_of, types_of
 from mynode.sql.routines.texts import signature_text
-from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import edited, parse_stored
 from mynode.sql.syntax.keywords import quoted, string_literal

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError
+from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError, still_needed
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.schema import Table, View
@@ -19,7 +19,6 @@ from mynode.sql.binding.names import TableNames, cascade_notices, shown, use_typ
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import drop_definitions
 from mynode.sql.planning.views import bind_view
-from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 
 _DROPPING = (plan.DropTable, plan.DropView, plan.DropSchema, plan.DropSequence, plan.AlterTable, plan.ChangeTypes)

@@ -16,6 +16,7 @@ from mynode.base.sql_errors import (
     DuplicateObjectError,
     InvalidTableDefinitionError,
     WrongObjectTypeError,
+    still_needed,
 )
 from mynode.relation.catalog import Catalog, put_table
 from mynode.relation.records import encode_record
@@ -40,7 +41,6 @@ from mynode.sql.partitions.inheritance import (
 )
 from mynode.sql.partitions.tree import Node, forest, key_index
 from mynode.sql.partitions.tree import node_of as node_of
-from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 
 _OF_COLUMNS: Final = (ast.DropColumn, ast.RenameColumn, ast.SetType, ast.DropExpression)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.base.sql_errors import FeatureNotSupportedError, still_needed
 from mynode.relation.catalog import Catalog, drop_routine, put_object
 from mynode.relation.routines import Routine, Trigger, TypeReference
 from mynode.relation.schema import Table, View
@@ -27,7 +27,6 @@ from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import exists, type_text
 from mynode.sql.routines.texts import described
-from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 

@@ -20,6 +20,7 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
     UndefinedObjectError,
     WrongObjectTypeError,
+    still_needed,
 )
 from mynode.relation.names import RelationKey
 from mynode.relation.references import unique_ordinals
@@ -73,7 +74,7 @@ from mynode.sql.schema.sequences import (
     without_defaults,
 )
 from mynode.sql.schema.tables import define_check, define_column, key_ordinals
-from mynode.sql.schema.views import needs_key, still_needed, uses_column
+from mynode.sql.schema.views import needs_key, uses_column
 from mynode.sql.syntax import ast
 from mynode.values.types import REAL, holds_the_same
 

@@ -19,6 +19,7 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
     UndefinedObjectError,
     WrongObjectTypeError,
+    still_needed,
 )
 from mynode.relation.index_build import unfinished
 from mynode.relation.names import RelationKey
@@ -39,7 +40,6 @@ from mynode.sql.schema import operator_classes
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import bound_as_stored, for_storing
 from mynode.sql.schema.renaming import without_table
-from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import is_stored

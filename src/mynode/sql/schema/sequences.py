@@ -13,6 +13,7 @@ from mynode.base.sql_errors import (
     PrerequisiteStateError,
     UndefinedTableError,
     WrongObjectTypeError,
+    still_needed,
 )
 from mynode.relation import schema as relation
 from mynode.relation.catalog import Catalog, with_sequence
@@ -26,7 +27,6 @@ from mynode.sql.binding.privileges import access_of
 from mynode.sql.functions.object_names import read_name
 from mynode.sql.schema import moving
 from mynode.sql.schema.constraint_names import default_names
-from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS, SqlType

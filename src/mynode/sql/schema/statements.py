@@ -10,6 +10,7 @@ from mynode.base.sql_errors import (
     DuplicateTableError,
     FeatureNotSupportedError,
     WrongObjectTypeError,
+    still_needed,
 )
 from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
@@ -34,6 +35,7 @@ from mynode.sql.schema import (
     schemas,
     truncate,
     types,
+    views,
 )
 from mynode.sql.schema.indexes import plan_create_index, plan_drop_index, unique_indexes
 from mynode.sql.schema.sequences import (
@@ -44,7 +46,6 @@ from mynode.sql.schema.sequences import (
     without_defaults,
 )
 from mynode.sql.schema.tables import define_table, table_of_query, with_free_key_name
-from mynode.sql.schema.views import create_view, drop_view, still_needed, views_to_drop
 from mynode.sql.syntax import ast
 
 
@@ -132,9 +133,9 @@ class Planner:
             case ast.DropTable():
                 return self._drop_table(statement)
             case ast.CreateView():
-                return create_view(statement, self._tables)
+                return views.create_view(statement, self._tables)
             case ast.DropView():
-                return drop_view(statement, self._tables)
+                return views.drop_view(statement, self._tables)
             case ast.CreateIndex():
                 return plan_create_index(statement, self._tables)
             case ast.DropIndex():
@@ -256,14 +257,14 @@ class Planner:
                 missing.append(self._tables.missing(name, "table", if_exists=statement.if_exists))
         if not statement.cascade:
             _refuse_referenced(dropped, self._tables)
-        views = views_to_drop(self._tables.catalog, dropped, cascade=statement.cascade)
+        dependent = views.views_to_drop(self._tables.catalog, dropped, cascade=statement.cascade)
         constraints = [
             f"constraint {key.name} on table {shown(child.key)}" for child, key in _references(dropped, self._tables)
         ]
-        self._tables.cascade([*constraints, *(f"view {shown(view.key)}" for view in views)])
+        self._tables.cascade([*constraints, *(f"view {shown(view.key)}" for view in dependent)])
         sequences = self._tables.catalog.owned_by(dropped)
         altered = without_defaults(sequences, dropped, self._tables, cascade=statement.cascade)
-        return plan.DropTable(tuple(dropped.values()), tuple(missing), views, sequences, altered)
+        return plan.DropTable(tuple(dropped.values()), tuple(missing), dependent, sequences, altered)
 
 
 def _refuse_referenced(dropped: Mapping[RelationKey, Table], tables: TableNames) -> None:

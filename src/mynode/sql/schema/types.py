@@ -22,6 +22,7 @@ from mynode.base.sql_errors import (
     UndefinedObjectError,
     UndefinedTypeError,
     WrongObjectTypeError,
+    still_needed,
 )
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import OWNERSHIP, USAGE
@@ -39,7 +40,6 @@ from mynode.sql.schema.alter_table import plan_alter_table
 from mynode.sql.schema.composites import attribute, changed_attributes, reshaped, with_attributes
 from mynode.sql.schema.defining import for_storing
 from mynode.sql.schema.indexes import change_expressions
-from mynode.sql.schema.views import still_needed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import STRING, tokenize
 from mynode.values.types import (

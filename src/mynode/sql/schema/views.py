@@ -18,12 +18,12 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.base.sql_errors import (
-    DependentObjectsError,
     DuplicateColumnError,
     DuplicateTableError,
     InvalidTableDefinitionError,
     SqlSyntaxError,
     WrongObjectTypeError,
+    still_needed,
 )
 from mynode.relation import schema as relation
 from mynode.relation.catalog import Catalog
@@ -248,12 +248,3 @@ def views_to_drop(catalog: Catalog, keys: Iterable[RelationKey], *, cascade: boo
         ]
         raise still_needed(described(Name.of(used), catalog), details)
     return dependent
-
-
-def still_needed(what: str, details: list[str], hint: str = "") -> DependentObjectsError:
-    """The error for dropping something that other objects depend on."""
-    return DependentObjectsError(
-        f"cannot drop {what} because other objects depend on it",
-        detail="\n".join(details),
-        hint=hint or "Use DROP ... CASCADE to drop the dependent objects too.",
-    )
