@@ -371,6 +371,17 @@ async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch):
         assert max(lags[1:]) <= 3
 
 
+async def test_a_load_does_not_wait_for_the_heartbeats_of_a_node_without_clients(autojump_clock):
+    async with three_nodes() as (cluster, one, _):
+        await trio.sleep(5)
+        leader = cluster.nodes[await cluster.leader()]
+        began, first = trio.current_time(), leader.newest_view.value.version
+        await one.execute(LOAD)
+        entries = leader.newest_view.value.version - first
+        assert entries > 10
+        assert trio.current_time() - began < 0.02 * entries  # Virtual time; a tick has 0.1 s.
+
+
 @pytest.mark.parametrize("first", ["SELECT 1", "DELETE FROM t WHERE id = 0", "SAVEPOINT s"])
 async def test_a_transaction_can_grow_large_after_a_short_statement(first, monkeypatch, autojump_clock):
     short = watch_shortcut(monkeypatch)

@@ -231,7 +231,7 @@ class _Statement:
             case Propose():
                 if isinstance(effect.command, _BULK_COMMANDS):
                     with self._until_interrupted():
-                        await self._services.errands.keep_pace()
+                        await self._services.errands.keep_pace(is_urgent=True)
                 if (now := trio.current_time()) >= self._deadline:
                     interruption.request()
                 if interruption.reason is None or effect.is_clean_up:

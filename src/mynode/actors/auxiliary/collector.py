@@ -199,11 +199,13 @@ class CollectorActor:
         if sweep.oldest_left is not None:
             self._tombstones_after_s = trio.current_time() + min(_LONGEST_BREAK_S, 5 * (trio.current_time() - began))
 
-    async def _remove(self, sweep: Sweep, search: Callable[[Sweep], Iterable[Collection]]) -> None:
+    async def _remove(
+        self, sweep: Sweep, search: Callable[[Sweep], Iterable[Collection]], *, is_urgent: bool = False
+    ) -> None:
         """A leaf in memory costs far less than one on a busy disk, so each step is sized by the time of the last."""
         for collection in search(sweep):
             if collection.ranges or collection.tombstones:
-                await self._errands.keep_pace()
+                await self._errands.keep_pace(is_urgent=is_urgent)
                 began = trio.current_time()
                 await self._propose(CollectCommand(collection))
                 is_quick = trio.current_time() - began < _STEP_S
@@ -232,8 +234,8 @@ class CollectorActor:
                 expired = version
             reached = _not_past_transactions(expired, await self._oldest_once_applied(version))
             sweep = self._sweep(max(reached, watermark(self._access.newest_view)))
-            await self._remove(sweep, Sweep.ranges)
-            await self._remove(sweep, Sweep.tombstones)
+            await self._remove(sweep, Sweep.ranges, is_urgent=True)
+            await self._remove(sweep, Sweep.tombstones, is_urgent=True)
             version = await self._propose(
                 CollectCommand(Collection(0))
             )  # Its version tells this VACUUM from earlier ones.

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from math import inf
@@ -39,10 +40,10 @@ from mynode.actors.plumbing.errand_messages import (
     Signalled,
 )
 from mynode.actors.plumbing.links import PeerLinks
-from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import LocksMessage, LookAtLocks
-from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
+from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, OutcomeUnknownError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Version
 from mynode.base.invariant import unreachable
@@ -158,6 +159,7 @@ class ErrandsActor:
         """The nodes that have not listed their sessions in time, and have sent no errand or result since."""
         self._threads = trio.CapacityLimiter(_THREADS)
         self._paced: Version = 0
+        self._is_hurrying = False
         self._excused_until: dict[NodeId, float] = {}
         backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
         backends.locks = backends.blockers = backends.vacuum = wait_for
@@ -204,17 +206,21 @@ class ErrandsActor:
                 nursery.start_soon(ask, node)
         return answers
 
-    async def keep_pace(self) -> None:
+    async def keep_pace(self, *, is_urgent: bool = False) -> None:
         """Call this before each entry of bulk work. It waits until the others have applied what came before the last.
 
         Raft waits only until a majority has stored an entry. So the slowest node would fall further and further behind
         with applying them, and all its statements would wait for that.
+
+        Args:
+            is_urgent: whether a client waits for the work; see `_hurry`.
         """
         wanted, self._paced = self._paced, self._access.newest_view.version
+        errand = FindOldest(wanted if is_urgent else 0)
 
         async def wait(peer: NodeId) -> None:
             with trio.move_on_after(_PACE_PATIENCE_S):
-                while isinstance(answer := await self._ask(peer, FindOldest()), Oldest):
+                while isinstance(answer := await self._ask(peer, errand), Oldest):
                     if answer.applied >= wanted:
                         return
                     await trio.sleep(_PACE_POLL_S)
@@ -385,12 +391,25 @@ class ErrandsActor:
     def _respond(self, peer: NodeId, number: int, result: Result) -> None:
         self._inbox.post(_ToPeer(peer, ErrandResponse(number, result)))
 
+    def _hurry(self) -> None:
+        """Read, as a client would. A busy leader serves a follower without clients only once in a tick."""
+
+        def done(_: object) -> None:
+            self._is_hurrying = False
+
+        if not self._is_hurrying:
+            with suppress(NodeBusyError):  # The next errand tries again.
+                self._access.ask_fresh_view(Forwarded(done, None))
+                self._is_hurrying = True
+
     def _carry_out(self, errand: PeerErrand, answer: Callable[[Result], object]) -> None:
         if isinstance(errand, ReturnNumbers):
             self.numbers.inbox.post(errand)
         elif isinstance(errand, ListBackends):
             answer(BackendList(tuple(self._backends.rows(errand.pid, self._now()))))
         elif isinstance(errand, FindOldest):
+            if self._access.newest_view.version < errand.awaited:
+                self._hurry()
             answer(Oldest(self._access.newest_view.version, self._backends.oldest_version()))
         elif isinstance(errand, Compact):
             answer(self._compact(errand.version))

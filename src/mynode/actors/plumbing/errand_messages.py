@@ -69,7 +69,13 @@ class Signalled(Frozen, tag="signalled"):
 
 
 class FindOldest(Errand, tag="find oldest"):
-    """Asks which versions a node's sessions still need. Result: `Oldest`."""
+    """Asks which versions a node's sessions still need. Result: `Oldest`.
+
+    Attributes:
+        awaited: a client waits until the node has applied this version.
+    """
+
+    awaited: _Number = 0
 
 
 class Oldest(Frozen, tag="oldest"):
