@@ -379,7 +379,7 @@ async def test_a_load_does_not_wait_for_the_heartbeats_of_a_node_without_clients
         await one.execute(LOAD)
         entries = leader.newest_view.value.version - first
         assert entries > 10
-        assert trio.current_time() - began < 0.02 * entries  # Virtual time; a tick has 0.1 s.
+        assert trio.current_time() - began < 0.02 * entries  # Virtual time; heartbeats are 0.1 s apart.
 
 
 @pytest.mark.parametrize("first", ["SELECT 1", "DELETE FROM t WHERE id = 0", "SAVEPOINT s"])

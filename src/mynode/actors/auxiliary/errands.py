@@ -392,7 +392,7 @@ class ErrandsActor:
         self._inbox.post(_ToPeer(peer, ErrandResponse(number, result)))
 
     def _hurry(self) -> None:
-        """Read, as a client would. A busy leader serves a follower without clients only once in a tick."""
+        """Read, as a client would. A busy leader serves a follower without clients only with its heartbeats."""
 
         def done(_: object) -> None:
             self._is_hurrying = False
