@@ -44,6 +44,17 @@ def others_than(cluster, node):
     return [other for other in cluster.nodes if other != node]
 
 
+async def test_a_listener_does_not_wait_for_the_heartbeats_of_a_busy_leader(nursery, autojump_clock):
+    async with sessions(nursery) as (_, (sender, listener, _)):
+        await run(listener, "LISTEN a")
+        await trio.sleep(5)
+        began = trio.current_time()
+        for _ in range(40):
+            await run(sender, "NOTIFY a")
+            await listener.notifications()
+        assert trio.current_time() - began < 0.5  # Virtual time; a heartbeat comes every 0.1 s.
+
+
 async def test_notifications_follow_their_transactions(nursery, autojump_clock):
     async with sessions(nursery) as (cluster, (first, second, listener)):
         await run(listener, "LISTEN a", 'LISTEN "B"')

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Final, assert_never
 
 import structlog
@@ -45,6 +45,9 @@ APPLY_SLICE_ENTRIES: Final = 256
 class StateMachineActor:
     """Owns the `Machine`. A request for a view is answered once the index that it names is applied.
 
+    Args:
+        hurry: see `StateAccess.hurry`. Listeners wait for entries, although they send nothing.
+
     Invariant: every reply is answered once: with a view, an outcome or an error.
     """
 
@@ -57,11 +60,13 @@ class StateMachineActor:
         newest: NewestView,
         tracer: Tracer,
         listeners: Listeners | None = None,
+        hurry: Callable[[], None] = lambda: None,
     ) -> None:
         self._machine = machine
         self._newest = newest
         self._tracer = tracer
         self._listeners = listeners or Listeners()
+        self._hurry = hurry
         self._inbox = inbox
         self._raft = raft
         self._unhandled: deque[StateMessage] = deque()
@@ -118,6 +123,7 @@ class StateMachineActor:
             outcomes = await self._apply_slice(part)
             view = self._machine.view()
             if self._listeners.by_channel:
+                self._hurry()
                 self._listeners.end_in_dropped(view, self._newest.value.version)
             self._newest.show(view)
             self._tracer.reached(Point.APPLIED, part)

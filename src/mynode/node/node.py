@@ -205,14 +205,6 @@ class Node:
         self.registry = SessionRegistry(self.measures, identity.node_id, allowance)
         machine = Machine(files.engine)
         self.newest_view = NewestView(machine.view())
-        self._state_machine = StateMachineActor(
-            machine,
-            inbox=self._state_inbox,
-            raft=self._raft_inbox,
-            newest=self.newest_view,
-            tracer=self.tracer,
-            listeners=self.registry.backends.listeners,
-        )
         self._checkpointer = self._make_checkpointer(files, checkpoint_entries)
         self.raft = self._make_raft(files, checkpoint_entries)
         self._timekeeper = TimekeeperActor(
@@ -221,6 +213,15 @@ class Node:
         self._engine = SqlEngine()
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy, self._checkpointer.drop_cache)
         self._make_transactions()
+        self._state_machine = StateMachineActor(
+            machine,
+            inbox=self._state_inbox,
+            raft=self._raft_inbox,
+            newest=self.newest_view,
+            tracer=self.tracer,
+            listeners=self.registry.backends.listeners,
+            hurry=self._access.hurry,
+        )
         self._make_gauges()
         self.front = self._make_front()
 
@@ -633,7 +634,7 @@ class Node:
     async def copy_state(self) -> tuple[ReadView, int]:
         """See `ClusterPort.copy_state`."""
         view = await self._access.open_fresh_view()
-        return await self._collector.fold(view), self.clock.now_ms()
+        return await self._collector.fold(view, is_urgent=True), self.clock.now_ms()
 
     async def transfer_leadership(self, to: NodeId | None) -> NodeId:
         """See `ClusterPort.transfer_leadership`."""

@@ -142,13 +142,13 @@ class CollectorActor:
             self._next_to_fold = oldest.version, oldest.next_parts(without_overlays(tree), 1)[0]
         return self._next_to_fold not in (None, before)
 
-    async def fold(self, view: ReadView) -> ReadView:
+    async def fold(self, view: ReadView, *, is_urgent: bool = False) -> ReadView:
         """This view, or the first later one that has no overlays. Any node can call it."""
         while isinstance(view.tree, OverlaidTree):
             began = trio.current_time()
             view = await self._access.open_view(await self._propose(next_fold(view.tree)))
             await trio.sleep(trio.current_time() - began)  # Statements get half of the time.
-            await self._errands.keep_pace()
+            await self._errands.keep_pace(is_urgent=is_urgent)
         return view
 
     async def _give_up_staged(self) -> None:
@@ -227,7 +227,7 @@ class CollectorActor:
 
     async def vacuum(self, errand: Vacuum) -> None:
         """Collect all garbage now, then wait until every node that answers has compacted its files. Any node can."""
-        version = (await self.fold(await self._access.open_fresh_view())).version
+        version = (await self.fold(await self._access.open_fresh_view(), is_urgent=True)).version
         if self._all_upgraded():
             expired = self._expired(is_idle=False)
             if errand.ends_history and not retention_of(self._access.newest_view.tree).age_s:

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from math import inf
@@ -40,10 +39,10 @@ from mynode.actors.plumbing.errand_messages import (
     Signalled,
 )
 from mynode.actors.plumbing.links import PeerLinks
-from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
+from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import LocksMessage, LookAtLocks
-from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, OutcomeUnknownError
+from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Version
 from mynode.base.invariant import unreachable
@@ -159,7 +158,6 @@ class ErrandsActor:
         """The nodes that have not listed their sessions in time, and have sent no errand or result since."""
         self._threads = trio.CapacityLimiter(_THREADS)
         self._paced: Version = 0
-        self._is_hurrying = False
         self._excused_until: dict[NodeId, float] = {}
         backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
         backends.locks = backends.blockers = backends.vacuum = wait_for
@@ -213,7 +211,7 @@ class ErrandsActor:
         with applying them, and all its statements would wait for that.
 
         Args:
-            is_urgent: whether a client waits for the work; see `_hurry`.
+            is_urgent: whether a client waits for the work; see `StateAccess.hurry`.
         """
         wanted, self._paced = self._paced, self._access.newest_view.version
         errand = FindOldest(wanted if is_urgent else 0)
@@ -391,17 +389,6 @@ class ErrandsActor:
     def _respond(self, peer: NodeId, number: int, result: Result) -> None:
         self._inbox.post(_ToPeer(peer, ErrandResponse(number, result)))
 
-    def _hurry(self) -> None:
-        """Read, as a client would. A busy leader serves a follower without clients only with its heartbeats."""
-
-        def done(_: object) -> None:
-            self._is_hurrying = False
-
-        if not self._is_hurrying:
-            with suppress(NodeBusyError):  # The next errand tries again.
-                self._access.ask_fresh_view(Forwarded(done, None))
-                self._is_hurrying = True
-
     def _carry_out(self, errand: PeerErrand, answer: Callable[[Result], object]) -> None:
         if isinstance(errand, ReturnNumbers):
             self.numbers.inbox.post(errand)
@@ -409,7 +396,7 @@ class ErrandsActor:
             answer(BackendList(tuple(self._backends.rows(errand.pid, self._now()))))
         elif isinstance(errand, FindOldest):
             if self._access.newest_view.version < errand.awaited:
-                self._hurry()
+                self._access.hurry()
             answer(Oldest(self._access.newest_view.version, self._backends.oldest_version()))
         elif isinstance(errand, Compact):
             answer(self._compact(errand.version))

@@ -39,7 +39,7 @@ from mynode.transactions.lock_messages import Announce, Busy, Release, TurnedAwa
 OUTCOME_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
 """A statement may compute for a long time, but a cluster that leaves a proposal open for this long has no quorum."""
 HURRY_INTERVAL_S: Final = 0.25
-"""A node that waits for entries asks for a read index this often. That tells a busy leader to send them at once."""
+"""A node that waits for entries asks for a read index this often, and so counts as having clients."""
 
 
 class ProposalIds:
@@ -94,18 +94,19 @@ class StateAccess:
         """The newest view of this node, once it has applied `at_least`."""
         if (view := self._newest.at_least(at_least)) is not None:
             return view
-        self._hurry()
+        self.hurry()
         local: Reply[ReadView] = Reply()
         await self._state_machine.send(OpenViews(at_least, (local,)))
         return await local.wait()
 
     def ask_view(self, at_least: Version, reply: Reply[ReadView]) -> None:
         """Like `open_view`, for a version that is not applied yet. The caller waits for the reply."""
-        self._hurry()
+        self.hurry()
         if not self._state_machine.post(OpenViews(at_least, (reply,))):
             reply.answer(_busy())
 
-    def _hurry(self) -> None:
+    def hurry(self) -> None:
+        """Somebody at this node waits for entries. A busy leader would send them only with its heartbeats."""
         if trio.current_time() - self._hurried_s > HURRY_INTERVAL_S:
             self._hurried_s = trio.current_time()
             self._raft.post(ReadAsk(Reply()), leave=RAFT_RESERVED)
