@@ -33,6 +33,7 @@ from mynode.raft.messages import (
     TimeoutNow,
     VoteRequest,
     VoteResponse,
+    WitnessedReadRequest,
 )
 from tests.support.examples import IS_SOAK
 from tests.support.raft_cluster import RaftCluster
@@ -60,6 +61,7 @@ class Liar:
             lambda: Heartbeat(term(status), index(status), self._number(1)),
             lambda: HeartbeatResponse(term(status), self._number(1, 5), index(status), self._number(1_000)),
             lambda: ReadIndexRequest(term(status), self._number(1)),
+            lambda: WitnessedReadRequest(term(status), self._number(1), (self._number(2), self._number(3))),
             lambda: ReadIndexResponse(term(status), self._number(1), index(status)),
             lambda: ForwardProposals(term(status), tuple(self._proposal() for _ in range(self._random.randrange(4)))),
             lambda: TimeoutNow(term(status)),

@@ -222,8 +222,8 @@ FOUND_BY_SCHEDULES = [
         "a read joins a round that runs",
         ReadRounds,
         "ask",
-        "self._waiting[origin, token] = None",
-        "(self._asked if self._round else self._waiting)[origin, token] = None",
+        "self._waiting[origin, token] = witnesses",
+        "(self._asked if self._round else self._waiting)[origin, token] = witnesses",
         first_seed=61,
     ),
     Bug(
@@ -268,20 +268,24 @@ FOUND_BY_SCHEDULES = [
     Bug(
         "a read that its leader lost is never asked again",
         LocalReads,
-        "leader_changed",
+        "start_over",
         "self.put_back(asked)",
         "pass",
     ),
 ]
 
+NO_WITNESS = Bug("a read does not wait for its witnesses", LocalReads, "answered", " and not batch.waits_for()", "")
 FOUND_BY_SCRIPTS = [
     Bug(
         "a follower's request alone confirms the leader of five nodes",
         ReadRounds,
         "confirm",
-        "state.has_majority((state.node_id, origin))",
+        "state.has_majority((state.node_id, origin, *witnesses))",
         "origin != state.node_id",
     ),
+    NO_WITNESS,
+    Bug("any witness counts", ReadRounds, "confirm", "origin, *witnesses))", "origin)) or witnesses"),
+    Bug("a request without its witnesses keeps its token", LocalReads, "ask_leader", "_token += 1", "_token += 0"),
     Bug("a follower's request counts for the reads of others", ReadRounds, "confirm", "len(origins) == 1", "origins"),
     Bug(
         "votes of learners count",
@@ -398,3 +402,9 @@ def test_a_planted_bug_is_found_by_the_schedules(bug: Bug, monkeypatch: pytest.M
 def test_a_planted_bug_is_found_by_a_script(bug: Bug, monkeypatch: pytest.MonkeyPatch) -> None:
     bug.plant(monkeypatch)
     assert any(fails(path.read_text()) for path in sorted(SCRIPTS.glob("*.txt")))
+
+
+def test_a_read_without_its_witnesses_is_found_to_be_stale(monkeypatch: pytest.MonkeyPatch) -> None:
+    NO_WITNESS.plant(monkeypatch)
+    with pytest.raises(InvariantViolation, match="was committed before"):
+        list(map(RandomSchedule.secede, (RandomSchedule(seed, 5, joining=0) for seed in range(20))))

@@ -162,6 +162,9 @@ class RandomSchedule:
         others = [each for each in cluster.nodes if each != leader]
         gone = random.sample(others, len(cluster.nodes) // 2 + 1)
         loyal = [each for each in cluster.nodes if each not in gone]
+        for each in random.sample(loyal, random.randint(0, len(loyal))):
+            self._read_at(each)  # From now on, it has witnesses.
+        cluster.settle()
         for each in random.sample(gone, random.randint(0, 2)):
             self._read_at(each)
         late = cluster.network[:]

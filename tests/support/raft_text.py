@@ -23,6 +23,7 @@ from mynode.raft.messages import (
     TimeoutNow,
     VoteRequest,
     VoteResponse,
+    WitnessedReadRequest,
 )
 
 
@@ -67,6 +68,8 @@ def describe_message(message: Message) -> str:
         case HeartbeatResponse(_, round_, last_index, promise_ms):
             promise = f", no vote for {promise_ms} ms" if promise_ms else ""
             return f"heartbeat-answer t{term} round {round_} agreed {last_index}{promise}"
+        case WitnessedReadRequest(witnesses=witnesses):
+            return f"read-index t{term} witnesses {' '.join(map(str, witnesses))}"
         case ReadIndexRequest():
             return f"read-index t{term}"
         case ReadIndexResponse(_, _, index):

@@ -416,6 +416,7 @@ class Node:
             promise_ms=timing.promise_ms if ever_uses_leases(files.disk, uses_them_now=timing.lease_reads) else 0,
             lease_reads=timing.lease_reads,
             is_gated=True,
+            counts_witnesses=self._has_locks,
             log_tail_bytes=self._shares.log_tail,
         )
         tail = raft_log.tail(config.log_tail_bytes)

@@ -22,7 +22,7 @@ sender's stream is closed.
 | HeartbeatResponse | last_index                | in the log, if this node leads the term                        |
 |                   | round                     | a round that has begun, if this node leads the term            |
 |                   | promise_ms                | any: `Lease.counts` compares it with the required time         |
-| ReadIndexRequest  | token                     | any: it is only echoed                                         |
+| ReadIndexRequest  | token, witnesses          | any: they only concern the answer to this request              |
 | ReadIndexResponse | token, index              | any: only an open request uses it, and reads wait for the      |
 |                   |                           | index no longer than their deadline                            |
 | ForwardProposals  | proposals                 | commands, up to MAX_TRANSACTION_BYTES each                     |

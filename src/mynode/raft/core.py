@@ -94,6 +94,7 @@ from mynode.raft.messages import (
     TimeoutNow,
     VoteRequest,
     VoteResponse,
+    WitnessedReadRequest,
 )
 from mynode.raft.proposals import Proposals
 from mynode.raft.read_index import LocalReads, ReadRounds
@@ -185,6 +186,7 @@ class RaftCore:
                         self._leadership.unreachable(peer)
                     elif peer == self._state.leader:
                         self._election.leader_lost()
+                    self._reads.unreachable(peer)
                 case PeerIntroduced(peer, incarnation, address):
                     self._state.introduced(peer, incarnation, address)
                 case TransferLeadership(to):
@@ -348,7 +350,7 @@ class RaftCore:
         if self._rounds is None:
             self._state.send(sender, ReadIndexResponse(self._state.term, request.token, 0))
         else:
-            self._rounds.ask(sender, request.token)
+            self._rounds.ask(sender, request.token, request.witnesses if type(request) is WitnessedReadRequest else ())
 
     # --- leadership transfer and membership --------------------------------------------------------------------------
 
@@ -493,7 +495,7 @@ class RaftCore:
     def _set_leader(self, leader: NodeId | None) -> None:
         """The leader or the term changed: requests sent to the old leader are sent again."""
         self._state.leader = leader
-        self._reads.leader_changed()
+        self._reads.start_over()
         self._proposals.leader_changed()
 
     def _hear_leader(self, leader: NodeId) -> None:

@@ -14,7 +14,7 @@ from msgspec import Meta
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Natural, ProposalId, Term
-from mynode.base.limits import MAX_TIME_MS
+from mynode.base.limits import MAX_PEERS, MAX_TIME_MS
 
 
 class EntryKind(IntEnum):
@@ -126,10 +126,19 @@ class HeartbeatResponse(Frozen, tag=6):
 
 
 class ReadIndexRequest(Frozen, tag=7):
-    """A follower asks the leader for a read index; `token` identifies the follower's batch of reads."""
+    """A follower asks the leader for a read index; `token` identifies the follower's batch of reads.
+
+    It also asks its witnesses. Their answers only show their terms.
+    """
 
     term: Term
     token: Natural
+
+
+class WitnessedReadRequest(ReadIndexRequest, tag=14):
+    """The sender will use the leader's answer only once all `witnesses` have answered this token in this term."""
+
+    witnesses: Annotated[tuple[Natural, ...], Meta(max_length=MAX_PEERS)]
 
 
 class ReadIndexResponse(Frozen, tag=8):
@@ -196,6 +205,7 @@ Message: TypeAlias = (
     | Heartbeat
     | HeartbeatResponse
     | ReadIndexRequest
+    | WitnessedReadRequest
     | ReadIndexResponse
     | ForwardProposals
     | VoteRequest

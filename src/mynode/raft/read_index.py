@@ -13,16 +13,23 @@ The read sees every write acknowledged before it began. Node 1 or an earlier lea
 - A round proves nothing about reads that arrive after it began; they wait for the next round, and share it.
 - A follower's request counts like its answer to a heartbeat, but only for its own reads: it was sent in this term, and
   after they began. So its reads need one answer less. With three nodes, they need no round at all.
+- A follower can collect the missing answers itself, while it asks the leader. Its request then names these *witnesses*,
+  and the leader counts them like the asker. So the read takes one round trip instead of two:
+
+      node 2   asks node 1, names node 3 ─► "41" ──────────────┬─► waits until it has applied 41, then reads
+               asks node 3 ───────────────► "still this term" ─┘
+
+  Only the leader decides what a quorum is, so it does not matter whether the follower knows the newest members.
 - With a lease (see `lease`) no round is needed: reads are answered in the step in which they arrive.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from mynode.base.ids import LogIndex, NodeId
 from mynode.raft.effects import ReadReady
-from mynode.raft.messages import ReadIndexRequest, ReadIndexResponse
+from mynode.raft.messages import ReadIndexRequest, ReadIndexResponse, WitnessedReadRequest
 from mynode.raft.replication import Leadership
 from mynode.raft.state import NodeState
 
@@ -36,16 +43,17 @@ class ReadRounds:
     def __init__(self, state: NodeState, leadership: Leadership) -> None:
         self._state = state
         self._leadership = leadership
-        self._waiting: dict[tuple[NodeId, int], None] = {}
-        self._asked: dict[tuple[NodeId, int], None] = {}
+        self._waiting: dict[tuple[NodeId, int], tuple[NodeId, ...]] = {}
+        """The witnesses of each read, by its origin and token."""
+        self._asked: dict[tuple[NodeId, int], tuple[NodeId, ...]] = {}
         self._round = 0
         self._index: LogIndex = 0
         self._asker = state.node_id
         """The node from which all reads of the round come; this node if there are several."""
 
-    def ask(self, origin: NodeId, token: int) -> None:
+    def ask(self, origin: NodeId, token: int, witnesses: tuple[NodeId, ...] = ()) -> None:
         """A node, perhaps this one, wants a read index. If it asks twice, it may be answered twice."""
-        self._waiting[origin, token] = None
+        self._waiting[origin, token] = witnesses
 
     def cancel(self, token: int) -> None:
         """Drop a local read that nobody waits for any more."""
@@ -72,8 +80,8 @@ class ReadRounds:
             self._index = state.commit
             self._end_round()
             return
-        for origin, token in list(self._waiting):
-            if state.has_majority((state.node_id, origin)):
+        for (origin, token), witnesses in list(self._waiting.items()):
+            if state.has_majority((state.node_id, origin, *witnesses)):
                 del self._waiting[origin, token]
                 self._answer(origin, token, state.commit)
         if self._waiting and not self._round:
@@ -103,10 +111,26 @@ class ReadRounds:
 
 @dataclass(slots=True)
 class _Batch:
-    """Local reads that share one request to the leader, and its token."""
+    """Local reads that share one request to the leader.
 
+    Attributes:
+        token: that of the request.
+        heard: the other followers that have answered it, the quickest first.
+        index: the leader's answer; 0 until it has come.
+        is_late: whether the request had to be repeated.
+    """
+
+    token: int
     tokens: list[int]
+    witnesses: tuple[NodeId, ...]
+    heard: list[NodeId] = field(default_factory=list)
+    index: LogIndex = 0
     resend_at: int = 0
+    is_late: bool = False
+
+    def waits_for(self) -> set[NodeId]:
+        """The witnesses that have not answered."""
+        return set(self.witnesses).difference(self.heard)
 
 
 class LocalReads:
@@ -116,14 +140,21 @@ class LocalReads:
     nothing. When the term or the leader changes, all reads are asked again under new tokens, and late answers match
     nothing either.
 
-    Invariants: a read is in exactly one place: `_unsent`, one batch, or the leader's `ReadRounds`.
+    Once in an election timeout, a request goes to all voters. Those that answer before it is done become the witnesses.
+    So a follower that has no quick ones names none, and leaves the round to the leader.
+
+    Invariants:
+        - a read is in exactly one place: `_unsent`, the batch, or the leader's `ReadRounds`;
+        - a token is always sent with the same witnesses, because the leader's answer relies on them.
     """
 
     def __init__(self, state: NodeState) -> None:
         self._state = state
         self._unsent: list[int] = []
-        self._batches: dict[int, _Batch] = {}
+        self._batch: _Batch | None = None
         self._next_token = state.random.getrandbits(40) << 20
+        self._quickest: list[NodeId] = []
+        self._ask_all_at = 0
 
     def add(self, token: int) -> None:
         """A local client wants to read."""
@@ -135,41 +166,60 @@ class LocalReads:
 
     def cancel(self, token: int) -> None:
         """Nobody waits for this read any more."""
-        for tokens in (self._unsent, *[batch.tokens for batch in self._batches.values()]):
+        for tokens in (self._unsent, self._batch.tokens if self._batch else []):
             if token in tokens:
                 tokens.remove(token)
 
-    def leader_changed(self) -> None:
-        """The term or the leader changed: answers to earlier requests no longer count."""
-        asked = [token for batch in self._batches.values() for token in batch.tokens]
-        self._batches.clear()
+    def start_over(self) -> None:
+        """Ask again, without witnesses. Answers to earlier requests no longer count."""
+        asked = self._batch.tokens if self._batch else []
+        self._batch, self._quickest, self._ask_all_at = None, [], 0
         self.put_back(asked)
+
+    def unreachable(self, peer: NodeId) -> None:
+        """The link to the peer broke, so no read waits for it as a witness."""
+        if peer in self._quickest:
+            self.start_over()
 
     def ask_leader(self) -> None:
         """Another node leads, or none does: forward all waiting reads in one batch, once the last batch is answered.
 
         Reads that arrive meanwhile could not join the leader's running round anyway, so they lose no time.
         """
-        if self._state.leader is not None and self._unsent and not self._batches:
-            batch = _Batch(self._unsent)
-            self._batches[self._next_token] = batch
-            self._unsent = []
-            self._send(self._next_token, batch)
-            self._next_token += 1
+        state, leader = self._state, self._state.leader
+        if leader is None or not self._unsent or self._batch:
+            return
+        voters, missing = state.membership.voters, 0
+        if not state.config.lease_reads and state.config.counts_witnesses(leader):
+            missing = max(0, state.quorum - state.is_voter - (leader in voters))
+        witnesses = asked = tuple(self._quickest[:missing]) if len(self._quickest) >= missing else ()
+        if missing and state.now >= self._ask_all_at:
+            self._ask_all_at = state.now + state.config.election_ticks
+            asked += tuple(peer for peer in voters if peer not in (leader, state.node_id, *witnesses))
+        self._batch, self._unsent = _Batch(self._next_token, self._unsent, witnesses), []
+        self._next_token += 1
+        self._send(self._batch)
+        for peer in asked:
+            state.send(peer, ReadIndexRequest(state.term, self._batch.token))
 
     def tick(self) -> None:
-        """Repeat a request, with its token, if no answer came within about a heartbeat interval."""
-        for token, batch in list(self._batches.items()):
-            if not batch.tokens:
-                del self._batches[token]
-            elif batch.resend_at <= self._state.now:
-                self._send(token, batch)
+        """If no answer came within about a heartbeat interval, repeat the request, or do without the witnesses."""
+        if (batch := self._batch) is None:
+            return
+        is_late = batch.resend_at <= self._state.now
+        if not batch.tokens or (is_late and batch.waits_for()):
+            self.start_over()
+        elif is_late:
+            batch.is_late = True
+            self._send(batch)
 
-    def _send(self, token: int, batch: _Batch) -> None:
+    def _send(self, batch: _Batch) -> None:
         state = self._state
         batch.resend_at = state.now + state.config.heartbeat_ticks + 1
-        if state.leader is not None:
-            state.send(state.leader, ReadIndexRequest(state.term, token))
+        if state.leader is not None and batch.witnesses:
+            state.send(state.leader, WitnessedReadRequest(state.term, batch.token, batch.witnesses))
+        elif state.leader is not None:
+            state.send(state.leader, ReadIndexRequest(state.term, batch.token))
 
     def ask(self, rounds: ReadRounds) -> None:
         """This node leads: its reads wait for the next round."""
@@ -178,9 +228,14 @@ class LocalReads:
         self._unsent = []
 
     def answered(self, sender: NodeId, response: ReadIndexResponse) -> None:
-        """Handle an answer from this term's leader. Index 0 means "not yet": the request is repeated later."""
-        if sender != self._state.leader or response.index == 0:
+        """Handle an answer of this term. From its leader, index 0 means "not yet": the request is repeated later."""
+        batch = self._batch
+        if batch is None or response.token != batch.token:
             return
-        batch = self._batches.pop(response.token, None)
-        if batch is not None:
-            self._state.effects.read_ready.extend(ReadReady(token, response.index) for token in batch.tokens)
+        if sender == self._state.leader:
+            batch.index = batch.index or response.index
+        elif sender not in batch.heard:
+            batch.heard.append(sender)
+        if batch.index and not batch.waits_for():
+            self._batch, self._quickest = None, [] if batch.is_late else batch.heard
+            self._state.effects.read_ready.extend(ReadReady(token, batch.index) for token in batch.tokens)

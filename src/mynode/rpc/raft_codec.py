@@ -1,20 +1,21 @@
 """Encodes Raft's messages. A `PeerFrame.batch` is a msgpack array of messages, each an array that begins with its tag.
 
-| tag | message           | fields                                                              |
-|-----|-------------------|---------------------------------------------------------------------|
-| 1   | VoteRequest       | term, last_index, last_term, pre_vote, transfer                     |
-| 2   | VoteResponse      | term, pre_vote, granted                                             |
-| 3   | AppendRequest     | term, prev_index, prev_term, commit, [entry, …]                     |
-| 4   | AppendResponse    | term, accepted, match_index, rejected_index, hint_index, hint_term  |
-| 5   | Heartbeat         | term, commit, round                                                 |
-| 6   | HeartbeatResponse | term, round, last_index, promise_ms                                 |
-| 7   | ReadIndexRequest  | term, token                                                         |
-| 8   | ReadIndexResponse | term, token, index                                                  |
-| 9   | ForwardProposals  | term, [proposal, …]                                                 |
-| 10  | TimeoutNow        | term                                                                |
-| 11  | SnapshotChunk     | term, index, index_term, membership, offset, data, checksum, last   |
-| 12  | SnapshotResponse  | term, index, index_term, size                                       |
-| 13  | Removed           | term, index                                                         |
+| tag | message              | fields                                                             |
+|-----|----------------------|--------------------------------------------------------------------|
+| 1   | VoteRequest          | term, last_index, last_term, pre_vote, transfer                    |
+| 2   | VoteResponse         | term, pre_vote, granted                                            |
+| 3   | AppendRequest        | term, prev_index, prev_term, commit, [entry, …]                    |
+| 4   | AppendResponse       | term, accepted, match_index, rejected_index, hint_index, hint_term |
+| 5   | Heartbeat            | term, commit, round                                                |
+| 6   | HeartbeatResponse    | term, round, last_index, promise_ms                                |
+| 7   | ReadIndexRequest     | term, token                                                        |
+| 8   | ReadIndexResponse    | term, token, index                                                 |
+| 9   | ForwardProposals     | term, [proposal, …]                                                |
+| 10  | TimeoutNow           | term                                                               |
+| 11  | SnapshotChunk        | term, index, index_term, membership, offset, data, checksum, last  |
+| 12  | SnapshotResponse     | term, index, index_term, size                                      |
+| 13  | Removed              | term, index                                                        |
+| 14  | WitnessedReadRequest | term, token, [node, …]; only to a leader of format 3               |
 
 | part     | value                                                                      |
 |----------|----------------------------------------------------------------------------|

@@ -22,6 +22,7 @@ from mynode.raft.messages import (
     Message,
     Proposal,
     SnapshotChunk,
+    WitnessedReadRequest,
 )
 from mynode.rpc.peer_codec import decode_peer_messages as decode_messages
 from mynode.rpc.peer_codec import encode_peer_messages as encode_messages
@@ -68,7 +69,12 @@ messages: st.SearchStrategy[Message] = st.one_of(
     append_requests(),
     st.builds(ForwardProposals, numbers, st.lists(proposals, max_size=4).map(tuple)),
     chunks,
-    *(_flat(cls) for cls in get_args(Message) if cls not in (AppendRequest, ForwardProposals, SnapshotChunk)),
+    st.builds(WitnessedReadRequest, numbers, numbers, st.lists(numbers, max_size=3).map(tuple)),
+    *(
+        _flat(cls)
+        for cls in get_args(Message)
+        if cls not in (AppendRequest, ForwardProposals, SnapshotChunk, WitnessedReadRequest)
+    ),
 )
 anything = st.recursive(
     st.one_of(st.none(), st.booleans(), st.integers(-5, 2**64 - 1), st.binary(max_size=12)),

@@ -13,7 +13,7 @@ export const KINDS = {
   entries: { words: "log entries", classes: ["AppendRequest", "ForwardProposals"] },
   answer: { words: "confirmations", classes: ["AppendResponse"] },
   vote: { words: "votes", classes: ["VoteRequest", "VoteResponse", "TimeoutNow"] },
-  read: { words: "reads", classes: ["ReadIndexRequest", "ReadIndexResponse"] },
+  read: { words: "reads", classes: ["ReadIndexRequest", "WitnessedReadRequest", "ReadIndexResponse"] },
   snapshot: { words: "snapshots", classes: ["SnapshotChunk", "SnapshotResponse"] },
   heartbeat: { words: "heartbeats", classes: ["Heartbeat", "HeartbeatResponse"], share: 0.15 },
 };
