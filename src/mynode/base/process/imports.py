@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from importlib import import_module
 from threading import Thread
+from types import ModuleType
 from typing import Any
 
 from mynode.base.errors import LoadError
@@ -30,10 +31,16 @@ class LateModule:
     def __init__(self, module: str, purpose: str) -> None:
         self._module = module
         self._purpose = purpose
+        self._loaded: ModuleType | None = None
 
     def __getattr__(self, name: str) -> Any:
+        if self._loaded is None:
+            self._loaded = self._load()
+        return getattr(self._loaded, name)
+
+    def _load(self) -> ModuleType:
         with late_import(self._purpose):
-            return getattr(import_module(self._module), name)
+            return import_module(self._module)
 
 
 class LargeLateModule(LateModule):
@@ -41,13 +48,13 @@ class LargeLateModule(LateModule):
 
     _thread: Thread | None = None
 
-    def __getattr__(self, name: str) -> Any:
+    def _load(self) -> ModuleType:
         if self._thread is None:
             self._thread = Thread(target=self._try_import, name="import", daemon=True)
             with suppress(RuntimeError):  # No more threads can be started.
                 self._thread.start()
         join(self._thread)
-        return super().__getattr__(name)
+        return super()._load()
 
     def _try_import(self) -> None:
         with suppress(ImportError, OSError):  # The statement tries again, and reports the error.
