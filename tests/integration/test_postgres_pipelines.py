@@ -20,7 +20,7 @@ from mynode.embedded import open_embedded
 from mynode.postgres.connection import PostgresConnection
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.kept_memory import KeptMemory
-from mynode.postgres.portals import AHEAD_AT_MOST
+from mynode.postgres.portals import AHEAD_AT_MOST, Portals
 from mynode.postgres.requests import RequestReader
 from mynode.postgres.series import Scripts
 from mynode.postgres.server import PostgresServer
@@ -254,6 +254,39 @@ async def test_a_cancel_ends_the_statement_that_runs_and_those_behind(client: Cl
         client.session.cancel()
         assert await client.replies() == ["1", "SELECT 1", "2", "SELECT 1", "57014", "ZI"]
     assert await client.ask(run("SELECT count(*) FROM t")) == ["1", "SELECT 1", "ZI"]
+
+
+async def test_a_cancel_between_two_statements_ends_their_query(client: Client, monkeypatch) -> None:
+    script = query("INSERT INTO t VALUES (1); SELECT 'late'; INSERT INTO t VALUES (2)")
+    receive = client.session.unchecked_reply
+
+    async def cancel_too_late():
+        reply = await receive()
+        if ("late",) in reply.rows:
+            client.session.cancel()
+        return reply
+
+    monkeypatch.setattr(client.session, "unchecked_reply", cancel_too_late)
+    for _ in range(3):  # A known text runs as a series.
+        await client.send(script)
+        assert await client.replies() == ["INSERT 0 1", "T", "late", "SELECT 1", "57014", "ZI"]
+        await client.send(query("SELECT 7; SELECT count(*) FROM t"))
+        assert await client.replies() == ["T", "7", "SELECT 1", "T", "0", "SELECT 1", "ZI"]
+
+
+@pytest.mark.parametrize("sql", ["INSERT INTO t VALUES (1)", "DELETE FROM t"])
+async def test_a_cancel_ends_a_pipeline_whose_statements_have_not_begun(client: Client, monkeypatch, sql) -> None:
+    settle = Portals.settle
+
+    async def cancel_first(portals):
+        if portals._ahead:
+            client.session.cancel()
+        await settle(portals)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Portals, "settle", cancel_first)
+        assert (await client.ask(run("INSERT INTO t VALUES (0)", *[sql] * 9)))[-2:] == ["57014", "ZI"]
+    assert (await client.ask(run(*["SELECT count(*) FROM t"] * 9)))[-3:] == ["0", "SELECT 1", "ZI"]
 
 
 async def test_what_runs_ahead_of_a_failed_statement_is_refused(client: Client, sessions: SessionPort) -> None:

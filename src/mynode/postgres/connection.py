@@ -321,6 +321,7 @@ class PostgresConnection:
     # --- the simple protocol -----------------------------------------------------------------------------------------
 
     async def _query(self, sql: str) -> None:
+        self._session.is_cancelled = False
         await self._close("", is_portal=True)
         self._statements.pop("", None)
         statements = await in_turns(len(sql), partial(self._scripts.checked, sql))
@@ -330,6 +331,7 @@ class PostgresConnection:
 
     async def _run_all(self, statements: Sequence[Located]) -> None:
         for number, (offset, text) in enumerate(statements, 1):
+            self._session.check_cancelled()
             with _errors_after(offset):
                 await self._run(text, is_last=number == len(statements))
         self._exchange.tell(await self._session.end_implicit(commits=True))

@@ -156,7 +156,7 @@ class Copying:
             await insert.check_condition()
         self._exchange.replies += replies.copy_in(len(columns), is_binary=is_binary)
         while (data := await self._next_data()) is not None:
-            _check_cancelled(session)
+            session.check_cancelled()
             await insert.take(data)
             self._advance(len(data), insert.count, insert.excluded)
         count = await insert.end()
@@ -285,7 +285,7 @@ class _Insert:
 
     async def _insert(self) -> None:
         """Insert the rows that wait. If the node stops before the last of them, the others keep waiting."""
-        _check_cancelled(self._session)
+        self._session.check_cancelled()
         more = tuple(self._waiting[1:ROWS_AT_ONCE])
         self._session.start(self._sql, self._waiting[0], more=more, types=self._declared)
         try:
@@ -308,11 +308,6 @@ class _Insert:
 
     def _failed(self, error: ErrorInfo, line: int, column: str = "") -> StatementFailed:
         return StatementFailed(replace(error, position=None), where=f"COPY {self._table}, line {line}{column}")
-
-
-def _check_cancelled(session: PostgresSession) -> None:
-    if session.is_cancelled and session.ended is None:  # The next statement reports a termination.
-        raise QueryCanceledError("canceling statement due to user request")
 
 
 def columns_query(copy: ast.Copy) -> str:

@@ -129,6 +129,8 @@ class Portals:
             or not portal.statement.can_run_ahead
         ):
             return False
+        if not self._ahead:
+            self._session.is_cancelled = False
         self._ahead.append((portal, self._exchange.replies))
         self._exchange.replies = bytearray()
         return True
@@ -155,6 +157,7 @@ class Portals:
     async def _run_each(self, ahead: _Ahead) -> None:
         done = 0
         while done < len(ahead):
+            self._check_cancelled(ahead[done][1])
             count = await self._run_together(ahead[done:]) if len(ahead) - done >= FEWEST_TOGETHER else 0
             done += count
             started = ahead[done : done + SESSION_INBOX] if count <= 1 else []  # The session would refuse more.
@@ -164,6 +167,12 @@ class Portals:
                 self._exchange.replies += before
                 await self.finish(portal, is_simple=False)
             done += len(started)
+
+    def _check_cancelled(self, before: bytearray) -> None:
+        """Fail the next statement for a cancellation that found none running. `before` precedes its result."""
+        if self._session.is_cancelled and self._session.ended is None:
+            self._exchange.replies += before
+            self._session.check_cancelled()
 
     async def _run_together(self, ahead: _Ahead) -> int:
         """Run the first statement, and as many of the others as the session can. Returns how many have run."""
@@ -178,6 +187,7 @@ class Portals:
     async def _insert_in_bulk(self, ahead: _Ahead) -> int:
         """Run the first statement, and as many of the others as the session can. Returns how many have run."""
         (first, before), *others = ahead
+        self._check_cancelled(before)
         self._start(first, more=tuple([portal.parameters for portal, _ in others]))
         self._exchange.replies += before
         await self._receive(first, 0, is_simple=False)

@@ -134,7 +134,7 @@ class PostgresSession:
         self.copy: CopyProgress | None = None
         """How far its COPY is, while one runs."""
         self.is_cancelled = False
-        """Set by each cancellation. A COPY resets and checks it, because at times none of its statements runs."""
+        """Set by a cancel, which can fall between the statements of a COPY, `Query` or pipeline. They reset it."""
         self.connection.copying, self.connection.on_cancel = lambda: self.copy, self._note_cancel
         self.is_listening = False
         self.has_signals = False
@@ -204,6 +204,11 @@ class PostgresSession:
 
     def _note_cancel(self) -> None:
         self.is_cancelled = True
+
+    def check_cancelled(self) -> None:
+        """Raises `QueryCanceledError` if `is_cancelled`. A termination is left for the next statement to report."""
+        if self.is_cancelled and self.ended is None:
+            raise QueryCanceledError("canceling statement due to user request")
 
     def cancel(self) -> None:
         """Cancel the statements that run or wait, if there are any. Their final replies still follow."""
