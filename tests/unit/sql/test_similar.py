@@ -79,6 +79,16 @@ def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
         ),
         ("SELECT a FROM t WHERE b = X'00' AND c = 5", ("SELECT a FROM t WHERE b = X'00' AND c = $1", (5,))),
         ("SELECT a FROM t ORDER BY 1", None),
+        ("SELECT random() * 5 FROM t ORDER BY random() * 5", None),
+        (
+            "MERGE INTO t USING s ON t.a = 1 WHEN MATCHED AND s.a > 2 THEN DELETE "
+            "WHEN NOT MATCHED THEN INSERT VALUES (3)",
+            (
+                "MERGE INTO t USING s ON t.a = $1 WHEN MATCHED AND s.a > $2 THEN DELETE "
+                "WHEN NOT MATCHED THEN INSERT VALUES ($3)",
+                (1, 2, 3),
+            ),
+        ),
         ("SELECT a FROM t WHERE b = 5 -- it's here", ("SELECT a FROM t WHERE b = $1  ", (5,))),
         ("SELECT a FROM t WHERE b = $$5$$ AND c = 5", None),
         ("SELECT a FROM t WHERE b = 5 FOR UPDATE", ("SELECT a FROM t WHERE b = $1 FOR UPDATE", (5,))),
@@ -108,6 +118,13 @@ def test_a_third_text_is_neither_parsed_nor_planned(database: SqlDatabase, monke
         "SELECT count(*) FROM t JOIN (VALUES (1, 'x{0}', 1e-0{0})) AS v (id, s, f) USING (id)",
         "SELECT count(*) > 0 FROM (SELECT {0}, 'x{0}' FROM t, t AS u OFFSET {0}) AS v",
         "SELECT count(*) FROM t WHERE id <> ALL (ARRAY[1{0}, 2{0}])",
+        "SELECT count(*) FROM t WHERE name IS DISTINCT FROM 'x{0}' AND (id, name) NOT IN ((1{0}, 'a'), (2, 'x{0}'))",
+        "SELECT count(*) FROM t WHERE 1{0} <> ALL (ARRAY[id]) AND 1{0} NOT IN (id, 7) AND {0} BETWEEN 0 AND id + 3",
+        "SELECT count(*) FROM t WHERE ('x{0}'::text IS NULL OR name <> 'x{0}') AND 'x{0}' NOT LIKE name",
+        "SELECT count(*) FROM t WHERE CASE id WHEN 1{0} THEN 0 ELSE {0} END > 0 AND name NOT SIMILAR TO 'x{0}%'",
+        "SELECT count(*) FROM t WHERE day < day + '{0} days 0.000000 seconds'::interval",
+        "SELECT id FROM t ORDER BY array_position(ARRAY[1{0}, 2], id), 1",
+        "WITH moved AS (UPDATE t SET name = 'x{0}' WHERE id <> 1{0} RETURNING id) SELECT count(*) FROM moved",
     ],
 )
 def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, text) -> None:

@@ -22,6 +22,7 @@ from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression,
 from mynode.values.casts import Cast, CastLevel, find_cast
 from mynode.values.datetime_texts import names_now
 from mynode.values.interval_texts import parse_interval
+from mynode.values.intervals import FIELDS
 from mynode.values.text import parse_text
 from mynode.values.types import (
     BIT,
@@ -73,7 +74,7 @@ def coerce(
     pause_if_due()
     written = expression
     try:
-        if target.base is INTERVAL and target.modifiers:
+        if target.base is INTERVAL and target.modifiers and target.modifiers[0] != FIELDS[""]:
             parameters.needs_literals |= isinstance(expression, ParameterValue)
             expression = _with_unit(expression, target) if isinstance(expression, Constant) else expression
         if target.base is BIT and expression.type in INTEGERS and level is CastLevel.EXPLICIT:

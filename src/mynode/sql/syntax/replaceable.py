@@ -17,17 +17,23 @@ def replaceable_literals(tree: ast.Statement) -> tuple[set[int], set[int]]:
 
     An expression of GROUP BY, ORDER BY or DISTINCT ON is looked up in the select list, which works only while their
     literals are equal. So if it has a literal, those of the select lists and of HAVING stay, too. They also
-    stay with grouping sets, where an expression that is not recognized as a key would silently miss its NULLs.
+    stay with grouping sets, where an expression that is not recognized as a key would silently miss its NULLs. If only
+    the ORDER BY of queries has literals, there is nothing that they could be equal to.
     """
     nodes = list(walk(tree))
     selects = [node for node in nodes if isinstance(node, ast.Select)]
-    orders = [node.order_by for node in nodes if isinstance(node, ast.Query | ast.FunctionCall)]
-    keys = list(walk((*orders, *[(each.group_by, each.distinct_on) for each in selects])))
-    staying = set().union(*_positions(keys))
-    if staying or any(each.grouping_sets for each in selects):
-        staying.update(*_positions(list(walk(tuple([(each.items, each.having) for each in selects])))))
+    in_calls = [node.order_by for node in nodes if isinstance(node, ast.FunctionCall)]
+    orders = _in_parts([node.order_by for node in nodes if isinstance(node, ast.Query)])
+    keys = _in_parts([*in_calls, *[(each.group_by, each.distinct_on) for each in selects]])
+    results = _in_parts([(each.items, each.having) for each in selects])
+    has_sets = any(each.grouping_sets for each in selects)
+    staying = keys | orders | results if keys or has_sets or (orders and results) else set()
     whole, nested = _positions(nodes)
     return whole - staying, nested - whole - staying
+
+
+def _in_parts(parts: list[object]) -> set[int]:
+    return set().union(*_positions(list(walk(tuple(parts)))))
 
 
 def _positions(nodes: list[object]) -> tuple[set[int], set[int]]:
@@ -51,8 +57,12 @@ def _whole_values(node: object) -> Iterable[object]:
             return *left, *right
         case ast.Binary(operator, left, right) if operator.value in _COMPARISONS:
             return left, right
+        case ast.IsDistinct(left, right):
+            return left, right
         case ast.Between(low=low, high=high):
             return low, high
+        case ast.InList(ast.RowValue(), rows):
+            return [value for row in rows if isinstance(row, ast.RowValue) for value in row.entries]
         case ast.InList(items=items):
             return items
         case ast.Assignment(value=value):
@@ -68,7 +78,12 @@ def _nested_values(node: object) -> Iterable[object]:
             return left, right
         case ast.FunctionCall(arguments=values) | ast.ArrayValue(elements=values):
             return values
-        case ast.Like(pattern=value) | ast.ArrayComparison(array=value) | ast.CaseBranch(result=value):
+        case ast.Like(left, right) | ast.SimilarTo(left, right) | ast.ArrayComparison(left=left, array=right):
+            return left, right
+        case ast.Case(operand, branches, otherwise):
+            compared = [] if operand is None else [each.condition for each in branches]
+            return *compared, *[each.result for each in branches], otherwise
+        case ast.Between(value) | ast.InList(value) | ast.InSubquery(value) | ast.IsNull(value):
             return (value,)
         case ast.SelectExpression(expression=value):
             return (value,)

@@ -219,7 +219,7 @@ def opening_of(shape: Shape) -> Opening | None:
     """Find the literals that could become parameters, in a valid text. None for other kinds of statements."""
     pieces = shape.pieces
     tree = parse("".join(pieces))
-    if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete | ast.Call):
+    if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete | ast.Merge | ast.WithChanges | ast.Call):
         return None
     whole, nested = replaceable_literals(tree)
     starts = list(accumulate(map(len, pieces), initial=1))
