@@ -322,6 +322,8 @@ class SqlEngine:
         Args:
             declared: the types that the client has declared for the first parameters.
         """
+        if parsed.general and not declared and (shared := self._prepare_as_general(parsed.general, source, (), ())):
+            return (), shared.columns
         parsed = self._parse_exactly(parsed)
         with _errors_depend_on_catalog(source):
             catalog = self.catalog(source)

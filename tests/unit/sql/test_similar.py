@@ -123,6 +123,7 @@ def test_a_third_text_is_neither_parsed_nor_planned(database: SqlDatabase, monke
         "SELECT count(*) FROM t WHERE ('x{0}'::text IS NULL OR name <> 'x{0}') AND 'x{0}' NOT LIKE name",
         "SELECT count(*) FROM t WHERE CASE id WHEN 1{0} THEN 0 ELSE {0} END > 0 AND name NOT SIMILAR TO 'x{0}%'",
         "SELECT count(*) FROM t WHERE day < day + '{0} days 0.000000 seconds'::interval",
+        "SELECT count(*) FROM t WHERE id <> ALL (('{{1{0}}}'::int2[])::integer[]) AND id <> '1{0}'::int::INT",
         "SELECT id FROM t ORDER BY array_position(ARRAY[1{0}, 2], id), 1",
         "WITH moved AS (UPDATE t SET name = 'x{0}' WHERE id <> 1{0} RETURNING id) SELECT count(*) FROM moved",
     ],
@@ -149,6 +150,22 @@ def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, tex
 )
 def test_only_whole_lists_after_in_are_padded(text, values) -> None:
     assert general(f"SELECT a FROM t WHERE {text}")[1] == values
+
+
+def test_a_description_uses_the_shared_plan(database, monkeypatch) -> None:
+    def described(day, condition="id > 0"):
+        parsed = database.engine.parse(f"SELECT '{day}', '{day}'::date FROM t WHERE day = '{day}' AND {condition}")
+        types, columns = database.engine.describe(parsed, database.view, ())
+        return [each.name for each in types], [(each.name, each.type_name) for each in columns]
+
+    columns = [("?column?", "text"), ("date", "date")]
+    assert [described(f"2026-01-0{day}", "id = $1") for day in (1, 2, 3)] == [(["bigint"], columns)] * 3
+    assert [described(f"2026-01-0{day}") for day in (1, 2)] == [([], columns)] * 2
+    with pytest.raises(InvalidDatetimeError):
+        described("never")
+    monkeypatch.delattr(engine, "_parse")
+    monkeypatch.delattr(engine, "_plan")
+    assert described("2026-01-03") == ([], columns)
 
 
 def test_a_row_in_position_is_not_padded() -> None:

@@ -48,7 +48,9 @@ def _of_literals(values: Iterable[object]) -> set[int]:
 
 def _without_cast(value: object) -> object:
     """If the type comes first, as in `DATE '2026-01-01'`, the syntax allows no parameter."""
-    return value.operand if isinstance(value, ast.Cast) and value.operand.position < value.type.position else value
+    while isinstance(value, ast.Cast) and value.operand.position < value.type.position:
+        value = value.operand
+    return value
 
 
 def _whole_values(node: object) -> Iterable[object]:
