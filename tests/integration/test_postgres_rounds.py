@@ -298,6 +298,18 @@ async def test_a_reply_that_the_socket_takes_in_part_arrives_whole(tmp_path: Pat
             assert await answer(client, query("SELECT 'whole'")) == expected
 
 
+async def test_a_connection_has_rounds_again_when_it_no_longer_listens(tmp_path: Path, monkeypatch) -> None:
+    async with connected(tmp_path, lends=True) as (_, client):
+        for _ in range(2):
+            await answer(client, query("LISTEN a"))
+            assert b"heard" in await answer(client, query("NOTIFY a, 'heard'"))
+            await answer(client, query("UNLISTEN *"))
+            with monkeypatch.context() as patch:
+                patch.delattr("mynode.postgres.connection.PostgresConnection._query")
+                assert b"heard" not in await answer(client, query("NOTIFY a, 'heard'"))
+                assert b"SELECT 1" in await answer(client, query("SELECT 1"))
+
+
 async def test_statements_from_rounds_count_as_kept_memory(tmp_path: Path) -> None:
     async with connected(tmp_path, lends=True, max_kept_bytes=200_000) as (_, client):
         for _ in range(300):

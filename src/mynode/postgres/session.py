@@ -138,7 +138,7 @@ class PostgresSession:
         self.connection.copying, self.connection.on_cancel = lambda: self.copy, self._note_cancel
         self.is_listening = False
         self.has_signals = False
-        """Whether the session has ever sent a signal. Most never do."""
+        """Whether the session listens, or has sent a signal that is not dealt with. Most never do."""
         self.ended: ErrorInfo | None = None
         """Why the node wants the connection closed."""
 
@@ -200,6 +200,7 @@ class PostgresSession:
         signals = [signal for _, signal in self.connection.take_signals()]
         if signals:
             self.is_listening = signals[-1].is_listening
+            self.has_signals = self.is_listening or self.ended is not None
         return [notification for signal in signals for notification in signal.notifications]
 
     def _note_cancel(self) -> None:
