@@ -79,6 +79,7 @@ def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
         ),
         ("SELECT a FROM t WHERE b = X'00' AND c = 5", ("SELECT a FROM t WHERE b = X'00' AND c = $1", (5,))),
         ("SELECT a FROM t ORDER BY 1", None),
+        ("SELECT a FROM t WHERE '1.1' BETWEEN r AND f OR 'b ' IN (c, d) OR 5 NOT IN (SELECT a FROM t)", None),
         ("SELECT random() * 5 FROM t ORDER BY random() * 5", None),
         (
             "MERGE INTO t USING s ON t.a = 1 WHEN MATCHED AND s.a > 2 THEN DELETE "

@@ -85,9 +85,9 @@ def _nested_values(node: object) -> Iterable[object]:
         case ast.Case(operand, branches, otherwise):
             compared = [] if operand is None else [each.condition for each in branches]
             return *compared, *[each.result for each in branches], otherwise
-        case ast.Between(value) | ast.InList(value) | ast.InSubquery(value) | ast.IsNull(value):
-            return (value,)
-        case ast.SelectExpression(expression=value):
+        case ast.Between(value) | ast.InList(value):  # A string without a type gets one for each comparison.
+            return () if isinstance(value, ast.StringLiteral) else (value,)
+        case ast.IsNull(value) | ast.SelectExpression(expression=value):
             return (value,)
         case ast.Values(rows=rows):
             return [value for row in rows for value in row]
