@@ -256,8 +256,7 @@ async def test_a_cancel_ends_the_statement_that_runs_and_those_behind(client: Cl
     assert await client.ask(run("SELECT count(*) FROM t")) == ["1", "SELECT 1", "ZI"]
 
 
-async def test_a_cancel_between_two_statements_ends_their_query(client: Client, monkeypatch) -> None:
-    script = query("INSERT INTO t VALUES (1); SELECT 'late'; INSERT INTO t VALUES (2)")
+def cancel_after_late(client, monkeypatch):
     receive = client.session.unchecked_reply
 
     async def cancel_too_late():
@@ -267,11 +266,25 @@ async def test_a_cancel_between_two_statements_ends_their_query(client: Client, 
         return reply
 
     monkeypatch.setattr(client.session, "unchecked_reply", cancel_too_late)
+
+
+async def test_a_cancel_between_two_statements_ends_their_query(client: Client, monkeypatch) -> None:
+    script = query("INSERT INTO t VALUES (1); SELECT 'late'; INSERT INTO t VALUES (2)")
+    cancel_after_late(client, monkeypatch)
     for _ in range(3):  # A known text runs as a series.
         await client.send(script)
         assert await client.replies() == ["INSERT 0 1", "T", "late", "SELECT 1", "57014", "ZI"]
         await client.send(query("SELECT 7; SELECT count(*) FROM t"))
         assert await client.replies() == ["T", "7", "SELECT 1", "T", "0", "SELECT 1", "ZI"]
+
+
+@pytest.mark.parametrize("more", [0, 1, AHEAD_AT_MOST + 9])
+async def test_a_cancel_between_two_statements_ends_their_pipeline(client: Client, monkeypatch, more) -> None:
+    cancel_after_late(client, monkeypatch)
+    answers = await client.ask(run("SELECT 'late'", "INSERT INTO t VALUES (1)", *["SELECT 1"] * more))
+    assert answers[:2] + answers[-2:] == ["late", "SELECT 1", "57014", "ZI"]
+    client.session.cancel()  # It comes while the session is idle, so it cancels nothing.
+    assert await client.ask(run("SELECT 1", "SELECT count(*) FROM t")) == ["1", "SELECT 1", "0", "SELECT 1", "ZI"]
 
 
 @pytest.mark.parametrize("sql", ["INSERT INTO t VALUES (1)", "DELETE FROM t"])

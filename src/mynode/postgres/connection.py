@@ -114,11 +114,13 @@ class PostgresConnection:
         while True:
             if self._is_ready:
                 await self._serve_rounds()
-            self._is_ready = False
+            is_new_work, self._is_ready = self._is_ready or self._exchange.is_drained, False
             if not self._can_overtake(self._exchange.peek()):
                 await self._settle()
                 await self._exchange.flush_if_large()
             request = await self._exchange.next_request()
+            if is_new_work:  # As in PostgreSQL, a cancel does not wait for a request.
+                self._session.is_cancelled = False
             if request is None or isinstance(request, Terminate):
                 await self._exchange.flush()
                 return
@@ -321,7 +323,6 @@ class PostgresConnection:
     # --- the simple protocol -----------------------------------------------------------------------------------------
 
     async def _query(self, sql: str) -> None:
-        self._session.is_cancelled = False
         await self._close("", is_portal=True)
         self._statements.pop("", None)
         statements = await in_turns(len(sql), partial(self._scripts.checked, sql))

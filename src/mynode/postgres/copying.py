@@ -66,7 +66,6 @@ class Copying:
             raise ProtocolViolationError("not a COPY statement")
         table, schema = ("", None) if copy.table is None else (copy.table.name, copy.table.schema)
         self._session.copy = CopyProgress(sql[:LONG_BYTES], copy.is_from, table, () if schema is None else (schema,))
-        self._session.is_cancelled = False
         try:
             count = await (self._take(copy, is_last=is_last) if copy.is_from else self._give(copy, is_last=is_last))
             if copy.is_from and is_last:

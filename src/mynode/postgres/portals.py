@@ -129,8 +129,6 @@ class Portals:
             or not portal.statement.can_run_ahead
         ):
             return False
-        if not self._ahead:
-            self._session.is_cancelled = False
         self._ahead.append((portal, self._exchange.replies))
         self._exchange.replies = bytearray()
         return True
@@ -214,6 +212,7 @@ class Portals:
         """Run or continue the statement, and send at most `max_rows` rows. 0 means all."""
         session = self._session
         if portal.completion is None:
+            session.check_cancelled()
             if not portal.is_open and await session.enter(portal.statement.sql, is_last=is_last):
                 self._take_columns(portal, (), is_simple=is_simple)
                 self._exchange.replies += replies.command_complete("BEGIN")

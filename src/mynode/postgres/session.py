@@ -134,7 +134,7 @@ class PostgresSession:
         self.copy: CopyProgress | None = None
         """How far its COPY is, while one runs."""
         self.is_cancelled = False
-        """Set by a cancel, which can fall between the statements of a COPY, `Query` or pipeline. They reset it."""
+        """Set by a cancel, which can fall between the statements of a COPY, `Query` or pipeline. New work resets it."""
         self.connection.copying, self.connection.on_cancel = lambda: self.copy, self._note_cancel
         self.is_listening = False
         self.has_signals = False
