@@ -125,8 +125,9 @@ class RandomSchedule:
                 break
         leader = cluster.leader()
         assert leader is not None, "a healed cluster has a leader"
-        self._step(leader, Tick())  # Former members may have forwarded proposals up to the last moment.
-        cluster.settle()
+        for _ in range(2):  # Until a heartbeat: former members may have forwarded proposals up to the last moment.
+            self._step(leader, Tick())
+            cluster.settle()
         members = cluster.nodes[leader].core.status().membership.members
         for node_id, node in cluster.nodes.items():
             if node_id not in members:
