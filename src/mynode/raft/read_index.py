@@ -26,12 +26,15 @@ The read sees every write acknowledged before it began. Node 1 or an earlier lea
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Final
 
 from mynode.base.ids import LogIndex, NodeId
 from mynode.raft.effects import ReadReady
 from mynode.raft.messages import ReadIndexRequest, ReadIndexResponse, WitnessedReadRequest
 from mynode.raft.replication import Leadership
 from mynode.raft.state import NodeState
+
+_ASK_ALL_EVERY: Final = 64
 
 
 class ReadRounds:
@@ -140,8 +143,8 @@ class LocalReads:
     nothing. When the term or the leader changes, all reads are asked again under new tokens, and late answers match
     nothing either.
 
-    Once in an election timeout, a request goes to all voters. Those that answer before it is done become the witnesses.
-    So a follower that has no quick ones names none, and leaves the round to the leader.
+    One request in `_ASK_ALL_EVERY` names no witnesses, and goes to all voters. Those that answer before the leader does
+    become the witnesses. So a follower that has no quick ones leaves the round to the leader.
 
     Invariants:
         - a read is in exactly one place: `_unsent`, the batch, or the leader's `ReadRounds`;
@@ -154,7 +157,7 @@ class LocalReads:
         self._batch: _Batch | None = None
         self._next_token = state.random.getrandbits(40) << 20
         self._quickest: list[NodeId] = []
-        self._ask_all_at = 0
+        self._until_all = 0
 
     def add(self, token: int) -> None:
         """A local client wants to read."""
@@ -173,7 +176,7 @@ class LocalReads:
     def start_over(self) -> None:
         """Ask again, without witnesses. Answers to earlier requests no longer count."""
         asked = self._batch.tokens if self._batch else []
-        self._batch, self._quickest, self._ask_all_at = None, [], 0
+        self._batch, self._quickest, self._until_all = None, [], 0
         self.put_back(asked)
 
     def unreachable(self, peer: NodeId) -> None:
@@ -193,9 +196,9 @@ class LocalReads:
         if not state.config.lease_reads and state.config.counts_witnesses(leader):
             missing = max(0, state.quorum - state.is_voter - (leader in voters))
         witnesses = asked = tuple(self._quickest[:missing]) if len(self._quickest) >= missing else ()
-        if missing and state.now >= self._ask_all_at:
-            self._ask_all_at = state.now + state.config.election_ticks
-            asked += tuple(peer for peer in voters if peer not in (leader, state.node_id, *witnesses))
+        if missing and not self._until_all:
+            witnesses, asked = (), tuple(peer for peer in voters if peer not in (leader, state.node_id))
+        self._until_all = (self._until_all - 1) % _ASK_ALL_EVERY
         self._batch, self._unsent = _Batch(self._next_token, self._unsent, witnesses), []
         self._next_token += 1
         self._send(self._batch)

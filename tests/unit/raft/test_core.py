@@ -283,6 +283,18 @@ def test_a_cut_below_the_tail_in_memory_leaks_no_bytes() -> None:
 # --- reads -----------------------------------------------------------------------------------------------------------
 
 
+def test_a_follower_gives_up_witnesses_that_are_slower_than_the_round_of_the_leader() -> None:
+    follower, named = RaftCore(RaftConfig(1, (1, 2, 3, 4, 5)), Restored(), Random(1)), []
+    follower.step([Receive(2, Heartbeat(term=5, commit=0, round=1))])
+    for token in range(200):
+        request, *others = follower.step([ReadIndex(token)]).send
+        answers = [Receive(each.to, ReadIndexResponse(5, request.message.token, 0)) for each in others]
+        answers.insert(len(answers) if token == 0 else 0, Receive(2, ReadIndexResponse(5, request.message.token, 9)))
+        assert follower.step(answers).read_ready == [ReadReady(token, 9)]
+        named.append(getattr(request.message, "witnesses", ()))
+    assert named == [(), *[(3,)] * 63, *[()] * 136]
+
+
 def read_request(follower: RaftCore, token: int) -> ReadIndexRequest:
     (send,) = follower.step([ReadIndex(token)]).send
     assert isinstance(send.message, ReadIndexRequest)
