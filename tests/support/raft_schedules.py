@@ -125,9 +125,11 @@ class RandomSchedule:
                 break
         leader = cluster.leader()
         assert leader is not None, "a healed cluster has a leader"
-        for _ in range(2):  # Until a heartbeat: former members may have forwarded proposals up to the last moment.
+        for _ in range(30 * ELECTION_TICKS):  # Former members may have forwarded proposals up to the last moment.
             self._step(leader, Tick())
             cluster.settle()
+            if self._is_at_rest():
+                break
         members = cluster.nodes[leader].core.status().membership.members
         for node_id, node in cluster.nodes.items():
             if node_id not in members:
