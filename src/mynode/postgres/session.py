@@ -214,13 +214,16 @@ class PostgresSession:
     def cancel(self) -> None:
         """Cancel the statements that run or wait, if there are any. Their final replies still follow."""
         self._note_cancel()
+        self._cancel_unanswered()
+
+    def _cancel_unanswered(self) -> None:
         unanswered = range(self._answered + 1, self._sequence + 1)
         self.connection.submit([CancelRequest(self._id, sequence) for sequence in unanswered])
 
     async def pass_over(self) -> None:
         """Cancel the statements that run or wait, and drop their replies."""
         if self._answered < self._sequence:
-            self.cancel()
+            self._cancel_unanswered()
         while self._answered < self._sequence:
             try:
                 await self.next_reply()
