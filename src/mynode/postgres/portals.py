@@ -31,7 +31,13 @@ from typing import Final, TypeAlias
 
 from msgspec import Struct, field
 
-from mynode.base.errors import MyNodeError, OperationRefusedError, QueryMemoryError, ShuttingDownError
+from mynode.base.errors import (
+    MyNodeError,
+    OperationRefusedError,
+    QueryCanceledError,
+    QueryMemoryError,
+    ShuttingDownError,
+)
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
 from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
@@ -168,9 +174,11 @@ class Portals:
 
     def _check_cancelled(self, before: bytearray) -> None:
         """Fail the next statement for a cancellation that found none running. `before` precedes its result."""
-        if self._session.is_cancelled and self._session.ended is None:
-            self._exchange.replies += before
+        try:
             self._session.check_cancelled()
+        except QueryCanceledError:
+            self._exchange.replies += before
+            raise
 
     async def _run_together(self, ahead: _Ahead) -> int:
         """Run the first statement, and as many of the others as the session can. Returns how many have run."""
