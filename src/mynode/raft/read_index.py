@@ -192,18 +192,24 @@ class LocalReads:
         state, leader = self._state, self._state.leader
         if leader is None or not self._unsent or self._batch:
             return
-        voters, missing = state.membership.voters, 0
-        if not state.config.lease_reads and state.config.counts_witnesses(leader):
-            missing = max(0, state.quorum - state.is_voter - (leader in voters))
-        witnesses = asked = tuple(self._quickest[:missing]) if len(self._quickest) >= missing else ()
-        if missing and not self._until_all:
-            witnesses, asked = (), tuple(peer for peer in voters if peer not in (leader, state.node_id))
+        witnesses, asked = self._witnesses_and_asked(leader)
         self._until_all = (self._until_all - 1) % _ASK_ALL_EVERY
         self._batch, self._unsent = _Batch(self._next_token, self._unsent, witnesses), []
         self._next_token += 1
         self._send(self._batch)
         for peer in asked:
             state.send(peer, ReadIndexRequest(state.term, self._batch.token))
+
+    def _witnesses_and_asked(self, leader: NodeId) -> tuple[tuple[NodeId, ...], tuple[NodeId, ...]]:
+        """The witnesses that the next request names, and the followers that get it."""
+        state, voters = self._state, self._state.membership.voters
+        missing = state.quorum - state.is_voter - (leader in voters)
+        if missing <= 0 or state.config.lease_reads or not state.config.counts_witnesses(leader):
+            return (), ()
+        if not self._until_all:
+            return (), tuple(peer for peer in voters if peer not in (leader, state.node_id))
+        witnesses = tuple(self._quickest[:missing]) if len(self._quickest) >= missing else ()
+        return witnesses, witnesses
 
     def tick(self) -> None:
         """If no answer came within about a heartbeat interval, repeat the request, or do without the witnesses."""
