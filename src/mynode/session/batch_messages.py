@@ -35,6 +35,7 @@ class BatchedCommit(Frozen, tag=2):
 
     Attributes:
         keys, ranges, present: its `ReadSet`.
+        took_s: the time since its BEGIN; see `actors.plumbing.commit_delay`.
     """
 
     session: SessionId
@@ -45,6 +46,7 @@ class BatchedCommit(Frozen, tag=2):
     ranges: tuple[KeyRange, ...]
     present: tuple[bytes, ...]
     writes: dict[bytes, bytes | None]
+    took_s: float = 0.0
 
 
 Job: TypeAlias = BatchedStatement | BatchedCommit

@@ -14,7 +14,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import datetime
+from datetime import datetime, timedelta
 from functools import lru_cache, partial
 from random import Random
 from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
@@ -367,7 +367,8 @@ class ShortStatements:
             if data.state.settings.channels and any(key[:1] == NOTIFICATIONS for key in transaction.writes.values):
                 return None  # It must hear itself before its reply, and a batcher can answer before this node applies.
             submission = self._explicit.submission_of(request, coordinator)
-            answer = yield from _in_batch(_commit_of(submission, (yield from coordinator.final())), submission)
+            job = _commit_of(submission, (yield from coordinator.final()), self._runner.now() - block.now)
+            answer = yield from _in_batch(job, submission)
             if isinstance(answer, Lost):
                 yield from coordinator.check_duplicates()
                 raise lost_conflict(coordinator.level)
@@ -410,10 +411,10 @@ def _on_fresh_view(data: SessionData, query: Callable[[ReadView], T]) -> Steps[t
     return query(view), view.version
 
 
-def _commit_of(submission: Submission, final: Transaction) -> BatchedCommit:
+def _commit_of(submission: Submission, final: Transaction, took: timedelta) -> BatchedCommit:
     reads, statement = final.reads, (submission.session, submission.sequence, submission.floor)
     read = tuple(reads.keys), tuple(reads.ranges), tuple(reads.present)
-    return BatchedCommit(*statement, final.version, *read, final.writes.values.copy())
+    return BatchedCommit(*statement, final.version, *read, final.writes.values.copy(), took.total_seconds())
 
 
 def _in_batch(job: Job, submission: Submission) -> Steps[BatchAnswer]:

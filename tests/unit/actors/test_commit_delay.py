@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from random import Random
 
 import pytest
 
@@ -54,6 +55,24 @@ def test_long_transactions_fall_into_step_only_on_a_busy_node(load_percent: int,
 def test_slow_sessions_do_not_set_the_pace_of_fast_ones(slow: int, slow_ms: int) -> None:
     groups = groups_of([2] * (FEWEST_SESSIONS - slow) + [slow_ms] * slow)
     assert sum(0 in group for group in groups) > 0.8 * DURATION_MS / 2
+
+
+@pytest.mark.parametrize("connections", [20, 100])
+def test_the_connections_of_a_pool_hardly_wait(connections: int) -> None:
+    """Transactions of 4 ms end at random times, 300 a second, each on any free connection."""
+    random, delay = Random(connections), CommitDelay()
+    waiting, waits_ms = {}, []
+    for now in range(10 * DURATION_MS):
+        if random.random() < 0.3:
+            session = random.choice([each for each in range(connections) if each not in waiting])
+            waiting[session] = now
+            delay.add(session, now / 1000, 60, took_s=0.0035)
+        if waiting and not delay.holds_back(now / 1000):
+            delay.release(now / 1000)
+            waits_ms += [now - since for since in waiting.values()]
+            waiting.clear()
+    assert max(waits_ms) == 4
+    assert sum(map(bool, waits_ms)) < len(waits_ms) / 50
 
 
 def waiting_for_the_others() -> CommitDelay:

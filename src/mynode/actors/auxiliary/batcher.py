@@ -195,7 +195,7 @@ class BatcherActor:
                 self._answer(task, Returned(is_unsure=False))
             elif type(job) is BatchedCommit:
                 self._commits.append(task)
-                self._delay.add(job.session, now, requests.load_percent)
+                self._delay.add(job.session, now, requests.load_percent, job.took_s)
             else:
                 self._statements.append(task)
                 self._delay.add_statement(job.session, now, requests.load_percent)

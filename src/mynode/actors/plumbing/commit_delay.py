@@ -11,7 +11,8 @@ round, and hardly wait:
 
 So COMMITs wait for the sessions that have committed recently, unless those wait for a lock. If they do not come, the
 next attempts become rarer. A COMMIT never waits longer than its transaction took, or a slow session would set the pace
-of all others. Nor does it wait if its transaction had to wait for a lock: more are likely to be queuing for that lock.
+of all others. The pause before its BEGIN does not count: the connections of a pool pause at random, and never fall into
+step. Nor does a COMMIT wait if its transaction had to wait for a lock: more are likely to be queuing for that lock.
 
 A write outside a transaction commits too, and waits in the same way. But it goes at once, with all that wait, unless
 its session has committed recently.
@@ -78,21 +79,21 @@ class CommitDelay:
         self._skips = self._penalty = 0
         """How many more batches do not wait, and how many will not after the next wait in vain."""
 
-    def add(self, session: Hashable, now: float, load_percent: int = 0, weight: float = 1) -> None:
-        """The session has sent a COMMIT, from a node with this `Load`."""
+    def add(self, session: Hashable, now: float, load_percent: int = 0, took_s: float = inf, weight: float = 1) -> None:
+        """The session has sent a COMMIT, from a node with this `Load`, and so long after its BEGIN."""
         if not self._waiting:
             self._recent = {other: times for other, times in self._recent.items() if now < times[1]}
         self._weight += weight
         idle = 1 - max(0, load_percent) / _FULL_PERCENT
         stretch = self._waiting[session] = weight / max(idle, 1 / _MOST_STRETCH)
         released, _ = self._recent.get(session, _NEVER)
-        self.deadline = min(self.deadline, now + min(now - released, stretch * MOST_DELAY_S))
+        self.deadline = min(self.deadline, now + min(took_s, now - released, stretch * MOST_DELAY_S))
 
     def add_statement(self, session: Hashable, now: float, load_percent: int = 0) -> None:
         """Like `add`, for a write outside a transaction."""
         if now >= self._recent.get(session, _NEVER)[1]:
             self._excused.add(session)
-        self.add(session, now, load_percent, STATEMENT_WEIGHT)
+        self.add(session, now, load_percent, weight=STATEMENT_WEIGHT)
 
     def excuse(self, sessions: Iterable[Hashable]) -> None:
         """These sessions wait for locks, perhaps those of a waiting COMMIT."""
