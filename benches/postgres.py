@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from html import escape
 from pathlib import Path
@@ -39,6 +39,9 @@ WORKLOADS: Final = (
     "oltp_read_write:16",
 )
 SYSBENCH_ROWS: Final = 50_000
+ENDLESS_QUERY: Final = (
+    "SELECT count(*) FROM generate_series(1, 99999) AS a, generate_series(1, 99999) AS b WHERE md5(a || '/' || b) < '1'"
+)
 _POSTGRES_USER: Final = "postgres" if os.geteuid() == 0 else None
 """PostgreSQL refuses to run as root."""
 
@@ -51,10 +54,18 @@ class Target:
     name: str
     options: str = ""
 
+    @property
+    def _environment(self) -> dict[str, str]:
+        variables = {"PGHOST": "127.0.0.1", "PGPORT": str(self.port), "PGUSER": self.name, "PGOPTIONS": self.options}
+        return os.environ | variables
+
     def run(self, *command: str) -> str:
         """The output of a client of libpq."""
-        variables = {"PGHOST": "127.0.0.1", "PGPORT": str(self.port), "PGUSER": self.name, "PGOPTIONS": self.options}
-        return _run(*command, env=os.environ | variables)
+        return _run(*command, env=self._environment)
+
+    def long_query(self) -> AbstractContextManager[int]:
+        """One more client keeps the server computing."""
+        return _process("psql", "--no-psqlrc", f"--command={ENDLESS_QUERY}", env=self._environment)
 
     def sysbench(self, test: str, *arguments: str, rows: int = SYSBENCH_ROWS) -> str:
         place = f"--pgsql-host=127.0.0.1 --pgsql-port={self.port} --pgsql-user={self.name} --pgsql-db={self.name}"
@@ -208,7 +219,8 @@ def main(arguments: argparse.Namespace) -> None:
             rounds: dict[str, list[float]] = {name: [] for name in targets}
             for number in range(arguments.rounds):
                 for name in reversed(targets) if number % 2 else targets:
-                    rounds[name].append(targets[name].rate(workload, arguments.seconds))
+                    with targets[name].long_query() if arguments.long_query else nullcontext():
+                        rounds[name].append(targets[name].rate(workload, arguments.seconds))
             rates[workload] = {name: median(found) for name, found in rounds.items()}
             sys.stderr.write(f"{workload}: { ({name: list(map(round, found)) for name, found in rounds.items()}) }\n")
     sys.stdout.write(table(rates))
@@ -222,6 +234,7 @@ if __name__ == "__main__":
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=3, help="the length of one run")
     parser.add_argument("--variants", action="store_true", help="add leases, READ COMMITTED, a follower, and one node")
+    parser.add_argument("--long-query", action="store_true", help="run one long query at the same node meanwhile")
     parser.add_argument("--source", type=Path, default=SOURCE, help="the directory src of the MyNode to run")
     parser.add_argument("--before", type=Path, help="the directory src of another MyNode to run beside it")
     parser.add_argument("--chart", type=Path, help="where to write a chart in SVG")

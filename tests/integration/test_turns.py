@@ -9,7 +9,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.turns import PATIENCE_S, SMALL_BYTES, LoopWatch, Seat, Turns
+from mynode.actors.plumbing.turns import ANSWER_S, FEW_TURNS, PATIENCE_S, SMALL_BYTES, LoopWatch, Seat, Turns
 from mynode.base.errors import QueryMemoryError
 from mynode.base.limits import MIB
 from mynode.base.measures import Measures
@@ -176,6 +176,43 @@ async def test_statements_that_begin_take_turns_when_the_loop_is_busy(autojump_c
         turns.leave(seat)
     assert sorted(begun) == [0, 1, 2]
     turns.check_invariants()
+
+
+async def turn_times(turns: Turns, seconds: float) -> list[float]:
+    """When a statement got its turns."""
+    seat, times = Seat(), []
+    with trio.move_on_after(seconds):
+        while True:
+            times.append(trio.current_time())
+            await trio.sleep(TURN_S)
+            await turns.next(seat)
+    turns.leave(seat)
+    return times
+
+
+@pytest.mark.parametrize(("interval_s", "share"), [(0.0005, 0.3), (0.05, 1)])
+async def test_a_long_statement_rests_while_there_is_short_work(interval_s, share, autojump_clock: MockClock) -> None:
+    turns = Turns()
+
+    async def work() -> None:
+        while True:
+            await trio.sleep(interval_s)
+            turns.note_short_work(trio.current_time(), is_unfinished=False)
+
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(work)
+        times = await turn_times(turns, 1)
+        nursery.cancel_scope.cancel()
+    assert len(times) * TURN_S == pytest.approx(share, abs=0.02)
+    assert times[FEW_TURNS] == pytest.approx(FEW_TURNS * TURN_S), "it is not long before that"
+
+
+async def test_short_work_that_is_stuck_does_not_slow_a_long_statement(autojump_clock: MockClock) -> None:
+    turns = Turns()
+    turns.note_short_work(0.1, is_unfinished=True)
+    times = await turn_times(turns, 1)
+    assert sum(time < 0.1 for time in times) * TURN_S < 0.04
+    assert sum(time > 0.1 + ANSWER_S for time in times) * TURN_S == pytest.approx(0.9 - ANSWER_S, abs=0.005)
 
 
 async def test_the_watch_knows_when_the_loop_last_looked_at_the_network(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -267,6 +267,7 @@ class RpcFrontActor:
                         if not (waits.ready or self._startable):
                             break
                     self._send_replies()
+                    self._services.turns.note_short_work(self._now(), is_unfinished=waits.wait_for_raft)
                     self._shared.reads.clear()
                     self._alarms.set(self._wake_up, waits.deadline)
                     if not self._count and (self._draining or self._stopping):

@@ -398,7 +398,7 @@ class Node:
             leader=self.raft.leader,
             alarms=self._alarms,
             gate=self._gate,
-            is_busy=self._turns.is_busy,
+            turns=self._turns,
         )
 
     def _restore_core(self, files: NodeFiles) -> RaftCore:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from math import inf
@@ -20,6 +20,7 @@ from mynode.actors.plumbing.driving import drive
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.actors.plumbing.turns import Turns
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, ProposalId, Term
@@ -106,7 +107,7 @@ class BatcherActor:
         leader: AsyncValue[LeaderChange | None],
         alarms: Alarms,
         gate: ClearGate,
-        is_busy: Callable[[], bool],
+        turns: Turns,
     ) -> None:
         self._node_id = node_id
         self._batches = batches
@@ -117,7 +118,7 @@ class BatcherActor:
         self._leader = leader
         self._alarms = alarms
         self._gate = gate
-        self._is_busy = is_busy
+        self._turns = turns
         self._commits: deque[_Task] = deque()
         self._statements: deque[_Task] = deque()
         self._slow_from = 0.0
@@ -142,6 +143,7 @@ class BatcherActor:
                     self._follow_proposals(now)
                 deadline = await self._go_on(now) if not self._proposed or self._may_overlap() else inf
                 self._send_answers()
+                self._turns.note_short_work(now, is_unfinished=bool(self._proposed))
                 for proposal in self._proposed:
                     if proposal.id is not None:
                         deadline = min(deadline, proposal.began + OUTCOME_PATIENCE_S)
@@ -268,7 +270,7 @@ class BatcherActor:
         later: list[_Task] = []
         term = self._led_term()
         while waiting and not batch.is_full:
-            if self._is_busy():
+            if self._turns.is_busy():
                 await trio.lowlevel.checkpoint()
                 term = self._led_term()
             task = waiting.popleft()

@@ -195,6 +195,11 @@ class ShortWaits(Generic[T]):
             self.give_up(inf)
 
     @property
+    def wait_for_raft(self) -> bool:
+        """Whether any statement waits for a view or for the batcher. Locks can take any time."""
+        return bool(self._asked or self._sent)
+
+    @property
     def deadline(self) -> float:
         """When the oldest job counts as lost."""
         return next(iter(self._sent.values()))[1] if self._sent else inf

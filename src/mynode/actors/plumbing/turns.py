@@ -2,7 +2,11 @@
 
 A statement that computes for more than a few milliseconds pauses (`base.pausing`) and waits here for its next turn.
 Only one statement has a turn at a time, and the event loop serves the network between two turns. So even a thousand
-long statements delay no heartbeat, and short statements run in between.
+long statements delay no heartbeat.
+
+A short statement needs many rounds of the event loop, and waits for its client, its peers and the disk's thread. If a
+turn began at each of these points, one long statement would leave the short ones a seventh of their rate. So while
+there is short work, the long statements rest after each turn, and get about a third of the time.
 
 The order also depends on memory. The node measures the memory of its whole process instead of counting allocations, so
 this includes everything a statement can fill memory with. Growth since the last turn is attributed to the statement
@@ -44,6 +48,7 @@ from mynode.base.errors import QueryMemoryError
 from mynode.base.invariant import invariant
 from mynode.base.limits import KIB, MAX_QUERY_BYTES, MIB
 from mynode.base.measures import Measures
+from mynode.base.pausing import TURN_S
 from mynode.base.process.memory import ProcessMemory
 
 SMALL_BYTES: Final = 256 * KIB
@@ -56,12 +61,18 @@ LEAP_BYTES: Final = 16 * MIB
 LEAPS_AHEAD: Final = 3
 """After growing by this much in one turn, the process needs room to do that again so many times."""
 FEW_TURNS: Final = 3
+"""A statement that has had more is long."""
 COLLECTION_TURNS: Final = 64
 """Python collects young objects when there are more objects than before. A scan that replaces the content of a cache
 frees as many as it creates, so the next collection would visit the whole cache. Statements collect after so many turns.
 """
 LOOKS: Final = 3
-"""How often the event loop serves the network between two turns. Most short statements need this many rounds."""
+"""How often the event loop serves the network between two turns."""
+REST_S: Final = 2 * TURN_S
+NEXT_STATEMENT_S: Final = 0.0009
+"""How soon a busy client sends its next statement. The event loop rounds its waits up to milliseconds."""
+ANSWER_S: Final = 0.01
+"""How soon a short statement gets its fresh view or its commit, unless something is wrong."""
 
 
 class LoopWatch(trio.abc.Instrument):
@@ -151,6 +162,7 @@ class Turns:
         """Waiting statements that have had at most `FEW_TURNS` turns. The others are in `_many`."""
         self._many: deque[Seat] = deque()
         self._calls = 0
+        self._short_work_until_s = -inf
         self._away: set[Seat] = set()
         self._ending: Seat | None = None
         """The seat from `_away` that is being ended, until its memory is free."""
@@ -182,7 +194,15 @@ class Turns:
         for _ in range(LOOKS):
             await trio.lowlevel.checkpoint()
             if self.is_busy():
-                return
+                break
+        if seat.turns > FEW_TURNS:
+            end_s = trio.current_time() + REST_S
+            while trio.current_time() < min(end_s, self._short_work_until_s):  # noqa: ASYNC110 - nothing announces it
+                await trio.sleep(NEXT_STATEMENT_S)
+
+    def note_short_work(self, now_s: float, *, is_unfinished: bool) -> None:
+        """Short statements have just run. If `is_unfinished`, some of them wait for Raft."""
+        self._short_work_until_s = now_s + (ANSWER_S if is_unfinished else NEXT_STATEMENT_S)
 
     def leave(self, seat: Seat) -> None:
         """The statement has ended, or begins to wait for something other than a turn."""
