@@ -39,6 +39,24 @@ async def test_a_connection_that_closes_while_the_front_is_flooded_ends_its_sess
         nursery.cancel_scope.cancel()
 
 
+async def test_a_cancel_is_not_lost_while_the_front_is_flooded(autojump_clock: MockClock) -> None:
+    async with trio.open_nursery() as nursery:
+        cluster = InProcessCluster(1, seed=1, nursery=nursery)
+        node = await cluster.start(1)
+        client, flood = SqlClient(node), SqlClient(node)
+        for sequence in (1, 2):
+            sleeping = StatementRequest(client.session_id, sequence, "SELECT pg_sleep(9)", (), 20_000, False, 0)
+            client.connection.submit([sleeping])
+            await trio.sleep(1)
+            for _ in range(2 * FRONT_REQUESTS):
+                flood.connection.submit([CancelRequest(flood.session_id, 1)])
+            client.connection.submit([CancelRequest(client.session_id, sequence)])
+            assert len(node._front_inbox) == FRONT_REQUESTS + 2
+            (reply,) = await client.connection.replies()
+            assert reply.error.sqlstate == "57014"
+        nursery.cancel_scope.cancel()
+
+
 async def test_a_cancel_reaches_a_statement_that_waits_for_its_turn(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(1, seed=1, nursery=nursery)

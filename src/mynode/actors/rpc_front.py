@@ -161,6 +161,7 @@ class RpcFrontActor:
         self._waits = waits
         self._members = members
         self._followers: set[Connection] = set()
+        self._over_limit: set[Connection] = set()
         self._make_session = make_session
         self._is_ready = is_ready
         self._has_batcher = has_batcher
@@ -210,7 +211,14 @@ class RpcFrontActor:
         return connection
 
     def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
-        return () if len(self._inbox) < FRONT_REQUESTS and self._inbox.post(Submit(connection, requests)) else requests
+        """A full inbox still takes one message of each connection that cancels or closes. Nobody repeats those."""
+        if len(self._inbox) < FRONT_REQUESTS and self._inbox.post(Submit(connection, requests)):
+            return ()
+        controls = [request for request in requests if not isinstance(request, StatementRequest)]
+        if controls and connection not in self._over_limit:
+            self._over_limit.add(connection)
+            self._inbox.post(Submit(connection, controls))
+        return requests
 
     def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
         """See `SessionPort.submit_each`. The connections bound the number of such messages."""
@@ -261,6 +269,7 @@ class RpcFrontActor:
                 while True:
                     for message in await (self._gather() if waits.is_gathering else self._inbox.drain()):
                         self._handle(message, nursery)
+                    self._over_limit.clear()
                     while True:
                         await self._work()
                         waits.flush()
