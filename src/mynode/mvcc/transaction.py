@@ -59,6 +59,7 @@ class Transaction:
         view: the attribute is missing between `let_go_of_view` and `see`; the transaction can then only be proposed.
         version: the version of the view.
         lasting_writes: the `writes` that can be committed. In a copy from `at_present`, those of the original.
+        is_read_only: whether statements may write no more. What it has written can still be committed.
         records_searches: whether reads through `for_search` enter the read set, as they do at SERIALIZABLE.
         notes: the locks that its running statement needs.
         database: the database in which its statements look up names.
@@ -70,6 +71,7 @@ class Transaction:
         "_open_walks",
         "_reads",
         "database",
+        "is_read_only",
         "lasting_writes",
         "notes",
         "postponed",
@@ -85,6 +87,7 @@ class Transaction:
         self.view = view
         self.version = view.version
         self.record_reads = self.records_searches = record_reads
+        self.is_read_only = False
         self.notes = LockNotes()
         self.database: DatabaseId = FIRST_DATABASE
         self.take_id: Callable[[], int] | None = None
@@ -123,8 +126,8 @@ class Transaction:
         return statement
 
     def check_writable(self, command: str) -> None:
-        """Raises `ReadOnlyTransactionError` if it records no reads, because then it cannot be committed."""
-        if not self.record_reads:
+        """Raises `ReadOnlyTransactionError`, also if it records no reads, because then it cannot be committed."""
+        if self.is_read_only or not self.record_reads:
             raise ReadOnlyTransactionError(f"cannot execute {command} in a read-only transaction")
 
     def check_may_change_rows(self, command: str) -> None:
@@ -163,7 +166,7 @@ class Transaction:
     def _like(self, writes: WriteSet) -> Transaction:
         other = Transaction(self.view, record_reads=self.record_reads, writes=writes)
         other.records_searches, other.database = self.records_searches, self.database
-        other.lasting_writes = self.lasting_writes
+        other.lasting_writes, other.is_read_only = self.lasting_writes, self.is_read_only
         return other
 
     def get(self, key: bytes) -> bytes | None:

@@ -36,8 +36,8 @@ class TransactionBlock:
 
     Attributes:
         number: the sequence number of its BEGIN. The client names the transaction by it.
-        is_read_only: whether it began as READ ONLY. Then it cannot write, and records no reads, because nothing is
-            validated at COMMIT.
+        is_read_only: whether it is READ ONLY. If it began so, it records no reads, because nothing is validated at
+            COMMIT.
         isolation: the level that it asked for, one of `settings.LEVELS`.
         now: when it began. This is `now()` in all its statements.
         settings: the session's settings from before BEGIN, to which a rollback returns.
@@ -57,6 +57,7 @@ class TransactionBlock:
     __slots__ = (
         "_end",
         "_savepoints",
+        "_writable_savepoints",
         "can_time_out",
         "coordinator",
         "deferral",
@@ -84,6 +85,8 @@ class TransactionBlock:
         self.notices: tuple[Notice, ...] = ()
         self.holds_view = False
         self._savepoints: list[tuple[str, Settings, Deferral, tuple[int, int]]] = []
+        self._writable_savepoints = 0
+        """How many savepoints there were when it became READ ONLY. That mode ends with any of them."""
         self.transaction: Transaction | None = None
         self.status = _OPEN
         self.can_time_out = True
@@ -111,10 +114,15 @@ class TransactionBlock:
             self.isolation = isolation
         elif isolation is not None and LEVELS.index(isolation) < LEVELS.index(self.isolation):
             raise ActiveTransactionError("SET TRANSACTION ISOLATION LEVEL must be called before any query")
-        if is_read_only is not None:
-            if has_begun and self.is_read_only and not is_read_only:
+        if is_read_only is not None and is_read_only != self.is_read_only:
+            if has_begun and self.is_read_only:
                 raise ActiveTransactionError("transaction read-write mode must be set before any query")
-            self.is_read_only = is_read_only
+            self._set_read_only(is_read_only, len(self._savepoints))
+
+    def _set_read_only(self, is_read_only: bool, writable_savepoints: int = 0) -> None:
+        self.is_read_only, self._writable_savepoints = is_read_only, writable_savepoints
+        if self.transaction is not None:
+            self.transaction.is_read_only = is_read_only
 
     def open(self, coordinator: Coordinator) -> Coordinator:
         """Use this coordinator, whose transaction has a view, for the first statement and all later ones."""
@@ -219,6 +227,8 @@ class TransactionBlock:
         _, settings, deferral, marks = self._savepoints[number]
         self._open.rollback_to(number, marks)
         del self._savepoints[number + 1 :]
+        if number < self._writable_savepoints:
+            self._set_read_only(False)
         self.status = _OPEN
         self.deferral = deferral.snapshot()
         return settings
@@ -236,6 +246,8 @@ class TransactionBlock:
         number = self._number(name)
         self._open.transaction.writes.release(number)
         del self._savepoints[number:]
+        if number < self._writable_savepoints:
+            self._set_read_only(False)
 
     @property
     def _open(self) -> Coordinator:

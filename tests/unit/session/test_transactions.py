@@ -276,6 +276,33 @@ def test_a_read_only_transaction_does_not_write(session: LocalSession, sql: str,
     assert error.message == f"cannot execute {command} in a read-only transaction"
 
 
+@pytest.mark.parametrize(
+    "sql", ["SELECT add()", "DO 'BEGIN DELETE FROM t; END'", "SELECT nextval('s')", "SELECT * FROM t FOR UPDATE"]
+)
+def test_nothing_writes_after_a_transaction_has_become_read_only(
+    database: SessionDatabase, session: LocalSession, sql: str
+) -> None:
+    session.execute("CREATE SEQUENCE s")
+    session.execute("CREATE FUNCTION add() RETURNS integer AS 'INSERT INTO t VALUES (4, 40) RETURNING 1' LANGUAGE sql")
+    for each in ("BEGIN", "INSERT INTO t VALUES (3, 30)", "SET TRANSACTION READ ONLY", "SAVEPOINT a"):
+        session.execute(each)
+    for _ in range(2):
+        fails(session, sql, ReadOnlyTransactionError, FAILED)
+        session.execute("ROLLBACK TO a")
+    session.execute("COMMIT")
+    assert rows(database) == [(1, 10), (2, 20), (3, 30)]
+
+
+@pytest.mark.parametrize("end", ["ROLLBACK TO", "RELEASE"])
+def test_read_only_ends_with_its_savepoint(database: SessionDatabase, session: LocalSession, end: str) -> None:
+    for each in ("BEGIN", "SAVEPOINT a", "SET TRANSACTION READ ONLY", "SAVEPOINT b", f"{end} b"):
+        session.execute(each)
+    assert session.execute("SHOW transaction_read_only") == [("on",)]
+    for each in (f"{end} a", "DO 'BEGIN DELETE FROM t WHERE id = 1; END'", "COMMIT"):
+        session.execute(each)
+    assert rows(database) == [(2, 20)]
+
+
 def test_an_idle_transaction_is_gone_and_says_so(database: SessionDatabase, session: LocalSession) -> None:
     for end in ("COMMIT", "ROLLBACK"):
         assert not session.session.can_time_out
