@@ -190,7 +190,7 @@ async def turn_times(turns: Turns, seconds: float) -> list[float]:
     return times
 
 
-@pytest.mark.parametrize(("interval_s", "share"), [(0.0005, 0.3), (0.05, 1)])
+@pytest.mark.parametrize(("interval_s", "share"), [(0.0005, 0.36), (0.05, 1)])
 async def test_a_long_statement_rests_while_there_is_short_work(interval_s, share, autojump_clock: MockClock) -> None:
     turns = Turns()
 
@@ -211,7 +211,7 @@ async def test_short_work_that_is_stuck_does_not_slow_a_long_statement(autojump_
     turns = Turns()
     turns.note_short_work(0.1, is_unfinished=True)
     times = await turn_times(turns, 1)
-    assert sum(time < 0.1 for time in times) * TURN_S < 0.04
+    assert sum(time < 0.1 for time in times) * TURN_S < 0.05
     assert sum(time > 0.1 + ANSWER_S for time in times) * TURN_S == pytest.approx(0.9 - ANSWER_S, abs=0.005)
 
 

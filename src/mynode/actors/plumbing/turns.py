@@ -48,7 +48,6 @@ from mynode.base.errors import QueryMemoryError
 from mynode.base.invariant import invariant
 from mynode.base.limits import KIB, MAX_QUERY_BYTES, MIB
 from mynode.base.measures import Measures
-from mynode.base.pausing import TURN_S
 from mynode.base.process.memory import ProcessMemory
 
 SMALL_BYTES: Final = 256 * KIB
@@ -68,7 +67,8 @@ frees as many as it creates, so the next collection would visit the whole cache.
 """
 LOOKS: Final = 3
 """How often the event loop serves the network between two turns."""
-REST_S: Final = 2 * TURN_S
+RESTS: Final = 4
+"""After a turn, a long statement waits for further short ones at most so many times: about two turns in all."""
 NEXT_STATEMENT_S: Final = 0.0009
 """How soon a busy client sends its next statement. The event loop rounds its waits up to milliseconds."""
 ANSWER_S: Final = 0.01
@@ -195,10 +195,10 @@ class Turns:
             await trio.lowlevel.checkpoint()
             if self.is_busy():
                 break
-        if seat.turns > FEW_TURNS:
-            end_s = trio.current_time() + REST_S
-            while trio.current_time() < min(end_s, self._short_work_until_s):  # noqa: ASYNC110 - nothing announces it
-                await trio.sleep(NEXT_STATEMENT_S)
+        for _ in range(RESTS if seat.turns > FEW_TURNS else 0):
+            if trio.current_time() >= self._short_work_until_s:
+                break
+            await trio.sleep(NEXT_STATEMENT_S)
 
     def note_short_work(self, now_s: float, *, is_unfinished: bool) -> None:
         """Short statements have just run. If `is_unfinished`, some of them wait for Raft."""
