@@ -12,6 +12,7 @@ from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.indexes import parse_stored_expression
 from mynode.sql.syntax.parser.names import (
+    ROLE_WORDS,
     parse_cascade,
     parse_column,
     parse_relation,
@@ -23,7 +24,6 @@ from mynode.sql.syntax.parser.names import (
 from mynode.sql.syntax.parser.partitions import parse_attach, parse_detach
 from mynode.sql.syntax.parser.refused import REFUSED, AboutRoutines, refuse
 from mynode.sql.syntax.parser.roles import (
-    ROLE_WORDS,
     at_large_object,
     at_owner,
     parse_alter_large_object,

@@ -5,13 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import databases, sequences, types, views
+from mynode.sql.syntax.parser import databases, roles, schemas, sequences, types, views
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.indexes import parse_create_index
-from mynode.sql.syntax.parser.names import parse_cascade, parse_relations, parse_tables
+from mynode.sql.syntax.parser.names import ROLE_WORDS, parse_cascade, parse_relations, parse_tables
 from mynode.sql.syntax.parser.refused import refuse
-from mynode.sql.syntax.parser.roles import ROLE_WORDS, parse_create_role, parse_drop_role, parse_owned
-from mynode.sql.syntax.parser.schemas import parse_create_schema, parse_drop_schema
 from mynode.sql.syntax.parser.tables import in_temporary_schema, parse_create_table
 
 # --- CREATE ---------------------------------------------------------------------------------------------------------
@@ -23,7 +21,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     if cursor.token.value == "database":
         return databases.parse_create_database(cursor, position)
     if cursor.token.value == "schema":
-        return parse_create_schema(cursor, position)
+        return schemas.parse_create_schema(cursor, position)
     if cursor.token.value == "sequence":
         return sequences.parse_create_sequence(cursor, position)
     if cursor.token.value == "type":
@@ -31,7 +29,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     if cursor.token.value == "domain":
         return types.parse_create_domain(cursor, position)
     if cursor.token.value in ROLE_WORDS:
-        return parse_create_role(cursor, position)
+        return roles.parse_create_role(cursor, position)
     if cursor.token.value in ("global", "local", "temp", "temporary"):
         return _parse_create_temporary(cursor, position)
     if cursor.symbol == "UNLOGGED":  # Every change goes through the log, which only makes the table safer.
@@ -87,15 +85,15 @@ def parse_drop(cursor: Cursor) -> ast.SchemaChange | ast.DropDatabase | ast.Drop
     if cursor.token.value == "database":
         return databases.parse_drop_database(cursor, position)
     if cursor.token.value == "schema":
-        return parse_drop_schema(cursor, position)
+        return schemas.parse_drop_schema(cursor, position)
     if cursor.token.value == "sequence":
         return sequences.parse_drop_sequence(cursor, position)
     if cursor.token.value in ("type", "domain"):
         return types.parse_drop_type(cursor, position)
     if cursor.token.value in ROLE_WORDS:
-        return parse_drop_role(cursor, position)
+        return roles.parse_drop_role(cursor, position)
     if cursor.token.value == "owned":
-        return parse_owned(cursor, position)
+        return roles.parse_owned(cursor, position)
     kind: type[ast.DropTable | ast.DropIndex | ast.DropView]
     if cursor.accept("TABLE"):
         kind = ast.DropTable

@@ -18,6 +18,7 @@ from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER
 from mynode.values.intervals import FIELDS
 from mynode.values.types import is_later_name
 
+ROLE_WORDS: Final = frozenset({"role", "user", "group"})
 _TYPE_NAMES: Final = UNRESERVED | FUNCTION_ONLY | {IDENTIFIER, "INTERVAL"}
 _SECOND_WORDS: Final = frozenset(
     {("double", "PRECISION"), ("character", "VARYING"), ("char", "VARYING"), ("bit", "VARYING")}

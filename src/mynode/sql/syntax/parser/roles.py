@@ -13,7 +13,6 @@ from mynode.sql.syntax.parser.refused import WithoutEffect
 from mynode.sql.syntax.parser.settings import parse_defaults
 from mynode.sql.syntax.tokens import END, INTEGER, STRING
 
-ROLE_WORDS: Final = frozenset({"role", "user", "group"})
 _SWITCHES: Final = {
     "superuser": "is_superuser",
     "createdb": "creates_databases",

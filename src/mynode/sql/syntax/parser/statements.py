@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import alter, copying, cursors, explain_options, merge
+from mynode.sql.syntax.parser import alter, copying, cursors, explain_options, merge, roles
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.ddl import parse_create, parse_drop, parse_truncate
 from mynode.sql.syntax.parser.discard import parse_discard
@@ -20,7 +20,6 @@ from mynode.sql.syntax.parser.names import parse_type
 from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_with_changes
 from mynode.sql.syntax.parser.refused import refuse
-from mynode.sql.syntax.parser.roles import parse_grant, parse_reassign
 from mynode.sql.syntax.parser.settings import parse_cancel, parse_modes, parse_reset, parse_set, parse_show
 from mynode.sql.syntax.tokens import END, STRING
 
@@ -151,6 +150,10 @@ def _parse_cursor_statement(cursor: Cursor) -> ast.Statement:
     return cursors.parse_close(cursor) if cursor.token.value == "close" else cursors.parse_fetch(cursor)
 
 
+def _parse_privileges(cursor: Cursor) -> ast.Statement:
+    return roles.parse_reassign(cursor) if cursor.token.value == "reassign" else roles.parse_grant(cursor)
+
+
 def _parse_alter(cursor: Cursor) -> _Explained:
     return alter.parse_alter(cursor)  # See `_parse_merge`.
 
@@ -257,7 +260,7 @@ _STATEMENTS: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "EXPLAIN": _parse_explain,
     "ANALYSE": parse_maintenance,
     "ANALYZE": parse_maintenance,
-    "GRANT": parse_grant,
+    "GRANT": _parse_privileges,
 }
 _STATEMENTS_BY_NAME: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "call": _parse_call,
@@ -270,8 +273,8 @@ _STATEMENTS_BY_NAME: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "notify": parse_notify,
     "comment": parse_comment,
     "reindex": parse_reindex,
-    "reassign": parse_reassign,
-    "revoke": parse_grant,
+    "reassign": _parse_privileges,
+    "revoke": _parse_privileges,
     "lock": parse_lock,
     "vacuum": parse_maintenance,
 }
