@@ -43,7 +43,7 @@ at which they were corrected. For example, the clocks are an hour fast from 10:0
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -158,6 +158,9 @@ class HistoricView(ReadView):
 
     def few_items(self, low: bytes, high: bytes, most: int) -> None:
         """At an old version, nothing can be found quickly."""
+
+    def short_values(self, keys: Sequence[bytes]) -> None:
+        """Likewise."""
 
     def scan_decoded(self, decoder: Decoder, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
         """Like `scan_leaves`, but with decoded values. The rows that the decoder keeps are too new for this view."""

@@ -180,6 +180,13 @@ class Transaction:
             self._reads.add_key(key)
         return self.view.get(key)
 
+    def get_all(self, keys: Sequence[bytes]) -> list[bytes] | None:
+        """Like `get` for each of these keys of one table, but faster. None unless the view has short values for all."""
+        values = None if self.writes.has_any(keys) else self.view.short_values(keys)
+        if values and self.record_reads:
+            self._reads.add_keys(keys)
+        return values
+
     def are_new(self, keys: Sequence[bytes]) -> bool:
         """Like `get` for each of these keys of one table, but faster: whether they all differ, and none has a value.
 

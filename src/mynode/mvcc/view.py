@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, starmap
 from operator import itemgetter
@@ -41,6 +41,10 @@ class ReadView:
     def few_items(self, low: bytes, high: bytes, most: int) -> list[tuple[bytes, bytes]] | None:
         """The items of `scan`, if they are at most so many and can be found quickly; otherwise None."""
         return self.tree.few_items(low, high, most)
+
+    def short_values(self, keys: Sequence[bytes]) -> list[bytes] | None:
+        """The values of one or more keys, if all have short ones that can be found quickly; otherwise None."""
+        return self.tree.short_values(keys)
 
     def records(self, low: bytes, high: bytes) -> dict[bytes, bytes]:
         """All that `scan` returns, at once."""

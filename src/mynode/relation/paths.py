@@ -97,19 +97,10 @@ class AccessPath(Frozen):
             end = prefix + encode(last.value) + (ABOVE if last.inclusive else b"")
         return start, end
 
-    def rows(self, transaction: Transaction, low: bytes, high: bytes, *, reverse: bool) -> Iterator[Item]:
-        """The keys and records of the rows whose keys in the path are in the range, in the order of the path."""
-        found = transaction.scan(low, high, reverse=reverse)
-        return found if self.is_primary else self.fetched(transaction, found)
-
-    def fetched(self, transaction: Transaction, entries: Iterable[Item]) -> Iterator[Item]:
-        """For an index: the keys and records of the rows that these entries refer to."""
-        return records_at(transaction, map(itemgetter(1), entries))
-
     def rows_with(self, transaction: Transaction, prefix: bytes, *, ahead: int) -> Iterable[Item]:
-        """`rows` for the range of a prefix. For `ahead`, see `Transaction.items_in`."""
+        """The keys and records of the rows whose keys in the path have a prefix. See `Transaction.items_in`."""
         found = transaction.items_in(prefix, prefix + ABOVE, reverse=False, ahead=ahead)
-        return found if self.is_primary else self.fetched(transaction, found)
+        return found if self.is_primary else records_at(transaction, map(itemgetter(1), found))
 
     def find(self, transaction: Transaction, key: bytes) -> Item | None:
         """For a unique path: the key and record of the row whose full key in the path, without NULLs, is `key`."""

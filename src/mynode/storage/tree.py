@@ -17,7 +17,7 @@ can replace any node by a reference to a page.
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from random import Random
 from typing import Final, TypeAlias, final
 
@@ -352,6 +352,25 @@ class Tree(TreeReader):
         if end - first > most or node.long:
             return None
         return [(keys[slot], value) for slot in range(first, end) if (value := records[slot][1]) is not None]
+
+    def short_values(self, keys: Sequence[bytes]) -> list[bytes] | None:
+        """The values of the keys; None if one is missing, empty or long. Neighbours in a leaf share their search."""
+        values: list[bytes] = []
+        near: list[bytes] = []
+        records: list[Record] = []
+        for key in keys:
+            if not (near and near[0] <= key <= near[-1]):
+                node: Node | None = self.root
+                while type(node) is Inner:
+                    child = node.children[bisect_right(node.separators, key)]
+                    node = self._nodes.get(child) if isinstance(child, int) else child
+                near, records = (node.keys, node.records) if type(node) is Leaf and node.packed is None else ([], [])
+            slot = bisect_left(near, key)
+            record = records[slot] if slot < len(near) and near[slot] == key else self.get(key, False)
+            if record is None or not record[1]:
+                return None
+            values.append(record[1])
+        return values
 
     def twigs(self, low: bytes, high: bytes, count: int) -> Iterator[tuple[bytes, bytes, tuple[Node, ...]]]:
         """The range in parts, each with the parents of its leaves, at most `count`; or with a root that has none."""

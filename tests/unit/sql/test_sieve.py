@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import cache
+from itertools import product
 
 import pytest
 
@@ -15,6 +16,7 @@ from tests.support.sql_database import SqlDatabase
 
 LOCK = "FOR UPDATE SKIP LOCKED"
 NEXT = f"SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 1 {LOCK}"
+BY_INDEX = NEXT.replace("job WHERE", "indexed WHERE queue = 0 AND")
 JOBS = """
     SELECT n, n % 2, CASE WHEN n IN (300, 700) OR n BETWEEN 1500 AND 1600 THEN 'new' WHEN n % 9 > 0 THEN 'done' END
     FROM generate_series(1, 2000) AS n
@@ -29,6 +31,14 @@ TAKERS = [
     NEXT.replace("job WHERE", "by_queue WHERE queue = 1 AND"),
     f"UPDATE job SET state = 'done' WHERE id = ({NEXT}) RETURNING id",
     f"WITH next AS ({NEXT}) DELETE FROM job USING next WHERE job.id = next.id RETURNING job.id",
+]
+INDEX_TAKERS = [
+    BY_INDEX,
+    BY_INDEX.replace("LIMIT 1", "LIMIT 3 OFFSET 1"),
+    BY_INDEX.replace("BY id", "BY id DESC"),
+    BY_INDEX.replace("'new'", "'none'"),
+    BY_INDEX.replace("= 0", "IN (0, 1)").replace("BY id", "BY queue, id"),
+    f"UPDATE indexed SET queue = 1 WHERE id = ({BY_INDEX}) RETURNING id",
 ]
 OTHERS = [
     NEXT.replace("job", "parted"),
@@ -52,7 +62,9 @@ def database_with(_sieve: bool) -> SqlDatabase:
     database.execute("CREATE TABLE parted (LIKE job, PRIMARY KEY (id)) PARTITION BY RANGE (id)")
     database.execute("CREATE TABLE low PARTITION OF parted FOR VALUES FROM (0) TO (1000)")
     database.execute("CREATE TABLE high PARTITION OF parted DEFAULT")
-    for table in ("job", "by_queue", "parted"):
+    database.execute("CREATE TABLE indexed (LIKE job, k TEXT GENERATED ALWAYS AS (md5(id::text)) STORED PRIMARY KEY)")
+    database.execute("CREATE INDEX ON indexed (queue, id)")
+    for table in ("job", "by_queue", "parted", "indexed"):
         database.execute(f"INSERT INTO {table} (id, queue, state) {JOBS}")
     return database
 
@@ -60,10 +72,11 @@ def database_with(_sieve: bool) -> SqlDatabase:
 def effects(database: SqlDatabase, sql: str, before: str | None = None) -> tuple[object, ...]:
     """The answer, reads, writes and locks of the statement, while others hold finished and waiting jobs."""
     setup = Transaction(database.view)
-    database.run(setup, "SELECT FROM job WHERE id IN (5, 6, 300, 1502, 1990) FOR UPDATE")
+    table = "indexed" if "indexed" in sql else "job"
+    database.run(setup, f"SELECT FROM {table} WHERE id IN (5, 6, 300, 1502, 1990) FOR UPDATE")
     held = list(setup.notes.wanted)
     if before is not None:
-        database.run(setup, before)
+        database.run(setup, before.format(table))
     transaction = setup.for_statement(set(held[::2]))
     notes = transaction.notes
     notes.claims, notes.claimed = set(held[1::2]), lambda _, key: FOR_UPDATE if key in held[1::2] else 0
@@ -74,16 +87,15 @@ def effects(database: SqlDatabase, sql: str, before: str | None = None) -> tuple
     return answer, transaction.reads, transaction.writes.values, notes.wanted, notes.skipped
 
 
-@pytest.mark.parametrize("before", [None, "UPDATE job SET state = nullif('new', state) WHERE id IN (9, 700)"])
-@pytest.mark.parametrize("sql", TAKERS + OTHERS)
+@pytest.mark.parametrize("before", [None, "UPDATE {} SET state = nullif('new', state) WHERE id IN (9, 10, 700)"])
+@pytest.mark.parametrize("sql", TAKERS + INDEX_TAKERS + OTHERS)
 def test_it_changes_no_answer_read_or_lock(sql, before, monkeypatch):
     sifted = [effects(database_with(True), sql, before) for _ in range(3)]  # The last run finds decoded leaves.
     monkeypatch.setattr(build, "_sieve", lambda *_: None)
     assert sifted == [effects(database_with(False), sql, before)] * 3
 
 
-@pytest.mark.parametrize("is_serializable", [True, False])
-@pytest.mark.parametrize("sql", TAKERS)
+@pytest.mark.parametrize(("sql", "is_serializable"), [*product(TAKERS, [True, False]), *product(INDEX_TAKERS, [True])])
 def test_skip_locked_does_not_look_at_finished_jobs(sql, is_serializable):
     database, asked = database_with(True), []
     transaction = Transaction(database.view)

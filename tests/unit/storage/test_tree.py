@@ -248,3 +248,15 @@ def test_a_merge_has_the_result_of_single_puts(seed, monkeypatch) -> None:
         tree = editor.commit()
         tree.check_invariants()
     assert dict(tree.scan(b"", None)) == model
+
+
+@pytest.mark.parametrize("order", [sorted, reversed, lambda numbers: Random(1).sample(numbers, len(numbers))])
+def test_short_values_are_all_there_or_none(order) -> None:
+    editor = tree_of(list(range(0, 1000, 2))).edit()
+    editor.put(key(500), 2000, None)
+    editor.put(key(600), 2000, bytes(LONG_VALUE_BYTES + 1))
+    tree, numbers = editor.commit(), list(order([each for each in range(0, 1000, 2) if each not in (500, 600)]))
+    keys = list(map(key, numbers))
+    assert tree.short_values(keys) == [b"v%d" % each for each in numbers]
+    for other in (401, 500, 600, 1000):
+        assert tree.short_values([*keys, key(other - other % 100 - 2), key(other)]) is None

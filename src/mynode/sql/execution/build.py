@@ -493,7 +493,7 @@ class Builder:
         """Whether the node is a scan that takes a `Sieve`. It is built together with the operator above it."""
         if not isinstance(node, plan.Scan) or self._measures or self._calls_writers:
             return False
-        return node.is_locked and node.key is not None and not node.fetches and node.partitions is None
+        return node.is_locked and node.key is not None and node.partitions is None
 
     def _to_test(self, node: plan.QueryNode, condition: Expression | None) -> Batches:
         """The operator of a node whose rows go to a filter with this condition."""

@@ -37,8 +37,7 @@ def grid_scan(rows: TableRows, path: AccessPath, access: plan.KeyGrid, give: Giv
                 yield from rows_between(rows, path, low, high, give, context)
         else:
             items = grid.items(transaction, reverse=give.reverse, is_exact=give.reads_exactly(transaction))
-            found = path.fetched(transaction, items) if give.fetches else items
-            yield from rows_of(rows, found, give, transaction, give.first_rows(context))
+            yield from rows_of(rows, items, give, transaction, give.first_rows(context))
 
     return run
 

@@ -15,7 +15,7 @@ from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.transaction import Item, Transaction, runs_of
 from mynode.relation.covering import FromEntries
 from mynode.relation.keys import ABOVE
-from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits
+from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits, records_at
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
 from mynode.values.types import Row, Value
@@ -48,7 +48,7 @@ class Given(Frozen):
         from_entries: makes them from what the path has, for a scan that is index-only or needs no columns.
         is_read_whole: all rows will be read.
         in_full_batches: from the first batch on, because of that.
-        sieve: for locked rows in the order of their table; see `_sifted`.
+        sieve: for locked rows; see `_sifted`.
     """
 
     reverse: bool
@@ -99,11 +99,13 @@ def rows_between(
 ) -> Iterator[list[Row]]:
     """The result of `scan` for these keys. For `first`, see `FirstRows`."""
     transaction = context.transaction.for_scan(is_locked=give.is_locked)
-    if path is not None and give.fetches:
-        return rows_of(rows, path.rows(transaction, low, high, reverse=give.reverse), give, transaction, first)
-    is_exact = give.reads_exactly(transaction)
-    if is_exact and give.sieve is None:
-        return rows_of(rows, transaction.scan(low, high, reverse=give.reverse), give, transaction)
+    is_exact, sieve = give.reads_exactly(transaction), give.sieve
+    if give.fetches and is_exact and sieve:
+        sift = partial(_sifted_entries, rows, give.decoder, sieve, context)
+        entries = transaction.scan_runs(low, high, reverse=give.reverse, first=1, longest=ROWS_PER_BATCH, sift=sift)
+        return _batches(rows, _fetched(transaction, entries), give, transaction, give.decoder)
+    if give.fetches or (is_exact and sieve is None):
+        return rows_of(rows, transaction.scan(low, high, reverse=give.reverse), give, transaction, first)
     runs = transaction.scan_runs(
         low,
         high,
@@ -112,7 +114,7 @@ def rows_between(
         longest=ROWS_PER_BATCH,
         decoder=None if give.from_entries else give.decoder,
         all_keys=give.with_key,
-        sift=give.sieve and partial(_sifted, rows, give.sieve, context, is_exact),
+        sift=sieve and partial(_sifted, rows, sieve, context, is_exact),
     )
     return _batches(rows, runs, give, transaction)
 
@@ -126,17 +128,8 @@ def _sifted(
     it over by itself. The finished jobs of a queue need none of this. The filter above still decides, so it is always
     right to let a row through.
     """
-    notes = context.transaction.notes
     for keys, values in runs:
-        pause_if_due()
-        batch = list(map(rows.arrange, values)) if rows.arrange else values
-        found: Sequence[int] = range(len(keys))
-        with suppress(SqlError):  # The filter raises it again, if the statement gets as far as that row.
-            if is_exact or not sieve(batch[:1], context):  # Where most rows pass, testing them twice does not pay.
-                found = sieve(batch, context)
-        for taken in (notes.busy, notes.claims) if notes.reads_exactly else ():
-            if taken and not taken.isdisjoint(keys):  # Only the rows that SKIP LOCKED sees are spared validation.
-                found = sorted({*found, *(at for at, key in enumerate(keys) if key in taken)})
+        found = _passing(rows, sieve, context, (keys, values), is_exact=is_exact)
         if is_exact:
             yield from (([keys[at]], [values[at]]) for at in found)
         elif len(found) == len(keys):
@@ -145,13 +138,56 @@ def _sifted(
             yield [keys[at] for at in found], [values[at] for at in found]
 
 
+def _sifted_entries(
+    rows: TableRows, decoder: Decoder, sieve: Sieve, context: ExecutionContext, runs: Iterator[Run]
+) -> Iterator[Run]:
+    """Like `_sifted`, for the exact scan of an index. A dropped row counts as read once the scan has passed it."""
+    transaction = context.transaction
+    for entries, keys in runs:
+        found: Sequence[int] = range(len(keys))
+        if len(keys) >= FIRST_LOOKUPS and (records := transaction.unrecorded().get_all(keys)):
+            found = _passing(rows, sieve, context, (keys, decoder.decode(records)), is_exact=True)
+        start = 0
+        for at in found:
+            transaction.rely_on(keys[start:at])
+            yield [entries[at]], [keys[at]]
+            start = at + 1
+        transaction.rely_on(keys[start:])
+
+
+def _passing(rows: TableRows, sieve: Sieve, context: ExecutionContext, run: Run, *, is_exact: bool) -> Sequence[int]:
+    pause_if_due()
+    (keys, values), notes = run, context.transaction.notes
+    batch = list(map(rows.arrange, values)) if rows.arrange else values
+    found: Sequence[int] = range(len(keys))
+    with suppress(SqlError):  # The filter raises it again, if the statement gets as far as that row.
+        if is_exact or not sieve(batch[:1], context):  # Where most rows pass, testing them twice does not pay.
+            found = sieve(batch, context)
+    for taken in (notes.busy, notes.claims) if notes.reads_exactly else ():
+        if taken and not taken.isdisjoint(keys):  # Only the rows that SKIP LOCKED sees are spared validation.
+            found = sorted({*found, *(at for at, key in enumerate(keys) if key in taken)})
+    return found
+
+
 def rows_of(
     rows: TableRows, found: Iterable[Item], give: Given, transaction: Transaction, first: int = 0, later: int = 0
 ) -> Iterator[list[Row]]:
-    """The rows of records that are found one by one. For `first`, see `FirstRows`; `later` is for the next batches."""
+    """The rows for items of a path that are found one by one.
+
+    For `first`, see `FirstRows`; `later` is for the next batches.
+    """
     later = later or give.first_lookups
     sizes = (1, 1, 1) if give.reads_exactly(transaction) else (first or later, later, ROWS_PER_BATCH)
-    return _batches(rows, runs_of(found, *sizes), give, transaction, give.decoder)
+    runs = runs_of(found, *sizes)
+    return _batches(rows, _fetched(transaction, runs) if give.fetches else runs, give, transaction, give.decoder)
+
+
+def _fetched(transaction: Transaction, entries: Iterator[Run]) -> Iterator[Run]:
+    for _, keys in entries:
+        if len(keys) >= FIRST_LOOKUPS and (records := transaction.get_all(keys)):
+            yield keys, records
+        else:
+            yield from runs_of(records_at(transaction, keys), len(keys), len(keys), len(keys))
 
 
 def _batches(
@@ -253,14 +289,14 @@ def key_points(
     wanted = _wanted(rows, path, keys, width, null_ordinals, give)
     if path.is_unique and width == len(path.columns) and not null_ordinals:
         return _single_rows(_finder(rows, path, give), wanted)
-    fetches, ahead = give.fetches, give.first_lookups
+    ahead = give.first_lookups
     by_entries = not path.is_primary and give.from_entries is not without_columns
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         transaction, first = context.transaction.for_scan(is_locked=give.is_locked), give.first_rows(context)
         if by_entries and not give.reads_exactly(transaction):
             items = _entries_with(transaction, wanted(context), reverse=give.reverse, ahead=ahead)
-            yield from rows_of(rows, path.fetched(transaction, items) if fetches else items, give, transaction, first)
+            yield from rows_of(rows, items, give, transaction, first)
             return
         for prefix in wanted(context):
             yield from rows_between(rows, path, prefix, prefix + ABOVE, give, context, first)
