@@ -241,17 +241,30 @@ def trimmed(array: Array, count: int) -> Array:
 # --- sets ------------------------------------------------------------------------------------------------------------
 
 
+_FEW_ELEMENTS: Final = 64
+_PLAIN: Final = frozenset((str, int))
+
+
 def _keys(array: Array) -> set[object]:
     """Comparable keys for all elements but NULL, which equals nothing."""
     return {order_key(element) for element in elements(array) if element is not None}
 
 
+def _are_plain(left: Array, right: Array) -> bool:
+    """Whether the elements are few, and are their own keys. Sets of them take a fifth of the time of `_keys`."""
+    return len(left) + len(right) <= _FEW_ELEMENTS and _PLAIN.issuperset(map(type, left + right))
+
+
 def contains(array: Array, other: Array) -> bool:
     """Whether the array contains each element of `other`."""
+    if _are_plain(array, other):
+        return set(array).issuperset(other)
     return None not in elements(other) and _keys(other) <= _keys(array)
 
 
 def overlaps(left: Array, right: Array) -> bool:
+    if _are_plain(left, right):
+        return not set(left).isdisjoint(right)
     return not _keys(left).isdisjoint(_keys(right))
 
 
