@@ -160,7 +160,7 @@ class HistoricView(ReadView):
         """At an old version, nothing can be found quickly."""
 
     def short_values(self, keys: Sequence[bytes]) -> None:
-        """Likewise."""
+        """At an old version, each key needs its own search."""
 
     def scan_decoded(self, decoder: Decoder, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
         """Like `scan_leaves`, but with decoded values. The rows that the decoder keeps are too new for this view."""

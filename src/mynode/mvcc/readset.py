@@ -65,9 +65,9 @@ class ReadSet(Struct, eq=False):
             if self._size_bytes > _SMALL_BYTES:
                 self._bound()
 
-    def add_keys(self, keys: Sequence[bytes]) -> None:
-        """Like `add_key` for these keys of one table. Once the set is coarse, their range stands for them."""
-        if self._is_coarse:
+    def add_keys(self, keys: Sequence[bytes], *, are_scattered: bool = False) -> None:
+        """Like `add_key` for keys of one table. In a coarse set their range stands for them, unless `are_scattered`."""
+        if self._is_coarse and not are_scattered:
             self.add_range(min(keys), max(keys) + b"\0")
         elif table_of(keys[0]) not in self.whole:
             known = len(self.keys)

@@ -181,10 +181,13 @@ class Transaction:
         return self.view.get(key)
 
     def get_all(self, keys: Sequence[bytes]) -> list[bytes] | None:
-        """Like `get` for each of these keys of one table, but faster. None unless the view has short values for all."""
+        """Like `get` for each of these keys of one table, but faster.
+
+        Returns None, and reads nothing, if the transaction has written one, or if the view lacks a short value.
+        """
         values = None if self.writes.has_any(keys) else self.view.short_values(keys)
         if values and self.record_reads:
-            self._reads.add_keys(keys)
+            self._reads.add_keys(keys, are_scattered=True)
         return values
 
     def are_new(self, keys: Sequence[bytes]) -> bool:

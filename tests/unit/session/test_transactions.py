@@ -161,6 +161,22 @@ def test_a_transaction_without_writes_commits_without_a_proposal(
     assert database.proposals == 0
 
 
+def test_thousands_of_rows_from_an_index_do_not_stand_for_the_rows_between_them(
+    database: SessionDatabase, session: LocalSession
+) -> None:
+    session.execute("CREATE TABLE u (id INTEGER PRIMARY KEY, position INTEGER, value INTEGER)")
+    session.execute("INSERT INTO u SELECT n % 2 * 100000 + n, n, 0 FROM generate_series(1, 5000) AS n")
+    session.execute("INSERT INTO u VALUES (50000, -1, 0)")
+    session.execute("CREATE INDEX ON u (position)")
+    query = "SELECT value FROM u WHERE position > 0 ORDER BY position"
+    assert "Index Scan" in session.execute(f"EXPLAIN {query}")[0][0]
+    session.execute("BEGIN")
+    assert len(session.execute(query)) == 5000
+    database.session().execute("UPDATE u SET value = 1 WHERE id = 50000")
+    session.execute("INSERT INTO t VALUES (3, 30)")
+    assert session.answer("COMMIT").error is None
+
+
 def test_a_conflict_rolls_back_and_hints_to_run_it_again(database: SessionDatabase, session: LocalSession) -> None:
     session.execute("BEGIN")
     session.execute("UPDATE t SET value = value + 1 WHERE id = 1")
