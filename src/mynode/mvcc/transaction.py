@@ -125,9 +125,12 @@ class Transaction:
         statement.notes.busy, statement._reads.is_exact = busy, not self.records_searches
         return statement
 
-    def check_writable(self, command: str) -> None:
-        """Raises `ReadOnlyTransactionError`, also if it records no reads, because then it cannot be committed."""
-        if self.is_read_only or not self.record_reads:
+    def check_writable(self, command: str, *, is_harmless: bool = False) -> None:
+        """Raises `ReadOnlyTransactionError` if it `is_read_only`, or records no reads and so cannot be committed.
+
+        A command that changes nothing that others can read `is_harmless`, and fails only for the second reason.
+        """
+        if not self.record_reads or (self.is_read_only and not is_harmless):
             raise ReadOnlyTransactionError(f"cannot execute {command} in a read-only transaction")
 
     def check_may_change_rows(self, command: str) -> None:

@@ -175,6 +175,7 @@ class ExplicitTransactions:
 
     def _finish_work(self, block: TransactionBlock, holding: Mapping[str, Cursor]) -> Steps[None]:
         """Run what the transaction has put off, while its settings still hold. No entry of the COMMIT exists yet."""
+        block.end_modes_since(0)
         for cursor in holding.values():
             cursor.keep_all()
         self._data.cursors.end_transaction()  # They would keep the checks from moving to a newer view.

@@ -227,8 +227,7 @@ class TransactionBlock:
         _, settings, deferral, marks = self._savepoints[number]
         self._open.rollback_to(number, marks)
         del self._savepoints[number + 1 :]
-        if number < self._writable_savepoints:
-            self._set_read_only(False)
+        self.end_modes_since(number)
         self.status = _OPEN
         self.deferral = deferral.snapshot()
         return settings
@@ -246,7 +245,11 @@ class TransactionBlock:
         number = self._number(name)
         self._open.transaction.writes.release(number)
         del self._savepoints[number:]
-        if number < self._writable_savepoints:
+        self.end_modes_since(number)
+
+    def end_modes_since(self, savepoint: int) -> None:
+        """End READ ONLY, if it was set after this savepoint. COMMIT does so for the first one."""
+        if savepoint < self._writable_savepoints:
             self._set_read_only(False)
 
     @property

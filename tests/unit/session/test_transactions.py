@@ -292,10 +292,8 @@ def test_a_read_only_transaction_does_not_write(session: LocalSession, sql: str,
     assert error.message == f"cannot execute {command} in a read-only transaction"
 
 
-@pytest.mark.parametrize(
-    "sql", ["SELECT add()", "DO 'BEGIN DELETE FROM t; END'", "SELECT nextval('s')", "SELECT * FROM t FOR UPDATE"]
-)
-def test_nothing_writes_after_a_transaction_has_become_read_only(
+@pytest.mark.parametrize("sql", ["SELECT add()", "DO 'BEGIN DELETE FROM t; END'", "SELECT nextval('s')"])
+def test_routines_do_not_write_after_a_transaction_has_become_read_only(
     database: SessionDatabase, session: LocalSession, sql: str
 ) -> None:
     session.execute("CREATE SEQUENCE s")
@@ -317,6 +315,25 @@ def test_read_only_ends_with_its_savepoint(database: SessionDatabase, session: L
     for each in (f"{end} a", "DO 'BEGIN DELETE FROM t WHERE id = 1; END'", "COMMIT"):
         session.execute(each)
     assert rows(database) == [(2, 20)]
+
+
+def test_a_temporary_sequence_works_after_a_transaction_has_become_read_only(session: LocalSession) -> None:
+    for each in ("CREATE TEMP SEQUENCE s", "BEGIN", "SELECT 1", "SET TRANSACTION READ ONLY", "SELECT setval('s', 5)"):
+        session.execute(each)
+    assert session.execute("SELECT nextval('s')") == [(6,)]
+
+
+def test_commit_ends_a_read_only_savepoint_before_triggers(
+    database: SessionDatabase, session: LocalSession
+) -> None:
+    session.execute("CREATE TABLE u (id INTEGER)")
+    session.execute("CREATE FUNCTION f() RETURNS trigger AS 'BEGIN DELETE FROM t; RETURN NULL; END' LANGUAGE plpgsql")
+    session.execute(
+        "CREATE CONSTRAINT TRIGGER emptied AFTER INSERT ON u INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION f()"
+    )
+    for each in ("BEGIN", "INSERT INTO u VALUES (1)", "SAVEPOINT a", "SET TRANSACTION READ ONLY", "COMMIT"):
+        session.execute(each)
+    assert rows(database) == []
 
 
 def test_an_idle_transaction_is_gone_and_says_so(database: SessionDatabase, session: LocalSession) -> None:

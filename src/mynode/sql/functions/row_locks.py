@@ -27,7 +27,7 @@ def _is_free(conflicts: Modes, context: _Context, key: bytes) -> bool:
 def _lock(context: _Context, key: bytes, table: str, clause: str) -> bool:
     transaction = context.transaction
     mode = clause.removesuffix(" NOWAIT").removesuffix(" SKIP LOCKED")
-    transaction.check_writable(f"SELECT FOR {mode}")
+    transaction.check_writable(f"SELECT FOR {mode}", is_harmless=True)
     if mode != clause and key in transaction.notes.busy:
         raise LockNotAvailableError(f'could not obtain lock on row in relation "{table}"')
     transaction.notes.ask(key, ROW_MODES[mode] | (0 if mode == clause else NOWAIT))

@@ -17,6 +17,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, change_sequence, current_sequence, restarted
 from mynode.relation.counter_records import SequenceState
 from mynode.relation.counters import Numbers
+from mynode.relation.names import is_temporary
 from mynode.relation.schema import Column, Sequence
 from mynode.sql.functions.catalog import CatalogContext, CatalogFacts, relation_in
 from mynode.sql.functions.function import Function
@@ -56,8 +57,9 @@ def next_number(column: Column) -> Function:
 
 
 def _next_value(context: _Context, of: int | str) -> int:
-    context.transaction.check_writable("nextval()")
-    return context.numbers.next(_found(context, of, "USAGE, UPDATE"), context.writer or context.transaction)
+    sequence = _found(context, of, "USAGE, UPDATE")
+    context.transaction.check_writable("nextval()", is_harmless=is_temporary(sequence.schema))
+    return context.numbers.next(sequence, context.writer or context.transaction)
 
 
 def _current_value(context: _Context, of: int | str) -> int:
@@ -79,9 +81,9 @@ def _last_value(context: _Context) -> int:
 
 def _set_value(context: _Context, of: int | str, value: int, is_called: bool = True) -> int:
     """The next number is the one after `value`, or `value` itself if not `is_called`."""
-    context.transaction.check_writable("setval()")
-    context.must_stay_undoable()
     sequence, transaction = _found(context, of, "UPDATE"), context.writer or context.transaction
+    context.transaction.check_writable("setval()", is_harmless=is_temporary(sequence.schema))
+    context.must_stay_undoable()
     if not sequence.minimum <= value <= sequence.maximum:
         bounds = f"({sequence.minimum}..{sequence.maximum})"
         raise NumericOutOfRangeError(f'setval: value {value} is out of bounds for sequence "{sequence.name}" {bounds}')
