@@ -50,6 +50,7 @@ async def test_a_cancel_is_not_lost_while_the_front_is_flooded(autojump_clock: M
             await trio.sleep(1)
             for _ in range(2 * FRONT_REQUESTS):
                 flood.connection.submit([CancelRequest(flood.session_id, 1)])
+            client.connection.submit([CancelRequest(flood.session_id, 1)])
             client.connection.submit([CancelRequest(client.session_id, sequence)])
             assert len(node._front_inbox) == FRONT_REQUESTS + 2
             (reply,) = await client.connection.replies()

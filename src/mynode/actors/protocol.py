@@ -2,7 +2,7 @@
 
 | actor          | messages         | senders                               | capacity         | when full           |
 |----------------|------------------|---------------------------------------|------------------|---------------------|
-| rpc_front      | `FrontMessage`   | connections, sql_session, batcher,    | `FRONT_REQUESTS` | requests refused    |
+| rpc_front      | `FrontMessage`   | connections, sql_session, batcher,    | `FRONT_REQUESTS` | statements refused  |
 |                |                  | raft, peers, and answers to its asks  |                  |                     |
 | sql_session ×n | `RunAlone`       | rpc_front                             | one              | never               |
 | batcher        | `BatcherMessage` | rpc_front, locks, peers, its asks     | `BATCHER_INBOX`  | jobs run alone      |

@@ -161,7 +161,8 @@ class RpcFrontActor:
         self._waits = waits
         self._members = members
         self._followers: set[Connection] = set()
-        self._over_limit: set[Connection] = set()
+        self._controls: dict[Connection, list[SessionRequest]] = {}
+        """See `_submit`. A client would not send them again."""
         self._make_session = make_session
         self._is_ready = is_ready
         self._has_batcher = has_batcher
@@ -211,13 +212,14 @@ class RpcFrontActor:
         return connection
 
     def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
-        """A full inbox still takes one message of each connection that cancels or closes. Nobody repeats those."""
+        """If the inbox is full, the connection's requests to cancel or close gather in one further message."""
         if len(self._inbox) < FRONT_REQUESTS and self._inbox.post(Submit(connection, requests)):
             return ()
-        controls = [request for request in requests if not isinstance(request, StatementRequest)]
-        if controls and connection not in self._over_limit:
-            self._over_limit.add(connection)
-            self._inbox.post(Submit(connection, controls))
+        if controls := [request for request in requests if not isinstance(request, StatementRequest)]:
+            if connection not in self._controls:
+                self._inbox.post(Submit(connection, self._controls.setdefault(connection, [])))
+            gathered = self._controls[connection]
+            gathered += controls[: FRONT_REQUESTS - len(gathered)]
         return requests
 
     def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
@@ -269,7 +271,7 @@ class RpcFrontActor:
                 while True:
                     for message in await (self._gather() if waits.is_gathering else self._inbox.drain()):
                         self._handle(message, nursery)
-                    self._over_limit.clear()
+                    self._controls.clear()
                     while True:
                         await self._work()
                         waits.flush()

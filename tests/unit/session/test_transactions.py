@@ -323,9 +323,7 @@ def test_a_temporary_sequence_works_after_a_transaction_has_become_read_only(ses
     assert session.execute("SELECT nextval('s')") == [(6,)]
 
 
-def test_commit_ends_a_read_only_savepoint_before_triggers(
-    database: SessionDatabase, session: LocalSession
-) -> None:
+def test_commit_ends_a_read_only_savepoint_before_triggers(database: SessionDatabase, session: LocalSession) -> None:
     session.execute("CREATE TABLE u (id INTEGER)")
     session.execute("CREATE FUNCTION f() RETURNS trigger AS 'BEGIN DELETE FROM t; RETURN NULL; END' LANGUAGE plpgsql")
     session.execute(
