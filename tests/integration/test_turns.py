@@ -215,6 +215,13 @@ async def test_short_work_that_is_stuck_does_not_slow_a_long_statement(autojump_
     assert sum(time > 0.1 + ANSWER_S for time in times) * TURN_S == pytest.approx(0.9 - ANSWER_S, abs=0.005)
 
 
+async def test_a_long_statement_does_not_rest_while_memory_is_short(autojump_clock: MockClock) -> None:
+    machine = Machine()
+    machine.taken = LIMIT - MIB
+    machine.turns.note_short_work(1, is_unfinished=True)
+    assert len(await turn_times(machine.turns, 1)) * TURN_S == pytest.approx(1, abs=0.01)
+
+
 async def test_the_watch_knows_when_the_loop_last_looked_at_the_network(monkeypatch: pytest.MonkeyPatch) -> None:
     now = 5.0
     monkeypatch.setattr("mynode.actors.plumbing.turns.perf_counter", lambda: now)

@@ -277,8 +277,9 @@ class RpcFrontActor:
                         waits.flush()
                         if not (waits.ready or self._startable):
                             break
+                    if (is_unfinished := waits.wait_for_raft) or self._replies:
+                        self._services.turns.note_short_work(self._now(), is_unfinished=is_unfinished)
                     self._send_replies()
-                    self._services.turns.note_short_work(self._now(), is_unfinished=waits.wait_for_raft)
                     self._shared.reads.clear()
                     self._alarms.set(self._wake_up, waits.deadline)
                     if not self._count and (self._draining or self._stopping):

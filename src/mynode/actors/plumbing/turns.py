@@ -6,7 +6,8 @@ long statements delay no heartbeat.
 
 A short statement needs many rounds of the event loop, and waits for its client, its peers and the disk's thread. If a
 turn began at each of these points, one long statement would leave the short ones a seventh of their rate. So while
-there is short work, the long statements rest after each turn, and get about a third of the time.
+there is short work, the long statements rest after each turn, and get about a third of the time. They do not rest if
+memory is short, because others then wait for their end.
 
 The order also depends on memory. The node measures the memory of its whole process instead of counting allocations, so
 this includes everything a statement can fill memory with. Growth since the last turn is attributed to the statement
@@ -195,7 +196,7 @@ class Turns:
             await trio.lowlevel.checkpoint()
             if self.is_busy():
                 break
-        for _ in range(RESTS if seat.turns > FEW_TURNS else 0):
+        for _ in range(RESTS if seat.turns > FEW_TURNS and self._taken_bytes < self._short_bytes else 0):
             if trio.current_time() >= self._short_work_until_s:
                 break
             await trio.sleep(NEXT_STATEMENT_S)
