@@ -59,6 +59,11 @@ _MANY_RECORDS: Final = 20_000
 """A tree is shrinking if it loses more than few records between two looks. Losing many can bring a checkpoint on."""
 _UNSYNCED_PAGES: Final = 4 * MIB // PAGE_BYTES
 """A checkpoint does not get further ahead of the disk, because a sync of the raft log waits behind its pages."""
+_SPREAD: Final = 5
+"""After a slice, a checkpoint that nobody waits for rests so many times as long. A write needs dozens of rounds of
+the event loop, and would otherwise wait for a slice in each."""
+_LONGEST_SLICE_S: Final = 0.01
+"""Any more time went to a stalled disk or a stopped process."""
 _REST_S: Final = 0.003
 """Between two steps of a compaction, so that statements get most of the time."""
 
@@ -154,7 +159,8 @@ class CheckpointerActor:
         has_shrunk = records < most - max(_MANY_RECORDS, most // 4) and not is_shrinking
         if has_shrunk or self._is_checkpoint_due():
             # The log is kept from the older checkpoint on, so an idle node needs a second one to delete it.
-            written_pages = await self._checkpoint(force=engine.log_needed_after < engine.durable_index)
+            force = engine.log_needed_after < engine.durable_index
+            written_pages = await self._checkpoint(force=force, is_spread=not self._takes_much_memory())
             if not is_shrinking:
                 self._most_records = records
                 if written_pages is not None and self._has_surplus(written_pages):
@@ -164,10 +170,12 @@ class CheckpointerActor:
         engine = self._engine
         return (
             engine.applied_index - engine.durable_index >= self._checkpoint_entries
-            or self._is_much_unwritten()
-            or engine.replaced_count >= _REPLACED_NODES
+            or self._takes_much_memory()
             or trio.current_time() - self._last_s >= CHECKPOINT_INTERVAL_S
         )
+
+    def _takes_much_memory(self) -> bool:
+        return self._is_much_unwritten() or self._engine.replaced_count >= _REPLACED_NODES
 
     def _is_much_unwritten(self) -> bool:
         return self._engine.unwritten_bytes >= self._checkpoint_bytes
@@ -194,19 +202,24 @@ class CheckpointerActor:
 
     # --- checkpoints -------------------------------------------------------------------------------------------------
 
-    async def _checkpoint(self, *, force: bool = False, keeps_margin: bool = True) -> int | None:
+    async def _checkpoint(
+        self, *, force: bool = False, keeps_margin: bool = True, is_spread: bool = False
+    ) -> int | None:
         """Returns the number of pages written, which is 0 if nothing was new; None if the disk is full."""
         engine = self._engine
         try:
             checkpoint = await self._between_entries(lambda: engine.begin_checkpoint(force=force))
             if checkpoint is None:
                 return 0
-            synced_pages = 0
+            synced_pages, began_s = 0, trio.current_time()
             while checkpoint.write_slice():
+                slice_s = min(trio.current_time() - began_s, _LONGEST_SLICE_S)
                 if checkpoint.pages_written - synced_pages >= _UNSYNCED_PAGES:
                     await self._run_blocking(checkpoint.sync)
                     synced_pages = checkpoint.pages_written
-                await trio.lowlevel.checkpoint()
+                may_rest = is_spread and not (len(self._inbox) or self._takes_much_memory())
+                await trio.sleep(_SPREAD * slice_s if may_rest else 0)
+                began_s = trio.current_time()
             await self._run_blocking(lambda: checkpoint.commit(self._is_much_unwritten))
         except DiskFullError as error:
             self._warn_full("the checkpoint", error)
