@@ -499,6 +499,8 @@ class Builder:
         """The operator of a node whose rows go to a filter with this condition."""
         if condition is None or not self._can_sift(node):
             return self.query(node)
+        if node.fetches and id(node) in self._read_whole:  # An index is sifted only if its scan is exact.
+            return self._scan(node)
         return self._scan(node, _sieve(node, condition))
 
     def _is_merged(self, node: plan.QueryNode) -> bool:
@@ -652,17 +654,17 @@ class Builder:
         give = _given(node, is_read_whole=is_read_whole, in_full_batches=(is_closed or node.fetches) and is_read_whole)
         give = replace(give, first_rows=self._first_rows.pop(id(node), give.first_rows), sieve=sieve)
         if path is None:
-            table = scan(rows, None, whole((rows.low, rows.high)), give)
+            table = scan(rows, whole((rows.low, rows.high)), give)
             return table if node.search is None else inverted.searched(rows, node, node.search, table, give)
         match node.access:
             case plan.FullScan():
-                return scan(rows, path, whole(path.limits), give)
+                return scan(rows, whole(path.limits), give)
             case plan.KeyPoints(keys, null_ordinals):
                 return key_points(rows, path, Compiler().value_rows(keys), len(keys[0]), null_ordinals, give)
             case plan.KeyRange():
-                return scan(rows, path, _limits(path, node.access), give)
+                return scan(rows, _limits(path, node.access), give)
             case plan.KeyRanges():
-                return key_ranges(rows, path, self.ranges(node), give)
+                return key_ranges(rows, self.ranges(node), give)
             case plan.KeyGrid():
                 return grid_scan.grid_scan(rows, path, node.access, give)
         assert_never(node.access)

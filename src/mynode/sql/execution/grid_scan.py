@@ -34,7 +34,7 @@ def grid_scan(rows: TableRows, path: AccessPath, access: plan.KeyGrid, give: Giv
         transaction = context.transaction.for_scan(is_locked=give.is_locked)
         if grid.is_plain:
             for _, (low, high) in with_pauses(grid.ranges(reverse=give.reverse)):
-                yield from rows_between(rows, path, low, high, give, context)
+                yield from rows_between(rows, low, high, give, context)
         else:
             items = grid.items(transaction, reverse=give.reverse, is_exact=give.reads_exactly(transaction))
             yield from rows_of(rows, items, give, transaction, give.first_rows(context))

@@ -77,25 +77,19 @@ def without_columns(keys: Sequence[bytes], _: Sequence[bytes]) -> list[Row]:
     return [()] * len(keys)
 
 
-def scan(rows: TableRows, path: AccessPath | None, limits: Limits, give: Given) -> Batches:
-    """The rows between two keys of a path, or of the table if `path` is None."""
+def scan(rows: TableRows, limits: Limits, give: Given) -> Batches:
+    """The rows between two keys of the table or of one of its indexes."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         low, high = limits(context)
         if low < high:
-            yield from rows_between(rows, path, low, high, give, context, give.first_rows(context))
+            yield from rows_between(rows, low, high, give, context, give.first_rows(context))
 
     return run
 
 
 def rows_between(
-    rows: TableRows,
-    path: AccessPath | None,
-    low: bytes,
-    high: bytes,
-    give: Given,
-    context: ExecutionContext,
-    first: int = 0,
+    rows: TableRows, low: bytes, high: bytes, give: Given, context: ExecutionContext, first: int = 0
 ) -> Iterator[list[Row]]:
     """The result of `scan` for these keys. For `first`, see `FirstRows`."""
     transaction = context.transaction.for_scan(is_locked=give.is_locked)
@@ -264,12 +258,12 @@ def united(ranges: Sequence[Limits]) -> Ranges:
     return run
 
 
-def key_ranges(rows: TableRows, path: AccessPath, ranges: Ranges, give: Given) -> Batches:
+def key_ranges(rows: TableRows, ranges: Ranges, give: Given) -> Batches:
     """The rows in several ranges of a path, in its order."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         for limits in ranges(context)[:: -1 if give.reverse else 1]:
-            yield from scan(rows, path, whole(limits), give)(context)
+            yield from scan(rows, whole(limits), give)(context)
 
     return run
 
@@ -299,7 +293,7 @@ def key_points(
             yield from rows_of(rows, items, give, transaction, first)
             return
         for prefix in wanted(context):
-            yield from rows_between(rows, path, prefix, prefix + ABOVE, give, context, first)
+            yield from rows_between(rows, prefix, prefix + ABOVE, give, context, first)
 
     return run
 
