@@ -98,7 +98,9 @@ class ExplicitTransactions:
             case ast.Begin():
                 if self._data.block is not None:
                     self._data.check_usable()
-                    yield self._in_vain(request, "BEGIN", ActiveTransactionError(_ACTIVE))
+                    reply = self._in_vain(request, "BEGIN", ActiveTransactionError(_ACTIVE))
+                    self._data.block.set_modes(control.isolation, control.is_read_only)
+                    yield reply
                     return
                 self.begin(request.sequence, control.isolation, control.is_read_only)
                 yield self._runner.done(request, BEGUN, request.floor)
@@ -146,6 +148,7 @@ class ExplicitTransactions:
         It has the same number, because the client continues on the same node.
         """
         if chains and ended is not None:
+            ended.end_modes_since(0)
             self.begin(ended.number, ended.isolation, ended.is_read_only)
 
     def _in_vain(self, request: StatementRequest, tag: str, why: SqlError) -> Emit:

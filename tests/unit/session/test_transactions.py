@@ -317,6 +317,20 @@ def test_read_only_ends_with_its_savepoint(database: SessionDatabase, session: L
     assert rows(database) == [(2, 20)]
 
 
+@pytest.mark.parametrize(("before", "after"), [("SAVEPOINT a", "off"), ("SELECT 1", "on")])
+def test_a_chained_rollback_keeps_no_mode_of_a_savepoint(session: LocalSession, before: str, after: str) -> None:
+    for each in ("BEGIN", before, "SET TRANSACTION READ ONLY", "ROLLBACK AND CHAIN"):
+        session.execute(each)
+    assert session.execute("SHOW transaction_read_only") == [(after,)]
+
+
+def test_a_second_begin_sets_its_modes(session: LocalSession) -> None:
+    for each in ("BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", "BEGIN"):
+        session.execute(each)
+    assert session.execute("SHOW transaction_isolation") == [("repeatable read",)]
+    fails(session, "DELETE FROM t", ReadOnlyTransactionError, FAILED)
+
+
 def test_a_temporary_sequence_works_after_a_transaction_has_become_read_only(session: LocalSession) -> None:
     for each in ("CREATE TEMP SEQUENCE s", "BEGIN", "SELECT 1", "SET TRANSACTION READ ONLY", "SELECT setval('s', 5)"):
         session.execute(each)
