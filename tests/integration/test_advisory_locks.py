@@ -7,8 +7,9 @@ import trio
 
 from mynode.base.limits import MAX_READ_SET_ITEMS
 from mynode.raft.messages import ForwardProposals
+from mynode.session.backends import Backend
 from mynode.session.state import EMPTY_STATE
-from tests.support.crowd import INSERT, crowd_on
+from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
 from tests.support.waiting import users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 0)"
@@ -161,6 +162,29 @@ async def test_another_error_does_not_hide_the_loss(nursery, autojump_clock, tim
         await b("SET statement_timeout = 0")
         assert await b("UPDATE t SET n = 2") == LOST
         assert await b("SELECT n FROM t") == [0]
+
+
+async def test_only_the_commits_of_a_holder_run_alone(autojump_clock, monkeypatch):
+    short = watch_shortcut(monkeypatch)
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, "SELECT pg_advisory_lock(1)")
+        short.clear()
+        script = f"INSERT INTO t VALUES (1, 0); BEGIN; UPDATE t SET n = 1; COMMIT; {COUNT}"
+        assert await crowd.script(0, script) == [[], [], [], [], [(1,)]]
+        assert short == ["BEGIN", "UPDATE t SET n = 1", COUNT]
+
+
+@pytest.mark.parametrize("begin", ["SHOW work_mem", "BEGIN", "BEGIN ISOLATION LEVEL READ COMMITTED"])
+async def test_a_short_query_notices_the_loss_by_its_view(autojump_clock, monkeypatch, begin):
+    watch_shortcut(monkeypatch)
+    monkeypatch.setattr(Backend, "lose_advisory_locks", lambda *_: None)
+    async with crowd_on(3) as crowd:
+        assert await crowd.script(0, f"SELECT pg_advisory_lock(1); {COUNT}") == [[("",)], [(0,)]]
+        crowd.isolate()
+        assert await crowd.other.execute("SELECT pg_advisory_lock(1)") == [("",)]
+        crowd.cluster.network.heal()
+        await crowd.script(0, begin)
+        assert await crowd.script(0, f"{COUNT}; ROLLBACK; {COUNT}") == [LOST, [], [(0,)]]
 
 
 async def test_a_lock_whose_reply_was_missed_is_released_silently(autojump_clock):

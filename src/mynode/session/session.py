@@ -344,8 +344,6 @@ class Session:
             return None
         if request.state is not None or data.state.settings.effective.is_tracing:
             return None
-        if data.advisory.is_used:
-            return None
         block = data.block
         if request.transaction not in (None, block.number if block else 0) or (block and block.status is not _OPEN):
             return None

@@ -164,6 +164,8 @@ class Shortcut:
         Args:
             may_pause: whether the caller runs under `paced`.
         """
+        if data.advisory.is_used:
+            data.advisory.check(transaction.view)
         context = ExecutionContext(
             transaction, request.parameters, now, self._random, self._clock, numbers=numbers, settings=data.for_short
         )

@@ -247,7 +247,7 @@ class ShortStatements:
 
     def _write(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         data = self._data
-        if data.temporary or has_long_value((request.parameters,)):  # The batcher knows no temporary schema.
+        if _commits_alone(data) or has_long_value((request.parameters,)):
             return None
         context, settings = data.context(), data.state.settings.effective
         try:
@@ -360,7 +360,7 @@ class ShortStatements:
             transaction = coordinator.transaction
             if transaction.writes.size_bytes > SHORT_TRANSACTION_BYTES or changes_catalog(transaction):
                 return None
-            if data.temporary:  # Its tables may have an ON COMMIT.
+            if _commits_alone(data):
                 return None
             if needs_staging(transaction.writes) or not coordinator.validates_at_most(SHORT_TRANSACTION_READS):
                 return None
@@ -378,6 +378,11 @@ class ShortStatements:
             data.locks.release_all(is_committed=answer.has_released)
         data.use(data.end_block())
         return self._runner.reply(request, COMMITTED, version)
+
+
+def _commits_alone(data: SessionData) -> bool:
+    """The batcher knows no temporary schema and no ON COMMIT, and the gate checks no advisory locks of a batch."""
+    return data.temporary is not None or data.advisory.is_used
 
 
 def _tables_first(lock: tuple[bytes, object]) -> tuple[bool, bytes]:

@@ -57,7 +57,7 @@ class Together:
         """The results of the statement and of the first that are `following` it; none if the attempt is given up."""
         runner, results = self._runner, list[WriteResult]()
         data = runner.data
-        if data.advisory.is_used or data.is_tracing or 0 < (data.timeout_ms or 0) < _LEAST_TIMEOUT_MS:
+        if data.is_tracing or 0 < (data.timeout_ms or 0) < _LEAST_TIMEOUT_MS:
             return []
         for each in (request, *request.following):
             if (member := self._member(each, statistics)) is None:

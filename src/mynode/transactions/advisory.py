@@ -52,8 +52,8 @@ class AdvisoryLocks:
     A statement can run several times. So its calls count only for the current run, until `settle`.
 
     Attributes:
-        is_used: whether statements must run alone, and be followed by `settle`. It is true while `since`, `must_tell`
-            or `warnings` is set.
+        is_used: whether statements must call `check` and `settle`, and commits `fence`. It is true while `since`,
+            `must_tell` or `warnings` is set.
         since: a version from before the oldest request; None if the session has no advisory lock.
         is_lost: whether the locks do not count any more. Anybody may set it, and `settle` releases them.
         must_tell: whether the client still believes that it has locks. Its next statement fails.
