@@ -13,6 +13,8 @@ from mynode.base.errors import SnapshotTooOldError
 from mynode.base.limits import MIB
 from mynode.base.sql_errors import ActiveTransactionError, UndefinedTableError
 from mynode.mvcc.history import oldest_version
+from mynode.mvcc.keyspace import CATALOG, ROWS
+from mynode.relation.catalog import Catalog
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 LOAD = "INSERT INTO t SELECT g, repeat('x', 100000) FROM generate_series(1, 50) g"
@@ -111,3 +113,31 @@ async def test_deleted_rows_leave_the_page_file_and_the_log_without_waiting_for_
         await trio.sleep(CHECKPOINT_INTERVAL_S / 2)
         assert disk_bytes(cluster) < MIB
         assert await client.execute("SELECT count(*) FROM t") == [(10,)]
+
+
+@pytest.mark.parametrize(
+    ("create", "drop", "kept"),
+    [
+        ("CREATE TABLE x (id SERIAL)", "DROP TABLE x", 0),
+        ("CREATE TEMP TABLE x ()", "DISCARD TEMP", 0),
+        ("CREATE SCHEMA x; CREATE FUNCTION x.f() RETURNS integer RETURN 1", "DROP SCHEMA x CASCADE", 0),
+        ("CREATE ROLE x; ALTER ROLE x SET work_mem = '1MB'", "DROP ROLE x", 0),
+        ("ALTER SYSTEM SET work_mem = '1MB'", "ALTER SYSTEM RESET work_mem", 0),
+        ("CREATE EXTENSION citext", "DROP EXTENSION citext", 0),
+        ("CREATE DATABASE x; SET database = x; CREATE TABLE x (); RESET database", "DROP DATABASE x", 1),
+    ],
+)
+async def test_dropped_names_are_collected_and_the_catalog_keeps_its_version(autojump_clock, create, drop, kept):
+    async with opened(3) as (cluster, client):
+        for _ in range(2):
+            for sql in (*create.split("; "), drop):
+                await client.execute(sql)
+            await trio.sleep(2)
+            before = cluster.nodes[1].newest_view.value
+            assert list(before.tree.tombstones(CATALOG, ROWS))
+            await client.execute("VACUUM FULL")
+            for node in cluster.nodes.values():
+                view = node.newest_view.value
+                assert len(list(view.tree.tombstones(CATALOG, ROWS))) == kept
+                old, new = Catalog.load(before), Catalog.load(view)
+                assert (new.version, new.generation) == (old.version, old.generation)

@@ -120,7 +120,8 @@ def test_a_collection_removes_nothing_but_garbage():
     database = Database()
     database.apply(CollectCommand(Collection(0)), {})
     database.write({prefix(table) + b"%03d" % number: b"x" for table in (1, 2, 3) for number in range(50)})
-    database.write({prefix(1) + b"000": None, keyspace.CATALOG + b"t": None, keyspace.GARBAGE + prefix(2): b""})
+    names = dict.fromkeys((keyspace.CATALOG + b"b", keyspace.CATALOG + b"t"))
+    database.write({prefix(1) + b"000": None, **names, keyspace.GARBAGE + prefix(2): b""})
     database.write({keyspace.GARBAGE + prefix(3): NEVER_VISIBLE})
     ranges = tuple((low, b"\xff") for low in (b"", prefix(1), prefix(2), prefix(3), keyspace.HISTORY, TIMES))
 
@@ -131,7 +132,7 @@ def test_a_collection_removes_nothing_but_garbage():
             database.engine.tree.count_in(low, low + b"\xff") for low in (keyspace.CATALOG, *map(prefix, (1, 2, 3)))
         ]
 
-    assert left(2) == [1, 50, 50, 0]
+    assert left(2) == [2, 50, 50, 0]
     assert left(10**9) == [1, 49, 0, 0]
     assert database.machine.status().watermark < database.version
 

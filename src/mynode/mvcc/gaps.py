@@ -6,7 +6,7 @@ would walk over more tombstones each time:
     x x x x x x x x x x x x x x x 8 9 …       scan from the beginning: 15 tombstones, then row 8
     └──── gap, as of version 40 ──┘           the next scan begins at row 8, if nothing in the gap is newer than 40
 
-The catalog keeps its tombstones forever: one for each name that was ever dropped, including those of temporary tables.
+The catalog has a tombstone for each name that was dropped since the watermark, including those of temporary tables.
 It is scanned after each change of the schema, so its scans remember the few values of each twig that has few.
 """
 
@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Iterator
 from typing import Final
+from weakref import WeakKeyDictionary
 
 from mynode.base.ids import Version
 from mynode.storage.nodes import Inner, Record
@@ -39,8 +40,8 @@ class Gaps:
 
     def __init__(self) -> None:
         self._found: OrderedDict[tuple[bytes, bool], tuple[bytes, Version]] = OrderedDict()
-        self._sparse: dict[bytes, tuple[bytes, Version, list[bytes], list[Record]]] = {}
-        """By the start of a twig of the catalog: its end, its newest version, and the records that have values."""
+        self._sparse: WeakKeyDictionary[Inner, tuple[list[bytes], list[Record]]] = WeakKeyDictionary()
+        """For twigs of the catalog, the records that have values."""
 
     def __len__(self) -> int:
         return len(self._found)
@@ -65,19 +66,15 @@ class Gaps:
             self._found.popitem(last=False)
 
     def scan_catalog(self, tree: Tree, low: bytes, high: bytes) -> Iterator[tuple[list[bytes], list[Record]]]:
-        """Like `Tree.scan_leaves` for a range of the catalog, but it may leave out tombstones.
-
-        No record ever leaves the catalog, so the newest version in a range identifies the range's content.
-        """
+        """Like `Tree.scan_leaves` for a range of the catalog, but it may leave out tombstones."""
         for start, end, (twig,) in tree.twigs(low, high, 1):
             if start == low or end == high or not isinstance(twig, Inner):
                 yield from tree.scan_leaves(start, end)
                 continue
-            newest, known = max(twig.newest), self._sparse.get(start)
-            if known is None or known[:2] != (end, newest):
+            if (known := self._sparse.get(twig)) is None:
                 found = {key: record for key, record in tree.scan(start, end) if record[1] is not None}
-                known = end, newest, list(found), list(found.values())
+                known = list(found), list(found.values())
                 if len(found) <= _FEW_VALUES:
-                    self._sparse[start] = known
-            if known[2]:
-                yield known[2:]
+                    self._sparse[twig] = known
+            if known[0]:
+                yield known

@@ -83,6 +83,7 @@ def collect(editor: TreeEditor, collection: Collection, watermark: Version) -> i
             if not _has_keys(editor, low, end):
                 editor.remove(keyspace.GARBAGE + low)
     for low, high in collection.tombstones:
+        editor.remove_tombstones(max(low, keyspace.COLLECTED), min(high, keyspace.ROWS), watermark)
         removed += editor.remove_tombstones(max(low, keyspace.ROWS), min(high, keyspace.MACHINE), watermark)
     return removed
 
@@ -169,8 +170,8 @@ class Sweep:
         return [] if end is None else [(TIMES, end)]
 
     def tombstones(self) -> Iterator[Collection]:
-        """Tombstones, except those of the catalog. Leaves whose reference says that they have none are not read."""
-        low: bytes | None = keyspace.ROWS
+        """Tombstones. Leaves whose reference says that they have none are not read."""
+        low: bytes | None = keyspace.COLLECTED
         while low is not None:
             found, low = self._find_tombstones(low)
             yield Collection(self._watermark, tombstones=tuple(found))

@@ -8,8 +8,10 @@ from struct import pack
 from typing import Final, TypeAlias
 
 CATALOG: Final = b"\x01"
-"""Tables and views. Their tombstones are kept forever. So the newest version in this keyspace never goes down, and can
-identify a state of the catalog in a cache."""
+"""Tables and views. Whoever deletes a record from `COLLECTED` on also writes a mark, which is never deleted. So the
+newest version in this keyspace never goes down, and can identify a state of the catalog in a cache."""
+COLLECTED: Final = CATALOG + b"c"
+"""Tombstones from here on are garbage in the end. Those before, of dropped databases, are kept forever."""
 ROWS: Final = b"\x02"
 INDEXES: Final = b"\x03"
 COUNTERS: Final = b"\x04"

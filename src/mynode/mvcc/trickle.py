@@ -79,7 +79,7 @@ class Trickle:
 class Tombstones:
     """The tombstones of the tree, in the order of their removal: by version, then by key.
 
-    Tombstones of the catalog are never removed (see `keyspace.CATALOG`).
+    Tombstones of the catalog are not among them: older releases keep those.
 
     Invariant (`check_invariants`): the content is what `Tombstones(tree)` would read from the newest tree. So all nodes
     remove the same tombstones with the same entry, whether or not they have restarted.

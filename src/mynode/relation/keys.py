@@ -46,12 +46,12 @@ from functools import lru_cache
 from struct import Struct
 from typing import Final
 
-from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, INDEXES, ROWS, DatabaseId
+from mynode.mvcc.keyspace import CATALOG, COLLECTED, FIRST_DATABASE, INDEXES, ROWS, DatabaseId
 from mynode.relation.names import TEMPORARY, RelationKey
 
 NEXT_ID: Final = CATALOG + b"n"
 DATABASES: Final = CATALOG + b"b"
-DATABASES_END: Final = CATALOG + b"c"
+DATABASES_END: Final = COLLECTED
 DEFAULTS: Final = CATALOG + b"g"
 DEFAULTS_END: Final = CATALOG + b"h"
 BEGAN_WITH_LEVELS: Final = CATALOG + b"l"

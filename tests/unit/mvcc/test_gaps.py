@@ -86,13 +86,15 @@ def catalog_with_dropped(count: int) -> TreeEditor:
 
 
 def test_scans_of_the_catalog_give_what_is_there_among_many_dropped_names() -> None:
-    """On new views and on old ones, while names come and go, and twigs split or fill up."""
+    """On new views and on old ones, while names come and go, and twigs split, fill up or lose tombstones."""
     random, editor, gaps = Random(1), catalog_with_dropped(15_000), Gaps()
     views = []
     for version in range(2, 80):
         first, count = random.randrange(15_000), random.choice((1, 1, 1, 300, 1_000))
         suffix, value = random.choice((b"", b"%d" % version)), random.choice((None, None, b"", b"%d" % version))
         editor.put_all([(name(number) + suffix, value) for number in range(first, first + count)], version)
+        if version % 5 == 0:
+            editor.remove_tombstones(name(first), name(first + count) + b"~", version)
         views.append(ReadView(version, editor.commit(), gaps=gaps))
         view, (low, high) = random.choice(views[-3:]), (name(random.randrange(5_000)), name(20_000))
         wanted = [(key, value) for key, (_, value) in view.tree.scan(low, high) if value is not None]
