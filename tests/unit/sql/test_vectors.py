@@ -543,3 +543,11 @@ def test_long_values_that_are_only_passed_on_do_not_shrink_the_batches(monkeypat
     parts = list(Computed({2: lambda part, _: part[1]}, long=[2]).beside([batch], (), None))
     assert sum(map(len, parts)) == 4000
     assert 4 <= len(parts) <= 8
+
+
+def test_a_with_query_whose_range_cannot_be_computed_raises_that_error():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY)")
+    sql = "WITH w AS MATERIALIZED (SELECT sum(id) FROM t WHERE id > 1 / (SELECT 0)) SELECT * FROM w"
+    with vectors_everywhere():
+        assert answer(database, sql) == "division by zero"

@@ -73,11 +73,12 @@ def shared(source: Batches, key: int | None, outer: Sequence[int]) -> Batches:
         values = [exact(context.outer[column]) for column in outer]
         known: _Run | None = context.kept.get(token)
         if known is None or known.outer != values:
+            batches = source(context.before_statement())  # This can raise already.
             if known is None:
                 context.held.append(_Newest(context.kept, token))
             else:
                 known.leave()
-            known = context.kept[token] = _Run(values, source(context.before_statement()), Spool(context.memory))
+            known = context.kept[token] = _Run(values, batches, Spool(context.memory))
         rows_read = 0
         known.users += 1
         try:
