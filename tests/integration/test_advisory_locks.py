@@ -174,6 +174,16 @@ async def test_only_the_commits_of_a_holder_run_alone(autojump_clock, monkeypatc
         assert short == ["BEGIN", "UPDATE t SET n = 1", COUNT]
 
 
+@pytest.mark.parametrize("begin", ["SHOW work_mem", "BEGIN"])
+async def test_a_holder_releases_all_its_locks_although_that_is_short_for_others(autojump_clock, monkeypatch, begin):
+    short, release = watch_shortcut(monkeypatch), "SELECT pg_advisory_unlock_all()"
+    async with crowd_on(3) as crowd:
+        await crowd.script(1, release)
+        assert short[-1] == release
+        await crowd.script(0, f"SELECT pg_advisory_lock(1); {begin}; {release}")
+        assert await crowd.other.execute("SELECT pg_advisory_lock(1)") == [("",)]
+
+
 @pytest.mark.parametrize("begin", ["SHOW work_mem", "BEGIN", "BEGIN ISOLATION LEVEL READ COMMITTED"])
 async def test_a_short_query_notices_the_loss_by_its_view(autojump_clock, monkeypatch, begin):
     watch_shortcut(monkeypatch)

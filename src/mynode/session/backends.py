@@ -204,10 +204,6 @@ class Backend:
         """See `AdvisoryLocks.prefix_in`."""
         return self._data.advisory.prefix_in(transaction, self._data.database)
 
-    def unlock_all(self) -> None:
-        """See `AdvisoryLocks.unlock_all`."""
-        self._data.advisory.unlock_all()
-
     def lose_advisory_locks(self, before: float, view: ReadView) -> None:
         """Terminate the session if it holds advisory locks from before this version, or in a dropped database."""
         advisory = self._data.advisory

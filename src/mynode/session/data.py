@@ -288,6 +288,10 @@ class SessionData:
         self.temporary = f"{TEMPORARY}_{self._others.node_id}_{random.getrandbits(48):012x}"
         self._variables_of = None
 
+    def unlock_all(self) -> None:
+        """See `AdvisoryLocks.unlock_all`."""
+        self.advisory.unlock_all()
+
     def has_cursor(self, name: str) -> bool:
         """Whether the session has a cursor with this name."""
         return name in self.cursors

@@ -77,6 +77,11 @@ class _ShortSettings:
             raise NeedsSessionError("the change would be lost, or could not be undone")
         return self._data.set(name, text, local=local, catalog=catalog)
 
+    def unlock_all(self) -> None:
+        """Pools call this for each connection that they take back, and most have nothing to release."""
+        if self._data.advisory.is_used:
+            raise NeedsSessionError("the release could not be undone")
+
     def __getattr__(self, name: str) -> NoReturn:
         raise NeedsSessionError("the statement uses its session")
 

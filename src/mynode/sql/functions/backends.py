@@ -6,7 +6,7 @@ from collections.abc import Generator, Iterator
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
-from typing import Annotated, Any, Final, Literal, Protocol, TypeAlias
+from typing import Annotated, Any, Final, Protocol, TypeAlias
 
 from msgspec import Meta
 
@@ -97,16 +97,12 @@ class SessionBackend(Protocol):
     def advisory_prefix(self, transaction: Transaction) -> bytes:
         """The start of the keys of advisory locks in the session's database."""
 
-    def unlock_all(self) -> None:
-        """Release those of the session level."""
-
 
 class BackendContext(Protocol):
     """The part of the execution context that these functions need."""
 
     transaction: Transaction
     writer: Transaction | None
-    attempt: Literal["query", "write"] | None
 
     def backend(self) -> SessionBackend:
         """The session. Raises `FeatureNotSupportedError` if there is none."""

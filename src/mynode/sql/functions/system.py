@@ -73,6 +73,9 @@ class SessionSettings(Protocol):
     def set_variables(self) -> None:
         """Let the engine see changed settings at once, rather than from the next statement on."""
 
+    def unlock_all(self) -> None:
+        """Release the advisory locks of the session level."""
+
     def has_cursor(self, name: str) -> bool:
         """Whether the session has a cursor with this name."""
 
