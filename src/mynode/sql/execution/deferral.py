@@ -16,11 +16,19 @@ DEFERRED` and `… IMMEDIATE`, which defer the references from a table to itself
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, TypeAlias
 
 from mynode.base.errors import MyNodeError
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import ObjectInUseError, UndefinedObjectError, WrongObjectTypeError
+from mynode.base.sql_errors import (
+    ExclusionViolationError,
+    ForeignKeyViolationError,
+    ObjectInUseError,
+    UndefinedObjectError,
+    UniqueViolationError,
+    WrongObjectTypeError,
+)
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.indexes import entries_of
@@ -170,8 +178,11 @@ class Deferral:
             for _, fire in due:  # Each can defer more.
                 fire(context)
 
-    def refuse_schema_change(self) -> None:
-        """Raises `ObjectInUseError` if there are notes."""
+    def refuse_schema_change(self, context: ExecutionContext) -> None:
+        """Drop the notes that are satisfied by now. Raises `ObjectInUseError` if any are left."""
+        if self._notes:
+            with suppress(ForeignKeyViolationError, UniqueViolationError, ExclusionViolationError):
+                self._check(context.transaction, context.unrecorded_catalog(), at_end=True)
         if self.has_notes:
             raise ObjectInUseError(
                 "cannot change the schema while a deferred constraint is not satisfied",

@@ -49,11 +49,11 @@ from mynode.values.types import SqlType, composite_type, enum_type, is_late_type
 
 
 def when_settled(execute: Execute) -> Execute:
-    """Wrap a schema change so that it raises `ObjectInUseError` while a deferred constraint is unchecked."""
+    """Wrap a schema change so that it raises `ObjectInUseError` while a deferred constraint is violated."""
 
     def run(context: ExecutionContext) -> Execution:
         if context.deferral is not None:
-            context.deferral.refuse_schema_change()
+            context.deferral.refuse_schema_change(context)
         return execute(context)
 
     return run
