@@ -164,8 +164,12 @@ class TableNames:
         if isinstance(on, Table) and privilege in _WRITING and is_temporary(on.schema) and on.schema not in self.path:
             raise FeatureNotSupportedError("cannot access temporary tables of other sessions")
         self.needs[id(on), privilege, self.reader] = Need(on, privilege, self.reader)
-        if isinstance(on, Table | View | Sequence) and on.schema in self.catalog.schemas:
+        if isinstance(on, Table | View | Sequence) and self._has_privileges(on.schema):
             self.need(USAGE, self.catalog.schemas[on.schema])
+
+    def _has_privileges(self, schema: str) -> bool:
+        """The session's temporary schema serves all its roles, whichever has begun it."""
+        return schema in self.catalog.schemas and not (is_temporary(schema) and schema in self.path)
 
     def bound(self, name: ast.TableName) -> ViewUse | None:
         """The table or view that a name in the query of a view refers to; None outside of views."""
@@ -205,9 +209,9 @@ class TableNames:
         schema = real_schema(name.schema or next((schema for schema in self.path if not is_temporary(schema)), ""))
         if not schema:
             raise InvalidSchemaNameError("no schema has been selected to create in", position=name.position)
-        if schema in self.catalog.schemas:
+        if self._has_privileges(schema):
             self.need(CREATE, self.catalog.schemas[schema])
-        else:  # It is created with the session's first temporary table.
+        else:
             self.need(TEMPORARY, self.catalog.here)
         return schema
 
