@@ -163,8 +163,9 @@ class TableNames:
         """Note that the statement needs a privilege on an object, and USAGE on its schema."""
         if isinstance(on, Table) and privilege in _WRITING and is_temporary(on.schema) and on.schema not in self.path:
             raise FeatureNotSupportedError("cannot access temporary tables of other sessions")
-        self.needs[id(on), privilege, self.reader] = Need(on, privilege, self.reader)
-        if isinstance(on, Table | View | Sequence) and self._has_privileges(on.schema):
+        if privilege != USAGE or not isinstance(on, Schema) or self._has_privileges(on.name):
+            self.needs[id(on), privilege, self.reader] = Need(on, privilege, self.reader)
+        if isinstance(on, Table | View | Sequence) and on.schema in self.catalog.schemas:
             self.need(USAGE, self.catalog.schemas[on.schema])
 
     def _has_privileges(self, schema: str) -> bool:
