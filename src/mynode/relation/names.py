@@ -132,6 +132,11 @@ def with_temporary(path: SearchPath, schema: str) -> SearchPath:
     return (schema, *path)
 
 
+def is_own_temporary(schema: str) -> bool:
+    """Whether this is the temporary schema of the current session. It serves all roles, whichever has begun it."""
+    return is_temporary(schema) and schema in search_path()
+
+
 def real_schema(name: str) -> str:
     """The schema that a name refers to; `pg_temp` resolves to the session's temporary schema."""
     return next(filter(is_temporary, search_path()), name) if name == TEMPORARY else name

@@ -27,6 +27,7 @@ from mynode.relation.names import (
     PUBLIC,
     RelationKey,
     SearchPath,
+    is_own_temporary,
     is_temporary,
     name_of,
     qualified,
@@ -163,14 +164,9 @@ class TableNames:
         """Note that the statement needs a privilege on an object, and USAGE on its schema."""
         if isinstance(on, Table) and privilege in _WRITING and is_temporary(on.schema) and on.schema not in self.path:
             raise FeatureNotSupportedError("cannot access temporary tables of other sessions")
-        if privilege != USAGE or not isinstance(on, Schema) or self._has_privileges(on.name):
-            self.needs[id(on), privilege, self.reader] = Need(on, privilege, self.reader)
+        self.needs[id(on), privilege, self.reader] = Need(on, privilege, self.reader)
         if isinstance(on, Table | View | Sequence) and on.schema in self.catalog.schemas:
             self.need(USAGE, self.catalog.schemas[on.schema])
-
-    def _has_privileges(self, schema: str) -> bool:
-        """The session's temporary schema serves all its roles, whichever has begun it."""
-        return schema in self.catalog.schemas and not (is_temporary(schema) and schema in self.path)
 
     def bound(self, name: ast.TableName) -> ViewUse | None:
         """The table or view that a name in the query of a view refers to; None outside of views."""
@@ -210,7 +206,7 @@ class TableNames:
         schema = real_schema(name.schema or next((schema for schema in self.path if not is_temporary(schema)), ""))
         if not schema:
             raise InvalidSchemaNameError("no schema has been selected to create in", position=name.position)
-        if self._has_privileges(schema):
+        if schema in self.catalog.schemas and not is_own_temporary(schema):
             self.need(CREATE, self.catalog.schemas[schema])
         else:
             self.need(TEMPORARY, self.catalog.here)

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple, TypeAlias
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidCatalogNameError, SqlError, UndefinedObjectError
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.databases import ALSO_FIRST
+from mynode.relation.names import is_own_temporary
 from mynode.relation.roles import (
     ALSO_SUPERUSER,
     CONNECT,
@@ -212,6 +213,8 @@ def has_privilege(
     catalog: Catalog, role: Role, on: Object | UserType, privilege: str, *, may_pass_on: bool = False
 ) -> bool:
     """Whether the role has a privilege on an object and, with `may_pass_on`, may grant it to others."""
+    if privilege == USAGE and not may_pass_on and isinstance(on, Schema) and is_own_temporary(on.name):
+        return True
     grants = () if isinstance(on, UserType) else on.grants
     if is_granted(catalog, role, on.owner, grants, privilege, may_pass_on=may_pass_on):
         return True
