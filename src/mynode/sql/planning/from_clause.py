@@ -209,7 +209,7 @@ class FromPlanner:
 
     def _joined(
         self, kind: ast.JoinKind, left: plan.QueryNode, right: plan.QueryNode, condition: Expression | None
-    ) -> plan.QueryNode:
+    ) -> plan.Join | plan.LookupJoin:
         """The join. If the right side uses columns of the left one, it runs for each row of the left side.
 
         Raises `InvalidColumnReferenceError` for RIGHT and FULL joins, which can have rows without a left side.
@@ -329,7 +329,8 @@ class FromPlanner:
         condition = binder.row_filter(join.on, "JOIN/ON")
         pending = binder.take_pending()
         if pending:
-            return Rows(_join_with_subqueries(join, left.node, right.node, condition, pending), scope)
+            pairs = self._joined(join.kind, left.node, right.node, None)
+            return Rows(_join_with_subqueries(pairs, condition, pending, join.position), scope)
         return Rows(self._joined(join.kind, left.node, right.node, condition), scope)
 
     def _marked(self, rows: Rows) -> Rows:
@@ -364,7 +365,7 @@ class FromPlanner:
             pair = [ColumnValue(joined.get(side, side)) for side in sides]
             conditions.append(binder.equality(ColumnValue(sides[0]), ColumnValue(sides[1]), name.position))
             values.append(_merged(join.kind, *binder.of_one_type(pair[0], pair[1], name.position)))
-        node = self._joined(join.kind, left.node, right.node, conjunction(tuple(conditions)))
+        node: plan.QueryNode = self._joined(join.kind, left.node, right.node, conjunction(tuple(conditions)))
         merged: list[PlanColumn] = []
         computed: list[Expression] = []
         for name, value in zip(names, values, strict=True):
@@ -483,7 +484,7 @@ def _outer(sources: Sequence[Source], is_outer: bool) -> Sequence[Source]:
 
 def _join_node(
     kind: ast.JoinKind, left: plan.QueryNode, right: plan.QueryNode, condition: Expression | None
-) -> plan.QueryNode:
+) -> plan.Join:
     match kind:
         case ast.JoinKind.RIGHT:
             return plan.Join(plan.JoinKind.LEFT, right, left, condition)
@@ -495,20 +496,17 @@ def _join_node(
 
 
 def _join_with_subqueries(
-    join: ast.Join, left: plan.QueryNode, right: plan.QueryNode, condition: Expression, pending: Sequence[Pending]
+    pairs: plan.Join | plan.LookupJoin, condition: Expression, pending: Sequence[Pending], position: int
 ) -> plan.QueryNode:
-    """A join whose condition contains sub-queries.
+    """The join `pairs`, with a condition that contains sub-queries.
 
     If a sub-query uses only one side, its `Apply` is on this side. If it uses both, the plan depends on the join: an
     INNER join becomes a filter above all pairs, and a LEFT join runs its right side for each row of the left one.
     Raises `FeatureNotSupportedError` for a FULL join.
     """
-    if join.kind in (ast.JoinKind.INNER, ast.JoinKind.CROSS):
-        pairs = plan.Join(plan.JoinKind.INNER, left, right, None)
+    kind, left, right = pairs.kind, pairs.left, pairs.right
+    if kind is plan.JoinKind.INNER:
         return plan.Filter(with_subqueries(pairs, pending), condition)
-    if join.kind is ast.JoinKind.RIGHT:
-        left, right = right, left
-    kind = plan.JoinKind.FULL if join.kind is ast.JoinKind.FULL else plan.JoinKind.LEFT
     while pending:
         needed = pending[0].needs()
         if not needed & set(left.columns):
@@ -518,11 +516,11 @@ def _join_with_subqueries(
         else:
             break
         pending = pending[1:]
-    if not pending:
+    if not pending and isinstance(pairs, plan.Join):
         return plan.Join(kind, left, right, condition)
     if kind is plan.JoinKind.FULL:
         raise FeatureNotSupportedError(
-            "a sub-query in a FULL JOIN condition can use columns of one side only", position=join.position
+            "a sub-query in a FULL JOIN condition can use columns of one side only", position=position
         )
     known = frozenset(left.columns)
     right = with_subqueries(
