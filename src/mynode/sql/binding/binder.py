@@ -180,9 +180,9 @@ class Binder:
         """Forget all sub-queries except `kept`. A forgotten sub-query gets a new column if it occurs again."""
         self._results.keep_only(kept)
 
-    def take_pending(self) -> list[Pending]:
-        """The sub-queries since the last call, in the order in which they must run."""
-        return self._results.take_pending()
+    def take_pending(self, *, remember: bool = False) -> list[Pending]:
+        """See `SubqueryResults.take_pending`."""
+        return self._results.take_pending(remember=remember)
 
     # --- the dispatcher -----------------------------------------------------------------------------------------------
 

@@ -69,8 +69,14 @@ class SubqueryResults:
                 columns = columns - {pending.column} | pending.needs()
         return columns
 
-    def take_pending(self) -> list[Pending]:
-        """The sub-queries since the last call, in the order in which they must run."""
+    def take_pending(self, *, remember: bool = False) -> list[Pending]:
+        """The sub-queries since the last call, in the order in which they must run.
+
+        Args:
+            remember: later expressions will see their results, and so may reuse them.
+        """
+        if not remember:
+            self._known = {}
         pending, self._pending = self._pending, []
         return pending
 

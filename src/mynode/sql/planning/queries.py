@@ -264,7 +264,7 @@ class QueryPlanner:
         outputs = self._outputs(select.items, scope, binder)
         width = len(outputs)
         outputs += key_outputs(locked)
-        pending = binder.take_pending()
+        pending = binder.take_pending(remember=True)
         group_binder = self.binder(scope, "GROUP BY").with_results_of(binder)
         items = [grouped_by(item, outputs, scope, group_binder) for item in select.group_by]
         group_keys = tuple(dict.fromkeys(items))
