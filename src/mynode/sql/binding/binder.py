@@ -10,7 +10,7 @@ A `Binder` has one method for each kind of node. The longer cases live in the ot
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from typing import Final, TypeAlias
 
@@ -176,9 +176,9 @@ class Binder:
         self._results.share_with(other._results)
         return self
 
-    def keep_results(self, kept: Collection[Expression]) -> None:
-        """Forget all sub-queries except `kept`. A forgotten sub-query gets a new column if it occurs again."""
-        self._results.keep_only(kept)
+    def results_apart(self, shared: Collection[Expression]) -> AbstractContextManager[None]:
+        """See `SubqueryResults.apart`."""
+        return self._results.apart(shared)
 
     def take_pending(self, *, remember: bool = False) -> list[Pending]:
         """See `SubqueryResults.take_pending`."""

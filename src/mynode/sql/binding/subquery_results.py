@@ -58,9 +58,13 @@ class SubqueryResults:
         """Share the known sub-queries with `other` from now on."""
         self._known = other._known
 
-    def keep_only(self, kept: Collection[Expression]) -> None:
-        """Forget all results except `kept`. A forgotten sub-query gets a new column if it occurs again."""
-        self._known = {key: result for key, result in self._known.items() if result in kept}
+    @contextmanager
+    def apart(self, shared: Collection[Expression]) -> Iterator[None]:
+        """The sub-queries in this block have their own columns, except for the results in `shared`."""
+        known = self._known
+        self._known = {key: result for key, result in known.items() if result in shared}
+        yield
+        self._known = known
 
     def resolved(self, columns: set[PlanColumn]) -> set[PlanColumn]:
         """The columns, with each result of a sub-query replaced by the columns that the sub-query uses."""

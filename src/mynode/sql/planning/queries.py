@@ -274,11 +274,10 @@ class QueryPlanner:
         pending += group_binder.take_pending()
         having = None
         if select.having is not None:
-            binder.keep_results(group_keys)
             binder.windows = None
-            having = binder.row_filter(select.having, "HAVING")
+            with binder.results_apart(group_keys):
+                having = binder.row_filter(select.having, "HAVING")
             binder.windows = windows
-            binder.keep_results(group_keys)
         keys = self._sort_keys(query.order_by, outputs, binder)
         distinct_on = [ordered_by(item, outputs, binder, "DISTINCT ON") for item in select.distinct_on]
         pending += binder.take_pending()
