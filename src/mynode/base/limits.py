@@ -116,7 +116,8 @@ size."""
 MAX_WITH_USES: Final = 1_000
 """How often one statement can use WITH queries. Each use plans the query again, with the WITH queries it uses."""
 KEPT_CATALOGS: Final = 16
-"""The number of databases whose catalogs a node caches. Other catalogs are read on demand."""
+KEPT_RELATIONS: Final = 10_000
+"""A node caches the catalogs of so many databases, and of more while they have fewer tables and views in all."""
 PLAN_CACHE_ENTRIES: Final = 1_024
 PLAN_CACHE_CHARS: Final = 4 * MIB
 """How many syntax trees and plans a node caches, and the total length of the statements in each cache."""

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Final
 
 from mynode.base.ids import Version
+from mynode.base.limits import KEPT_CATALOGS, KEPT_RELATIONS
 from mynode.mvcc.keyspace import CATALOG, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -14,6 +15,8 @@ from mynode.relation.keys import CATALOG_END
 
 _KEPT: Final = 4
 """Old transactions, and those that change the schema, each see a different catalog."""
+_BUILT_IN: Final = 100
+"""Once they have been queried, the rows of `pg_catalog` take as much memory as so many tables."""
 
 
 class KnownCatalogs:
@@ -57,3 +60,9 @@ class KnownCatalogs:
         if len(recent) > _KEPT:
             self._forget(recent.pop(1 if recent[0][1] is self.catalog else 0)[1])
         return found
+
+
+def are_too_many(kept: Collection[KnownCatalogs]) -> bool:
+    """Whether the catalogs of one database must go before those of another are kept."""
+    relations = sum([_BUILT_IN + len(each.catalog.tables) + len(each.catalog.views) for each in kept])
+    return len(kept) >= KEPT_CATALOGS and relations >= KEPT_RELATIONS

@@ -37,7 +37,7 @@ from typing import Final, TypeAlias
 from mynode.base.errors import InvariantViolation
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant, unreachable
-from mynode.base.limits import KEPT_CATALOGS, LONG_BYTES, PLAN_CACHE_ENTRIES, SHORT_STATEMENT_CHARS
+from mynode.base.limits import LONG_BYTES, PLAN_CACHE_ENTRIES, SHORT_STATEMENT_CHARS
 from mynode.base.pausing import with_pauses
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError, StatementTooComplexError, UndefinedColumnError
@@ -49,7 +49,7 @@ from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog, re
 from mynode.relation.catalog_codec import encode_view
 from mynode.relation.counters import NumberPool, Numbers
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, routine_record_key, table_record_key
-from mynode.relation.known_catalog import KnownCatalogs
+from mynode.relation.known_catalog import KnownCatalogs, are_too_many
 from mynode.relation.names import RelationKey
 from mynode.relation.roles import FIRST_IDENTITY, identity, viewer
 from mynode.relation.routines import Routine
@@ -388,8 +388,9 @@ class SqlEngine:
             database, source = source.database, source.view
         known = self._catalogs.get(database)
         if known is None:
-            if len(self._catalogs) == KEPT_CATALOGS:
-                del self._catalogs[next(iter(self._catalogs))]
+            while are_too_many(self._catalogs.values()):
+                for old in self._catalogs.pop(next(iter(self._catalogs))).all():
+                    self._forget(old)
             known = self._catalogs[database] = KnownCatalogs(source, database, self._forget)
         elif not known.catalog.version <= source.version <= known.checked_at:
             known.check(source)

@@ -6,11 +6,15 @@ from random import Random
 
 import pytest
 
+from mynode.base.limits import KEPT_CATALOGS
 from mynode.base.sql_errors import SqlError
+from mynode.mvcc.transaction import Transaction
 from mynode.relation import catalog as catalog_module
+from mynode.relation import known_catalog
 from mynode.relation.catalog import Catalog
 from mynode.sql import engine
 from mynode.sql.binding.dependencies import definitions, named_objects
+from mynode.sql.catalog.objects import CatalogObjects
 from tests.support.sql_sessions import SessionDatabase
 
 CHANGES = (
@@ -103,3 +107,29 @@ def test_transactions_that_change_the_schema_keep_their_plans(monkeypatch) -> No
     writer.execute("INSERT INTO w VALUES (1)")
     monkeypatch.delattr(engine, "_plan")
     assert one.execute("TABLE a") == two.execute("TABLE b") == [(1,)]
+
+
+def test_many_small_databases_keep_their_catalogs(monkeypatch) -> None:
+    database = SessionDatabase()
+    sessions = [database.session() for _ in range(2 * KEPT_CATALOGS)]
+    for number, session in enumerate(sessions):
+        for sql in (f"CREATE DATABASE d{number}", f"SET database = d{number}", "CREATE TABLE t ()"):
+            session.execute(sql)
+    for _ in range(2):
+        assert [session.execute("TABLE t") for session in sessions] == [[]] * len(sessions)
+        monkeypatch.setattr(Catalog, "load", None)
+
+
+def test_a_displaced_catalog_does_not_leave_its_rows_to_the_garbage_collector(monkeypatch) -> None:
+    """They form a cycle with it, and a node hardly ever looks for cycles among old objects."""
+    monkeypatch.setattr(known_catalog, "KEPT_RELATIONS", 0)
+    database = SessionDatabase()
+    session, catalogs = database.session(), []
+    for number in range(KEPT_CATALOGS + 2):
+        for sql in (f"CREATE DATABASE d{number}", f"SET database = d{number}", "TABLE pg_class"):
+            session.execute(sql)
+        transaction = Transaction(database.machine.view())
+        transaction.database = number + 1
+        catalogs.append(database.engine.catalog(transaction))
+    assert CatalogObjects not in catalogs[0].derived
+    assert CatalogObjects in catalogs[-1].derived
