@@ -398,7 +398,9 @@ class SqlEngine:
 
     def _forget(self, old: Catalog) -> None:
         """Free what only this catalog needs. Its plans and its objects can refer to it, and so keep megabytes."""
-        old.derived.pop(CatalogObjects, None)
+        for key, each in list(old.derived.items()):
+            if isinstance(each, CatalogObjects | RecentlyUsed | TableRows):  # Cycles would wait for a full collection.
+                del old.derived[key]
         gone = self._forgotten
         gone.add((old.basis, old.version))
         if len(gone) < _FORGOTTEN_AT_ONCE:

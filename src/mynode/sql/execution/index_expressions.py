@@ -100,7 +100,7 @@ def _computing(table: Table, index: Index, compute: RowsFunction) -> Compute:
         if styles() is USUAL_STYLES:
             return next(iter(compute((row,), NO_CONTEXT)), None)
         with usual_styles():  # A cast to TEXT must find the entry that another session has written.
-            return for_every_session(row)
+            return next(iter(compute((row,), NO_CONTEXT)), None)
 
     return for_every_session
 

@@ -19,6 +19,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import count
+from types import CodeType
 from typing import Any, Final, assert_never
 
 from mynode.base.frozen import Frozen
@@ -477,20 +478,29 @@ class PythonSource:
         """Define a function that computes a Python expression. Returns its name and its arguments."""
         name = f"f{next(self._numbers)}"
         arguments = ", ".join((*self._rows, "p", "c", *self._known_values.values()))
-        self._execute(f"def {name}({arguments}):\n return {text}")
+        self._globals[name] = self.function(f"def {name}({arguments}):\n return {text}", name)
         return name, arguments
 
-    def function(self, source: str) -> Callable[..., Any]:
-        """Compile source that defines a function `f`. Returns the function."""
-        self._execute(source)
-        compiled: Callable[..., Any] = self._globals["f"]
-        return compiled
+    def function(self, source: str, name: str = "f") -> Callable[..., Any]:
+        """Compile source that defines a function with this name. Returns the function.
 
-    def _execute(self, source: str) -> None:
+        It gets globals of its own, and is not among them. In such a cycle, it would outlive its plan.
+        """
         if len(source) > MAX_COMPILED_CHARS:
             raise StatementTooComplexError("an expression of the statement is too large")
         pause_if_due()
-        exec(compile(source, "<compiled SQL>", "exec"), self._globals)
+        code = compile(source, "<compiled SQL>", "exec")
+        own = {used: self._globals[used] for used in _names_in(code) if used in self._globals}
+        exec(code, own)
+        compiled: Callable[..., Any] = own.pop(name)
+        return compiled
+
+
+def _names_in(code: CodeType) -> Iterator[str]:
+    yield from code.co_names
+    for constant in code.co_consts:
+        if type(constant) is CodeType:
+            yield from _names_in(constant)
 
 
 def portions(texts: Iterable[str]) -> Iterator[list[str]]:

@@ -418,7 +418,7 @@ def on_demand(node: plan.InitPlan, source: Batches, result: Batches) -> Batches:
                 last = arguments, found
             return last[1](arguments) if has_operand else last[1]
 
-        context.kept[node.function] = value
+        context.kept[node.function.implementation] = value
         return source(context)
 
     return run

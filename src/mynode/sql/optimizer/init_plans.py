@@ -103,13 +103,16 @@ def _is_small_set(subquery: plan.QueryNode, question: plan.AnyMatch) -> bool:
     return subquery.columns[0].type in SHORT_TYPES and table_rows(found[0]) <= _MOST_VALUES
 
 
-def _function(result: PlanColumn, arguments: Sequence[Expression]) -> Function:
-    def value(context: Any, *arguments: Value) -> Value:
-        found: Value = context.kept[function](context, arguments)
+class _Value:
+    """Calls what its `InitPlan` keeps under this object."""
+
+    def __call__(self, context: Any, *arguments: Value) -> Value:
+        found: Value = context.kept[self](context, arguments)
         return found
 
+
+def _function(result: PlanColumn, arguments: Sequence[Expression]) -> Function:
     types, nullable = tuple(argument.type for argument in arguments), result.nullable
-    function = Function(
-        result.name, types, result.type, value, strict=False, nullable=nullable, takes_context=True, is_query=True
+    return Function(
+        result.name, types, result.type, _Value(), strict=False, nullable=nullable, takes_context=True, is_query=True
     )
-    return function
