@@ -55,9 +55,9 @@ class _PlainClock(trio.abc.Clock):
 
 
 def collect_garbage_rarely() -> None:
-    """Make full garbage collections rare, because with a million rows they pause the node for an election timeout.
+    """Make full garbage collections rare, because they pause the node while they visit the whole tree.
 
-    A full collection visits the whole tree. It is rarely needed: reference counts free everything except cycles. Young
+    Reference counts free everything except cycles, so what a cache or a long statement holds should have none. Young
     objects are still collected often, 2,000 at a time. They include all tree nodes copied since the last collection,
     with their keys and records; if a collection waited for 20,000 new records, which building an index spreads over the
     whole tree, it would take up to a second. The second generation is collected after 40,000 objects, as otherwise a

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -20,6 +20,7 @@ from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_NOTICE_CHARS
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ObjectInUseError, StatementTooComplexError
+from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import USAGE
 from mynode.relation.routines import Routine
@@ -49,7 +50,7 @@ class Activation:
     """The state of all routines that run for one statement of a client.
 
     Attributes:
-        context: that of the client's statement.
+        transaction: that of the client's statement. Its context would form a cycle, and so keep the view open.
         frames: the running routines, the innermost last.
         cursors: the open cursors by name.
         changing: the tables of the running statements that change rows.
@@ -62,11 +63,11 @@ class Activation:
 
     __slots__ = (
         "_left_out", "_notice_chars", "_notices", "allowed", "altering", "changing",
-        "context", "cursors", "effects", "frames", "memory", "resumed", "trigger_depth",
+        "cursors", "effects", "frames", "memory", "resumed", "transaction", "trigger_depth",
     )  # fmt: skip
 
-    def __init__(self, context: ExecutionContext) -> None:
-        self.context = context
+    def __init__(self, transaction: Transaction) -> None:
+        self.transaction = transaction
         self.frames: list[Frame] = []
         self.cursors: dict[str, Cursor] = {}
         self.changing: list[Table] = []
@@ -154,11 +155,16 @@ class Running:
             pause_if_due()
             self.after_statement.popleft()()
 
+    def close(self) -> None:
+        """Forget the triggers, which refer to the statement's context."""
+        self._firings.clear()
+        self.after_statement.clear()
+
 
 def running_in(context: ExecutionContext) -> Running:
     """The statement's state. It is created here for expressions outside of plans, such as the arguments of EXECUTE."""
     if context.routines is None:
-        context.routines = Running(Activation(context), context.memory)
+        context.routines = Running(Activation(context.transaction), context.memory)
     return context.routines
 
 
@@ -196,12 +202,12 @@ def with_routines(
 
     def run(context: ExecutionContext) -> Execution:
         is_outermost = context.routines is None
-        activation = Activation(context) if context.routines is None else context.routines.activation
+        activation = Activation(context.transaction) if context.routines is None else context.routines.activation
         running = context.routines = Running(activation, context.memory)
         own_deferral = Deferral() if context.deferral is None else None
         context.deferral = context.deferral or own_deferral
         batches = KeptBatches()
-        with _reporting(activation):
+        with _reporting(activation), closing(running):
             if is_query and not calls_writers:
                 completion = yield from execute(context)
             else:  # No row leaves before the statement can no longer be run again.

@@ -247,11 +247,11 @@ class Frame:
         activation = self.activation = running.activation
         self._is_volatile = is_volatile
         self.may_write: bool = is_volatile and (not activation.frames or activation.frames[-1].may_write)
-        transaction = activation.context.transaction if self.may_write else caller.before or caller.transaction
+        transaction = activation.transaction if self.may_write else caller.before or caller.transaction
         self.context = replace(
             caller,
             transaction=transaction,
-            writer=activation.context.transaction,
+            writer=activation.transaction,
             before=None,
             unsettled=None,
             routines=running,
@@ -433,7 +433,7 @@ class Frame:
         if sql.parsed.locks_rows and isinstance(sql.parsed.ast, ast.Query):
             if not self._is_volatile:
                 raise FeatureNotSupportedError("SELECT FOR UPDATE is not allowed in a non-volatile function")
-            self.activation.context.transaction.check_may_change_rows("SELECT FOR UPDATE")
+            self.activation.transaction.check_may_change_rows("SELECT FOR UPDATE")
         if sql.parsed.is_read_only or isinstance(sql.parsed.ast, ast.Query):
             return  # A function in a query checks for itself.
         if sql.command in ("CALL", "DO"):
