@@ -142,13 +142,15 @@ class Deferral:
 
         try:
             self._fire_triggers(context, at_end=at_end)
-            self._check(context.transaction, context.unrecorded_catalog(), at_end=at_end)
+            self._check(context, at_end=at_end)
         except MyNodeError as error:
             error.notices = notices()
             raise
         return notices()
 
-    def _check(self, transaction: Transaction, catalog: Catalog, *, at_end: bool) -> None:
+    def _check(self, context: ExecutionContext, *, at_end: bool) -> None:
+        """In the middle of a statement the notes stay, because the rows that it moves are missing for a moment."""
+        transaction, catalog = context.transaction, context.unrecorded_catalog()
         for (key, constraint), noted in list(self._notes.items()):
             if not at_end and self.is_deferred(constraint):
                 continue
@@ -163,7 +165,8 @@ class Deferral:
                 )
                 for values in with_pauses(noted):
                     _check_reference(transaction, reference, values)
-            del self._notes[key, constraint]
+            if context.routines is None or not context.routines.activation.changing:
+                del self._notes[key, constraint]
 
     def _fire_triggers(self, context: ExecutionContext, *, at_end: bool) -> None:
         while self._pending:
@@ -182,7 +185,7 @@ class Deferral:
         """Drop the notes that are satisfied by now. Raises `ObjectInUseError` if any are left."""
         if self._notes:
             with suppress(ForeignKeyViolationError, UniqueViolationError, ExclusionViolationError):
-                self._check(context.transaction, context.unrecorded_catalog(), at_end=True)
+                self._check(context, at_end=True)
         if self.has_notes:
             raise ObjectInUseError(
                 "cannot change the schema while a deferred constraint is not satisfied",
