@@ -691,9 +691,9 @@ def put_schema(transaction: Transaction, schema: Schema) -> None:
 
 
 def _need_temporary(transaction: Transaction, schema: str) -> None:
-    """If this is a session's temporary schema and it does not exist yet, create it."""
+    """If this is a session's temporary schema and it does not exist yet, create it. The superuser owns it."""
     if is_temporary(schema) and transaction.get(schema_record_key(schema, transaction.database)) is None:
-        put_schema(transaction, with_owner(transaction, Schema(NO_ID, schema)))
+        put_schema(transaction, Schema(NO_ID, schema))
 
 
 def drop_schema(transaction: Transaction, name: str) -> None:

@@ -133,7 +133,7 @@ def with_temporary(path: SearchPath, schema: str) -> SearchPath:
 
 
 def is_own_temporary(schema: str) -> bool:
-    """Whether this is the temporary schema of the current session. It serves all roles, whichever has begun it."""
+    """Whether this is the temporary schema of the current session. It serves all its roles."""
     return is_temporary(schema) and schema in search_path()
 
 

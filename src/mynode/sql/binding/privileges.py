@@ -29,6 +29,7 @@ from mynode.relation.roles import (
     READ_ALL_DATA,
     SELECT,
     SUPERUSER,
+    TEMPORARY,
     UPDATE,
     USAGE,
     WRITE_ALL_DATA,
@@ -213,8 +214,8 @@ def has_privilege(
     catalog: Catalog, role: Role, on: Object | UserType, privilege: str, *, may_pass_on: bool = False
 ) -> bool:
     """Whether the role has a privilege on an object and, with `may_pass_on`, may grant it to others."""
-    if privilege == USAGE and not may_pass_on and isinstance(on, Schema) and is_own_temporary(on.name):
-        return True
+    if isinstance(on, Schema) and privilege != OWNERSHIP and not may_pass_on and is_own_temporary(on.name):
+        return privilege == USAGE or has_privilege(catalog, role, catalog.here, TEMPORARY)
     grants = () if isinstance(on, UserType) else on.grants
     if is_granted(catalog, role, on.owner, grants, privilege, may_pass_on=may_pass_on):
         return True
