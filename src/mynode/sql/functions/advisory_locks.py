@@ -5,21 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 from itertools import product
-from typing import Final, Protocol
+from typing import Final
 
 from mynode.base.pausing import in_place
 from mynode.mvcc.keyspace import advisory_key
 from mynode.mvcc.locks import EXCLUSIVE, NOWAIT, SESSION_EXCLUSIVE, SESSION_SHARE, SHARE, Modes
 from mynode.sql.functions.backends import BackendContext
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.system import SessionSettings
+from mynode.sql.functions.system import SystemContext, settings_of
 from mynode.values.types import BIGINT, BOOLEAN, INTEGER, VOID
 
 _VOLATILE: Final = partial(Function, takes_context=True, volatile=True)
-
-
-class _WithSettings(Protocol):
-    settings: SessionSettings | None
 
 
 def _key(context: BackendContext, numbers: tuple[int, ...]) -> bytes:
@@ -36,9 +32,8 @@ def _unlock(mode: Modes, context: BackendContext, *numbers: int) -> bool:
     return context.backend().advisory().unlock(_key(context, numbers), mode)
 
 
-def _unlock_all(context: _WithSettings) -> str:
-    if context.settings is not None:
-        context.settings.unlock_all()
+def _unlock_all(context: SystemContext) -> str:
+    settings_of(context).unlock_all()
     return ""
 
 

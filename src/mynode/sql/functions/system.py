@@ -95,7 +95,9 @@ class SessionSettings(Protocol):
         """The names of the columns, and the rows, of `pg_stat_statements`, `pg_prepared_statements` or `pg_cursors`."""
 
 
-class _Context(CatalogContext, Protocol):
+class SystemContext(CatalogContext, Protocol):
+    """The part of the execution context that these functions need."""
+
     settings: SessionSettings | None
     random: Random
     now: datetime
@@ -104,62 +106,64 @@ class _Context(CatalogContext, Protocol):
     routines: Any
     transaction: Transaction
 
-    def catalog(self) -> Catalog: ...
+    def catalog(self) -> Catalog:
+        """The catalog, as a read that is validated."""
 
-    def forget_results(self) -> None: ...
+    def forget_results(self) -> None:
+        """Something has changed that functions can read."""
 
 
-def _trigger_depth(context: _Context) -> int:
+def _trigger_depth(context: SystemContext) -> int:
     return 0 if context.routines is None else int(context.routines.activation.trigger_depth)
 
 
-def _random(context: _Context) -> float:
+def _random(context: SystemContext) -> float:
     return context.random.random()
 
 
-def _random_uuid(context: _Context) -> uuid.UUID:
+def _random_uuid(context: SystemContext) -> uuid.UUID:
     return uuid.UUID(int=context.random.getrandbits(128), version=4)
 
 
-def _now(context: _Context) -> datetime:
+def _now(context: SystemContext) -> datetime:
     return context.now
 
 
-def _today(context: _Context) -> date:
+def _today(context: SystemContext) -> date:
     return to_local(context.now).date()
 
 
-def _local_now(context: _Context) -> datetime:
+def _local_now(context: SystemContext) -> datetime:
     return to_local(context.now)
 
 
-def _clock(context: _Context) -> datetime:
+def _clock(context: SystemContext) -> datetime:
     return context.now if context.clock is None else context.clock()
 
 
-def _statement_time(context: _Context) -> datetime:
+def _statement_time(context: SystemContext) -> datetime:
     """The time at which the statement first calls this function."""
     moment: datetime = context.kept.get(_statement_time) or _clock(context)
     context.kept[_statement_time] = moment
     return moment
 
 
-def _transaction_id(context: _Context) -> int:
+def _transaction_id(context: SystemContext) -> int:
     """The transaction's start in microseconds, followed by the last bits of its session's process id."""
     started = (context.now - _IDS_SINCE) // timedelta(microseconds=1)
     return started << _SESSION_BITS | settings_of(context).backend.pid % (1 << _SESSION_BITS)
 
 
-def _export_snapshot(context: _Context) -> str:
+def _export_snapshot(context: SystemContext) -> str:
     """The name of a snapshot is its version, so that every node knows it."""
     return str(context.transaction.view.version)
 
 
-def _time_of_day(context: _Context) -> str:
+def _time_of_day(context: SystemContext) -> str:
     return _clock(context).astimezone(session_zone()).strftime("%a %b %d %H:%M:%S.%f %Y %Z")
 
 
-def settings_of(context: _Context) -> SessionSettings:
+def settings_of(context: SystemContext) -> SessionSettings:
     """The settings of the statement's session. Raises `FeatureNotSupportedError` if it runs without one."""
     if context.settings is None:
         raise FeatureNotSupportedError("settings are available only in a session")
@@ -171,17 +175,17 @@ def _known_length(name: str) -> str:
     return name[: 2 * MAX_IDENTIFIER_BYTES + 1].lower()
 
 
-def _database(context: _Context) -> str:
+def _database(context: SystemContext) -> str:
     return FIRST_NAME if context.settings is None else context.settings.get("database")
 
 
-def _current_setting(context: _Context, name: str) -> str:
+def _current_setting(context: SystemContext, name: str) -> str:
     if _known_length(name) == "is_superuser":
         return "on" if context.facts().is_superuser() else "off"
     return settings_of(context).get(_known_length(name))
 
 
-def _setting_if_known(context: _Context, name: str, missing_ok: bool) -> str | None:
+def _setting_if_known(context: SystemContext, name: str, missing_ok: bool) -> str | None:
     try:
         return _current_setting(context, name)
     except UndefinedSettingError:
@@ -194,7 +198,7 @@ HAS_SET: Final = "has set"
 """A key in `ExecutionContext.kept` once the statement has called `set_config`."""
 
 
-def _set_config(context: _Context, name: str | None, text: str | None, is_local: bool | None) -> str:
+def _set_config(context: SystemContext, name: str | None, text: str | None, is_local: bool | None) -> str:
     """A NULL value means RESET."""
     if name is None:
         raise NullValueNotAllowedError("SET requires parameter name")
@@ -205,7 +209,7 @@ def _set_config(context: _Context, name: str | None, text: str | None, is_local:
     return settings_of(context).set(name, text, local=bool(is_local), catalog=catalog)
 
 
-def _reload(context: _Context) -> bool:
+def _reload(context: SystemContext) -> bool:
     if not is_operator(context):
         raise InsufficientPrivilegeError("permission denied for function pg_reload_conf")
     settings_of(context).reload()
