@@ -27,6 +27,7 @@ from mynode.sql.plan.expressions import (
     ColumnValue,
     Constant,
     Expression,
+    PlanColumn,
     columns_in,
     is_nullable,
     substitute,
@@ -96,6 +97,8 @@ class Grouping:
     same aggregate.
 
     Args:
+        below: the sub-queries that run before the aggregation. Their results do not pass through it, so one that is
+            also used outside its key runs again; see `take_repeated`.
         sets: for ROLLUP and the like, the numbers of the keys in each grouping set. Then a key can also be NULL because
             it is not in the row's grouping set, and the column after the keys has the number of the set.
 
@@ -103,7 +106,10 @@ class Grouping:
         columns: the aggregation's output columns.
     """
 
-    __slots__ = ("_bare_columns", "_calls", "_groupings", "_keys", "_known", "_set", "_sets", "_values", "columns")
+    __slots__ = (
+        "_bare_columns", "_below", "_calls", "_groupings", "_ids", "_keys",
+        "_known", "_repeated", "_set", "_sets", "_values", "columns",
+    )  # fmt: skip
 
     def __init__(
         self,
@@ -111,8 +117,12 @@ class Grouping:
         calls: Sequence[AggregateCall],
         ids: ColumnIds,
         binder: Binder,
+        below: Iterable[Pending],
         sets: Sequence[Set[int]] = (),
     ) -> None:
+        self._ids = ids
+        self._below = {each.column: each for each in below}
+        self._repeated: dict[PlanColumn, Pending] = {}
         self._bare_columns = binder.bare_columns
         self._groupings = binder.groupings
         self._keys, self._calls, self._sets = tuple(keys), tuple(calls), sets
@@ -166,7 +176,17 @@ class Grouping:
         return replaced
 
     def _of_group(self, node: Expression) -> Expression | None:
+        if isinstance(node, ColumnValue) and node.column in self._below and node not in self._values:
+            if node.column not in self._repeated:
+                again = self.of_subquery(self._below[node.column])
+                self._repeated[node.column] = replace(again, column=replace(node.column, id=self._ids.id()))
+            return ColumnValue(self._repeated[node.column].column)
         return self._bits(node) if isinstance(node, Call) and node.function is GROUPING else self._values.get(node)
+
+    def take_repeated(self) -> list[Pending]:
+        """The sub-queries from below that the expressions since the last call need again, with new columns."""
+        repeated, self._repeated = self._repeated, {}
+        return list(repeated.values())
 
     def _bits(self, call: Call) -> Expression:
         """`GROUPING(a, b)`: a bit for each argument, 1 if the row's grouping set does not contain it."""

@@ -297,9 +297,11 @@ class QueryPlanner:
         if is_grouped:
             group_keys, sets = with_determined(group_keys, sets, scope, binder)
             needed, rest = parted(pending, columns_of(chain(group_keys, *map(children, calls))))
-            grouping = Grouping(group_keys, calls, self._ids, binder, sets)
+            binder.bare_columns += group_binder.bare_columns
+            grouping = Grouping(group_keys, calls, self._ids, binder, needed, sets)
             node = grouping.node(with_subqueries(node, needed))
             chosen = replace(chosen, pending=rest).changed(grouping.of_group, grouping.of_subquery)
+            chosen = replace(chosen, pending=[*grouping.take_repeated(), *chosen.pending])
             if having is not None:
                 having = grouping.of_group(having)
                 needed, rest = parted(chosen.pending, columns_of([having]))
