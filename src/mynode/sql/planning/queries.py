@@ -49,6 +49,7 @@ from mynode.sql.plan.expressions import (
     columns_of,
     is_nullable,
     is_volatile,
+    walk,
 )
 from mynode.sql.plan.parts import calls_volatile
 from mynode.sql.planning import recursion, set_operations
@@ -275,7 +276,7 @@ class QueryPlanner:
         having = None
         if select.having is not None:
             binder.windows = None
-            with binder.results_apart(group_keys):
+            with binder.results_apart({part for key in group_keys for part in walk(key)}):
                 having = binder.row_filter(select.having, "HAVING")
             binder.windows = windows
         keys = self._sort_keys(query.order_by, outputs, binder)
@@ -300,12 +301,12 @@ class QueryPlanner:
             binder.bare_columns += group_binder.bare_columns
             grouping = Grouping(group_keys, calls, self._ids, binder, needed, sets)
             node = grouping.node(with_subqueries(node, needed))
+            needed, rest = parted(rest, columns_of([] if having is None else [having]))
             chosen = replace(chosen, pending=rest).changed(grouping.of_group, grouping.of_subquery)
             chosen = replace(chosen, pending=[*grouping.take_repeated(), *chosen.pending])
             if having is not None:
-                having = grouping.of_group(having)
-                needed, rest = parted(chosen.pending, columns_of([having]))
-                node, chosen = plan.Filter(with_subqueries(node, needed), having), replace(chosen, pending=rest)
+                needed, having = list(map(grouping.of_subquery, needed)), grouping.of_group(having)
+                node = plan.Filter(with_subqueries(node, [*grouping.take_repeated(), *needed]), having)
         elif binder.groupings:
             raise wrong_grouping(min(binder.groupings.values()))
         return with_locks(self._selected(*self._windowed(node, chosen, query), select, query), locked)
