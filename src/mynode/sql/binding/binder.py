@@ -658,7 +658,7 @@ class Binder:
         return self.windows.call(node, over)
 
     def _aggregate(self, node: ast.FunctionCall) -> Expression:
-        with self.inside_aggregate(node.position):
+        with self.inside_aggregate():
             filter_ = None if node.filter is None else self.condition(node.filter, "FILTER")
             arguments = [self.bind(argument) for argument in node.arguments]
             order = [self.value(item.expression) for item in node.order_by]
@@ -666,13 +666,11 @@ class Binder:
         return finished(call.aggregate, self.own_aggregate(call, node.position))
 
     @contextmanager
-    def inside_aggregate(self, position: int) -> Iterator[None]:
-        """A block for binding the arguments of the aggregate at `position`."""
-        if self.in_aggregate:
-            raise GroupingError("aggregate function calls cannot be nested", position=position)
-        self.in_aggregate = True
+    def inside_aggregate(self) -> Iterator[None]:
+        """A block for binding the arguments of an aggregate. They can contain the aggregates of outer queries."""
+        before, self.in_aggregate = self.in_aggregate, True
         yield
-        self.in_aggregate = False
+        self.in_aggregate = before
 
     def own_aggregate(self, call: AggregateCall, position: int) -> Expression:
         """The aggregate, or the outer column with its value.
@@ -680,7 +678,10 @@ class Binder:
         As in standard SQL, an aggregate whose columns all come from an outer query is computed by that outer query.
         """
         outer = {node.column for node in walk(call) if isinstance(node, OuterValue)}
-        owner = self._owner_of(outer | self._results.resolved(columns_in(call))) or self
+        used = outer | self._results.resolved(columns_in(call))
+        owner = self._owner_of(used) or self
+        if owner.in_aggregate or not used.isdisjoint(owner.outer_calls.values()):
+            raise GroupingError("aggregate function calls cannot be nested", position=position)
         if owner is not self and columns_in(call):
             raise FeatureNotSupportedError(
                 "a sub-query in an aggregate that uses only columns of an outer query is not supported",
@@ -689,16 +690,15 @@ class Binder:
             )
         if owner.aggregates_in is not None:
             raise GroupingError(f"aggregate functions are not allowed in {owner.aggregates_in}", position=position)
-        return call if owner is self else OuterValue(owner._called_from_below(call, position))
+        return call if owner is self else OuterValue(owner._called_from_below(call))
 
     def _owner_of(self, columns: set[PlanColumn]) -> Binder | None:
-        """The binder of the innermost query that has one of the columns."""
-        return self if columns & self._scope.all_columns() else self._outer and self._outer._owner_of(columns)
+        """The binder of the innermost query that has one of the columns, or computes it as an aggregate."""
+        own = self._scope.all_columns().union(self.outer_calls.values())
+        return self if columns & own else self._outer and self._outer._owner_of(columns)
 
-    def _called_from_below(self, call: AggregateCall, position: int) -> PlanColumn:
+    def _called_from_below(self, call: AggregateCall) -> PlanColumn:
         """The column for an aggregate that belongs to this query but is written in a sub-query."""
-        if self.in_aggregate:
-            raise GroupingError("aggregate function calls cannot be nested", position=position)
         own_columns = self._scope.all_columns()
 
         def as_own(node: Expression) -> Expression | None:

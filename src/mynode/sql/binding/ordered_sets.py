@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Expression:
     """The bound call. Raises an `SqlError` if there is no such aggregate."""
     _check(node)
-    with binder.inside_aggregate(node.position):
+    with binder.inside_aggregate():
         filter_ = None if node.filter is None else binder.condition(node.filter, "FILTER")
         order = tuple(
             SortKey(
