@@ -23,9 +23,11 @@ from mynode.sql.plan.expressions import (
     Constant,
     Expression,
     Not,
+    OuterValue,
     PlanColumn,
     is_nullable,
     is_volatile,
+    walk,
 )
 from mynode.sql.plan.parts import calls_volatile, outer_columns
 from mynode.sql.syntax import ast
@@ -70,7 +72,10 @@ class SubqueryResults:
         """The columns, with each result of a sub-query replaced by the columns that the sub-query uses."""
         for pending in reversed(self._pending):
             if pending.column in columns:
-                columns = columns - {pending.column} | pending.needs()
+                outer = {
+                    part.column for each in pending.operands for part in walk(each) if isinstance(part, OuterValue)
+                }
+                columns = columns - {pending.column} | pending.needs() | outer
         return columns
 
     def take_pending(self, *, remember: bool = False) -> list[Pending]:
