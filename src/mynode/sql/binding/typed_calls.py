@@ -35,6 +35,7 @@ from mynode.values.types import (
     ANY,
     ANY_ARRAY,
     BIGINT,
+    BIT,
     HSTORE,
     INTEGER,
     JSON,
@@ -47,13 +48,14 @@ from mynode.values.types import (
     TSQUERY,
     TSVECTOR,
     UNKNOWN,
+    VARBIT,
     VOID,
     Category,
     SqlType,
 )
 
 _COMPARISONS: Final = ("=", "<>", "<", "<=", ">", ">=")
-_CONCATENATED: Final = frozenset((JSONB, HSTORE, TSVECTOR, TSQUERY))
+_CONCATENATED: Final = frozenset((BIT, VARBIT, JSONB, HSTORE, TSVECTOR, TSQUERY))
 _AS_ROUTINE: Final = (
     Routine(id=NO_ID, schema=INTERNAL, name="", kind="function", parameters=(), result=VOID.oid),
     ast.FunctionCall("", (), False, False, None, (), 0),
@@ -220,9 +222,7 @@ def has_collations(operands: Iterable[Expression]) -> bool:
 def _has_own_concatenation(types: Sequence[SqlType]) -> bool:
     """Whether `||` joins arrays, documents or the like, rather than texts."""
     known = set(types) - {UNKNOWN}
-    return any(type_.category in (Category.ARRAY, Category.BITS) for type_ in types) or (
-        len(known) == 1 and known <= _CONCATENATED
-    )
+    return any(type_.category is Category.ARRAY for type_ in types) or (len(known) == 1 and known <= _CONCATENATED)
 
 
 def _level(operand: Expression, wanted: SqlType) -> CastLevel:

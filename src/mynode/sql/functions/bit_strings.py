@@ -66,7 +66,8 @@ BIT_STRINGS: Final = (
     Function("<<", (BIT, INTEGER), BIT, _shifted_left, is_operator=True),
     Function(">>", (BIT, INTEGER), BIT, lambda bits, count: _shifted_left(bits, -count), is_operator=True),
     *(
-        Function("||", (VARBIT, VARBIT), VARBIT, each.implementation, is_operator=True)
+        Function("||", (type_, type_), VARBIT, each.implementation, is_operator=True)
+        for type_ in (BIT, VARBIT)
         for each in STRINGS
         if (each.name, each.parameters) == ("||", (TEXT, TEXT))
     ),
