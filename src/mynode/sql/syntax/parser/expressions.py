@@ -156,10 +156,10 @@ def _parenthesis(cursor: Cursor) -> ast.Expression:
     """
     position = cursor.advance().position
     if at_query(cursor):
-        return ast.ScalarSubquery(_rest_of_subquery(cursor), position)
+        return _with_fields(cursor, ast.ScalarSubquery(_rest_of_subquery(cursor), position), position)
     inner = parse_expression(cursor)
     if isinstance(inner, ast.ScalarSubquery) and cursor.symbol in QUERY_TAILS:
-        return ast.ScalarSubquery(_rest_of_subquery(cursor, inner.query), position)
+        return _with_fields(cursor, ast.ScalarSubquery(_rest_of_subquery(cursor, inner.query), position), position)
     if cursor.symbol == ",":
         return ast.RowValue(_rest_of_row(cursor, inner), position)
     cursor.expect(")")
