@@ -682,28 +682,23 @@ class Binder:
         owner = self._owner_of(used) or self
         if owner.in_aggregate or not used.isdisjoint(owner.outer_calls.values()):
             raise GroupingError("aggregate function calls cannot be nested", position=position)
-        if owner is not self and columns_in(call):
-            raise FeatureNotSupportedError(
-                "a sub-query in an aggregate that uses only columns of an outer query is not supported",
-                position=position,
-                hint="Move the aggregate to the outer query.",
-            )
         if owner.aggregates_in is not None:
             raise GroupingError(f"aggregate functions are not allowed in {owner.aggregates_in}", position=position)
-        return call if owner is self else OuterValue(owner._called_from_below(call))
+        return call if owner is self else OuterValue(owner._called_from_below(call, self._results))
 
     def _owner_of(self, columns: set[PlanColumn]) -> Binder | None:
         """The binder of the innermost query that has one of the columns, or computes it as an aggregate."""
         own = self._scope.all_columns().union(self.outer_calls.values())
         return self if columns & own else self._outer and self._outer._owner_of(columns)
 
-    def _called_from_below(self, call: AggregateCall) -> PlanColumn:
+    def _called_from_below(self, call: AggregateCall, below: SubqueryResults) -> PlanColumn:
         """The column for an aggregate that belongs to this query but is written in a sub-query."""
         own_columns = self._scope.all_columns()
 
         def as_own(node: Expression) -> Expression | None:
             return ColumnValue(node.column) if isinstance(node, OuterValue) and node.column in own_columns else None
 
+        below.hand_over(columns_in(call), self._results, lambda operand: substitute(operand, as_own))
         moved = with_children(call, [substitute(part, as_own) for part in children(call)])
         if moved not in self.outer_calls:
             column = self._ids.column(call.aggregate.name, call.type, nullable=call.aggregate.nullable)

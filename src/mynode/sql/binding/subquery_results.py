@@ -13,7 +13,7 @@ from mynode.sql.binding.arrays import gathered
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.subqueries import EachRow, Pending
+from mynode.sql.binding.subqueries import EachRow, Pending, parted
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.plan import expression_text
 from mynode.sql.plan.expressions import (
@@ -25,6 +25,7 @@ from mynode.sql.plan.expressions import (
     Not,
     OuterValue,
     PlanColumn,
+    columns_in,
     is_nullable,
     is_volatile,
     walk,
@@ -47,12 +48,14 @@ class SubqueryResults:
     The same sub-query, written again, has the same column. So `SELECT (SELECT …) FROM t GROUP BY (SELECT …)` works.
     """
 
-    __slots__ = ("_calls", "_conditional", "_ids", "_in_branch", "_known", "_pending")
+    __slots__ = ("_calls", "_conditional", "_ids", "_in_branch", "_known", "_made", "_pending", "_reused")
 
     def __init__(self, ids: ColumnIds, calls: TypedCalls) -> None:
         self._ids = ids
         self._calls = calls
         self._pending: list[Pending] = []
+        self._made: list[Pending] = []
+        self._reused: set[PlanColumn] = set()
         self._known: dict[Hashable, Expression] = {}
         self._conditional = self._in_branch = False
 
@@ -70,13 +73,26 @@ class SubqueryResults:
 
     def resolved(self, columns: set[PlanColumn]) -> set[PlanColumn]:
         """The columns, with each result of a sub-query replaced by the columns that the sub-query uses."""
-        for pending in reversed(self._pending):
+        for pending in reversed(self._made):
             if pending.column in columns:
                 outer = {
                     part.column for each in pending.operands for part in walk(each) if isinstance(part, OuterValue)
                 }
                 columns = columns - {pending.column} | pending.needs() | outer
         return columns
+
+    def hand_over(
+        self, columns: set[PlanColumn], outer: SubqueryResults, change: Callable[[Expression], Expression]
+    ) -> None:
+        """Let an outer query run the sub-queries for these columns, with `change` applied to their operands.
+
+        Those that another expression has used, too, also stay here.
+        """
+        moving, staying = parted(self._made, columns)[0], parted(self._made, self._reused)[0]
+        outer._pending += [each.with_operands(change) for each in moving if each.column not in _results(outer._pending)]
+        gone = _results(moving) - _results(staying)
+        self._pending = [each for each in self._pending if each.column not in gone]
+        self._known = {key: result for key, result in self._known.items() if gone.isdisjoint(columns_in(result))}
 
     def take_pending(self, *, remember: bool = False) -> list[Pending]:
         """The sub-queries since the last call, in the order in which they must run.
@@ -99,6 +115,8 @@ class SubqueryResults:
             found = create()
             if not any(calls_volatile(each.subquery) for each in self._pending):
                 self._known[key] = found
+        else:
+            self._reused |= columns_in(found)
         return found
 
     def column_for(
@@ -120,7 +138,8 @@ class SubqueryResults:
         text = name.join(around)
         column = self._ids.column(text, type_, nullable=nullable, source=name, deferred=self._conditional)
         column = replace(column, in_branch=self._in_branch)
-        self._pending.append(Pending(subquery, question, column))
+        self._made.append(Pending(subquery, question, column))
+        self._pending.append(self._made[-1])
         return ColumnValue(column)
 
     def _column_for_any(
@@ -217,3 +236,7 @@ class SubqueryResults:
             yield
         finally:
             self._conditional, self._in_branch = before
+
+
+def _results(pending: Sequence[Pending]) -> set[PlanColumn]:
+    return {each.column for each in pending}
