@@ -672,13 +672,14 @@ class Binder:
         yield
         self.in_aggregate = before
 
-    def own_aggregate(self, call: AggregateCall, position: int) -> Expression:
+    def own_aggregate(self, call: AggregateCall, position: int, deciding: AggregateCall | None = None) -> Expression:
         """The aggregate, or the outer column with its value.
 
         As in standard SQL, an aggregate whose columns all come from an outer query is computed by that outer query.
+        If one call in SQL needs several aggregates, `deciding` is the one that uses all its columns.
         """
-        outer = {node.column for node in walk(call) if isinstance(node, OuterValue)}
-        used = outer | self._results.resolved(columns_in(call))
+        outer = {node.column for node in walk(deciding or call) if isinstance(node, OuterValue)}
+        used = outer | self._results.resolved(columns_in(deciding or call))
         owner = self._owner_of(used) or self
         if owner.in_aggregate or not used.isdisjoint(owner.outer_calls.values()):
             raise GroupingError("aggregate function calls cannot be nested", position=position)

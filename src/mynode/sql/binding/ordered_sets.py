@@ -70,7 +70,8 @@ def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Ex
     binder.direct_arguments.update(dict.fromkeys(fixed, node.position))
     if node.name in RANKS:
         counts = _counts(calls, node, given, order, filter_)
-        return Call(RANKS[node.name], (*(binder.own_aggregate(each, node.position) for each in counts), *fixed))
+        results = [binder.own_aggregate(each, node.position, deciding=counts[0]) for each in counts]
+        return Call(RANKS[node.name], (*results, *fixed))
     aggregate = _chosen(node, given, order)
     value = calls.coerced(order[0].value, aggregate.parameter or order[0].value.type, CastLevel.IMPLICIT, node.position)
     fraction = None
