@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Final, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias
 
+from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.relation.names import qualified
 from mynode.sql.syntax import ast
@@ -24,9 +25,13 @@ from mynode.sql.syntax.parser.names import (
     parse_type_arguments,
 )
 from mynode.sql.syntax.parser.order import parse_order_by
-from mynode.sql.syntax.parser.windows import parse_over
 from mynode.sql.syntax.tokens import STRING, Token
 from mynode.values.types import is_later_name
+
+if TYPE_CHECKING:
+    from mynode.sql.syntax.parser import windows
+else:
+    windows = LateModule("mynode.sql.syntax.parser.windows", "window functions")
 
 _OF_ANY_LENGTH: Final = {"bit": '"bit"'}
 """Before a string, `bit` does not mean a length of 1. `char` does, since stored indexes may rely on that."""
@@ -144,7 +149,7 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
             raise SqlSyntaxError("cannot use multiple ORDER BY clauses with WITHIN GROUP", position=name.position)
         order_by = _within_group(cursor)
     condition = _filter(cursor) if cursor.symbol == "FILTER" and cursor.following.symbol == "(" else None
-    over = parse_over(cursor) if cursor.symbol == "OVER" else None
+    over = windows.parse_over(cursor) if cursor.symbol == "OVER" else None
     return ast.FunctionCall(
         name.value,
         tuple(arguments),

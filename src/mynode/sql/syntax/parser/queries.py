@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.relation.names import TEMPORARY, qualified
 from mynode.sql.syntax import ast
@@ -19,8 +20,12 @@ from mynode.sql.syntax.parser.names import parse_columns, parse_table
 from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.parser.search_cycle import parse_cycle, parse_search
 from mynode.sql.syntax.parser.sources import parse_sources
-from mynode.sql.syntax.parser.windows import parse_named_windows
 from mynode.sql.syntax.tokens import END, IDENTIFIER
+
+if TYPE_CHECKING:
+    from mynode.sql.syntax.parser import windows
+else:
+    windows = LateModule("mynode.sql.syntax.parser.windows", "window functions")
 
 QUERY_STARTS: Final = frozenset({"SELECT", "VALUES", "WITH", "TABLE", "("})
 _QUERY_LEVELS: Final = 4
@@ -309,8 +314,8 @@ def _parse_select(cursor: Cursor) -> ast.Select:
     having = parse_expression(cursor) if cursor.accept("HAVING") else None
     if is_one_group and having is None:
         having = ast.BooleanLiteral(True, position)  # HAVING also makes one group of all rows
-    windows = parse_named_windows(cursor) if cursor.symbol == "WINDOW" else ()
-    return ast.Select(items, sources, where, group_by, having, distinct, position, distinct_on, windows, sets)
+    named = windows.parse_named_windows(cursor) if cursor.symbol == "WINDOW" else ()
+    return ast.Select(items, sources, where, group_by, having, distinct, position, distinct_on, named, sets)
 
 
 _AFTER_NO_COLUMNS: Final = frozenset(
