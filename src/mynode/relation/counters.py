@@ -7,13 +7,15 @@
 | any other, on the leader                       | the leader's block (`number_keeper`), without waiting             |
 | any other, on another node                     | the leader, by a message                                          |
 
-A statement that needs many numbers asks for more with each message, and returns the rest when it has run.
+A statement that knows how many rows it makes asks for their numbers at once. Any other asks for more with each message.
+Both return the rest when they have run.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Final, Protocol
+from typing import Final, Protocol, TypeVar, TypeVarTuple
 
 import msgpack
 
@@ -37,6 +39,9 @@ from mynode.relation.counter_records import (
 )
 from mynode.relation.schema import Sequence
 from mynode.values.types import INTEGER, MAX_INTEGER, MAX_OID
+
+T = TypeVar("T")
+Arguments = TypeVarTuple("Arguments")
 
 _FIRST_TAKEN_ID: Final = 2**29 + 1
 _FIRST_OID: Final = 2**24
@@ -140,14 +145,23 @@ class Numbers:
             end.
     """
 
-    __slots__ = ("_own", "_pool", "_taken", "last")
+    __slots__ = ("_own", "_pool", "_rows", "_taken", "last")
 
     def __init__(self, pool: NumberPool, last: dict[int, int] | None = None) -> None:
         self._pool = pool
         self._taken: list[tuple[int, Grant]] = []
         self._own: tuple[WriteSet, dict[bytes, bytes]] | None = None
         """The records of the transaction's own counters before this execution."""
+        self._rows = 0
         self.last = {} if last is None else last
+
+    def for_rows(self, count: int, compute: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+        """The result of `compute`, which will probably take this many numbers from each sequence that it uses."""
+        before, self._rows = self._rows, count
+        try:
+            return compute(*arguments)
+        finally:
+            self._rows = before
 
     def next(self, sequence: Sequence, transaction: Transaction) -> int:
         """The next number of the sequence. Raises `SequenceLimitError`, or the errors of `NumberSource.ask`."""
@@ -196,7 +210,7 @@ class Numbers:
             if (run := spare.runs.get(counter)) is not None and run.left and run.numbering == numbering:
                 return run.take()
             if not (source.is_here() and source.is_available()):
-                count = max(count, min(used, LARGEST_COUNTER_BLOCK))
+                count = max(count, min(max(used, self._rows), LARGEST_COUNTER_BLOCK))
             answer = source.ask(TakeNumbers(counter, numbering, count))
             grant = answer if isinstance(answer, Grant) else unreachable("numbers are granted")
         if not grant.count:

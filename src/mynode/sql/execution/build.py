@@ -561,7 +561,10 @@ class Builder:
     def _operator(self, node: plan.QueryNode) -> Batches:
         match node:
             case plan.ValueRows():
-                return operators.value_rows(Compiler().value_rows(node.rows))
+                compute, count = Compiler().value_rows(node.rows), len(node.rows)
+                if count == 1:
+                    return operators.value_rows(compute)
+                return operators.value_rows(lambda context: context.numbers.for_rows(count, compute, context))
             case plan.FunctionRows():
                 calls = [
                     (function, Compiler().values(arguments))
