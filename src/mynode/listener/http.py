@@ -1,11 +1,12 @@
 """HTTP/1.1 for monitoring: health checks, and metrics for Prometheus.
 
-| path            | response                                                                  |
-|-----------------|---------------------------------------------------------------------------|
-| `/health/live`  | 200 while the process works                                               |
-| `/health/ready` | 200 if the node knows a leader and has no problem, else 503 with a reason |
-| `/metrics`      | Prometheus' text format; for users, who log in by basic authentication    |
-| `/status`       | the node's status as JSON, for `mynode status`; also for users            |
+| path             | response                                                                  |
+|------------------|---------------------------------------------------------------------------|
+| `/health/live`   | 200 while the process works                                               |
+| `/health/ready`  | 200 if the node knows a leader and has no problem, else 503 with a reason |
+| `/health/leader` | the same, but only the leader answers 200                                 |
+| `/metrics`       | Prometheus' text format; for users, who log in by basic authentication    |
+| `/status`        | the node's status as JSON, for `mynode status`; also for users            |
 """
 
 from __future__ import annotations
@@ -77,12 +78,18 @@ async def _answer(request: h11.Request, cluster: ClusterPort) -> tuple[HTTPStatu
         case b"/health/live":
             return HTTPStatus.OK, _TEXT, b"live\n"
         case b"/health/ready":
-            return await _readiness(cluster)
+            return await _readiness(cluster, must_lead=False)
+        case b"/health/leader":
+            return await _readiness(cluster, must_lead=True)
         case b"/status":
             return HTTPStatus.OK, "application/json", json.dumps((await cluster.status()).fields()).encode()
         case b"/metrics":
             return await _metrics(cluster)
-    return HTTPStatus.NOT_FOUND, _TEXT, b"Available are /health/live, /health/ready, /metrics and /status\n"
+    return (
+        HTTPStatus.NOT_FOUND,
+        _TEXT,
+        b"Available are /health/live, /health/ready, /health/leader, /metrics and /status\n",
+    )
 
 
 async def _metrics(cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:
@@ -95,13 +102,15 @@ async def _metrics(cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:
     return HTTPStatus.OK, *exposition(await cluster.status(), cluster.measures)
 
 
-async def _readiness(cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:
+async def _readiness(cluster: ClusterPort, *, must_lead: bool) -> tuple[HTTPStatus, str, bytes]:
     try:
         status = await cluster.status()
     except MyNodeError as error:
         return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, f"{error.message}\n".encode()
     if status.leader_id is None:
         return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, b"no leader is known\n"
+    if must_lead and status.leader_id != status.node_id:
+        return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, b"another node leads\n"
     if status.troubles:
         return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, "".join(f"{words}\n" for words in status.troubles).encode()
     return HTTPStatus.OK, _TEXT, b"ready\n"

@@ -42,6 +42,7 @@ from mynode.postgres.switchboard import Switchboard
 from mynode.relation.catalog import FIRST_NAME
 from mynode.relation.databases import ALSO_FIRST
 from mynode.session.api import ErrorInfo
+from mynode.session.settings import IN_HOT_STANDBY
 from mynode.sql.syntax.keywords import string_literal
 
 log = structlog.get_logger(__name__)
@@ -59,7 +60,6 @@ _REPORTED: Final = {
     "client_encoding": "UTF8",
     "integer_datetimes": "on",
     "standard_conforming_strings": "on",
-    "in_hot_standby": "off",
 }
 _NOT_SETTINGS: Final = frozenset(("user", "database", "replication", "options"))
 _ELSEWHERE: Final = "Connect to another node."
@@ -234,15 +234,15 @@ class PostgresServer:
         for name, value in _settings(parameters):
             session.start(f"SET {_quoted(name)} TO {string_literal(value)}", at_start=True)
             await session.next_reply()
+        standby = await session.run(f"SHOW {IN_HOT_STANDBY}")  # Its reply also reports the stored defaults.
         out = bytearray(replies.AUTHENTICATED)
-        for name, value in _REPORTED.items():
+        for name, value in (*_REPORTED.items(), (IN_HOT_STANDBY, str(standby.rows[0][0]))):
             out += replies.setting(name, value)
         out += replies.cancel_key(session.pid, self._running[session])
         await stream.send_all(out)
 
 
 async def _enter(session: PostgresSession, database: str, user: str) -> None:
-    await session.run("RESET ALL")  # Its reply reports the stored defaults.
     if database in (FIRST_NAME, *ALSO_FIRST):
         return
     try:

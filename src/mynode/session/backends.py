@@ -65,6 +65,7 @@ class Backends:
         signal_elsewhere: like `signal`, for a session of another node.
         locks, blockers: wait for the leader's answer to a question about locks.
         vacuum: waits for the work of VACUUM FULL.
+        is_leader: returns whether this node leads.
         all_upgraded: returns whether all members can deliver notifications. The node sets all these.
     """
 
@@ -77,6 +78,7 @@ class Backends:
         self.locks: Callable[[ListLocks | ListWaits], LockList | None] = lambda question: LockList()
         self.blockers: Callable[[FindBlockers], Blockers] = lambda question: Blockers()
         self.vacuum: Callable[[Errand], None] = lambda errand: None
+        self.is_leader: Callable[[], bool] = lambda: True
         self.all_upgraded: Callable[[], bool] = lambda: True
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0

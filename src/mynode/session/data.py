@@ -52,6 +52,8 @@ from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
     DESCRIBED,
+    FOLLOWERS_AS_STANDBYS,
+    IN_HOT_STANDBY,
     ISOLATION,
     NO_ROLE,
     READ_ONLY,
@@ -489,15 +491,17 @@ class SessionData:
     def computed_settings(self) -> dict[str, str]:
         """The values of the settings that `Settings` does not keep."""
         is_read_only = (self.block or self.state.settings.effective).is_read_only
+        is_standby = self.state.settings.get(FOLLOWERS_AS_STANDBYS) == "on" and not self._others.backends.is_leader()
         return {
             AUTHORIZATION: self.identity.user,
+            IN_HOT_STANDBY: "on" if is_standby else "off",
             ISOLATION: self.isolation,
             READ_ONLY: "on" if is_read_only else "off",
         }
 
     def get(self, name: str, position: int | None = None) -> str:
         """The value of a setting. With the following methods, this is `sql.functions.system.SessionSettings`."""
-        if name in (AUTHORIZATION, ISOLATION, READ_ONLY):
+        if name in (AUTHORIZATION, IN_HOT_STANDBY, ISOLATION, READ_ONLY):
             return self.computed_settings()[name]
         if "." in name and not any(name in each for each in (self.state.settings.changed, self._own_names, SETTINGS)):
             raise UndefinedSettingError(f'unrecognized configuration parameter "{name}"', position=position)

@@ -88,6 +88,9 @@ ISOLATION_LEVELS: Final = "isolation_levels"
 ISOLATION: Final = "transaction_isolation"
 READ_ONLY: Final = "transaction_read_only"
 """The two settings that belong to a transaction; see `session.transaction_block`."""
+FOLLOWERS_AS_STANDBYS: Final = "followers_as_standbys"
+IN_HOT_STANDBY: Final = "in_hot_standby"
+"""The first setting lets the second say whether the node follows, so that PostgreSQL's drivers can find the leader."""
 DEFAULT_ISOLATION: Final = "default_transaction_isolation"
 DEFAULT_READ_ONLY: Final = "default_transaction_read_only"
 SERIALIZABLE: Final = "serializable"
@@ -432,7 +435,6 @@ _FACTS: Final = {
     "data_checksums": "on",
     "fsync": "on",
     "hot_standby": "off",
-    "in_hot_standby": "off",
     "integer_datetimes": "on",
     "lc_collate": "C",
     "lc_ctype": "C.UTF-8",
@@ -548,6 +550,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "extra_float_digits": Setting(
         "1", "Above 0, floats are written exactly; otherwise with 15 or 6 digits plus this.", Integer("", -15, 3)
     ),
+    FOLLOWERS_AS_STANDBYS: Setting("off", "Whether followers tell drivers that they are standbys.", read_boolean),
     HISTORY_RETENTION: Setting(
         str(RETENTION_ENTRIES), "How long old versions are kept, as a duration or in log entries; set by ALTER SYSTEM."
     ),
@@ -556,6 +559,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
         "Rolls back a transaction that is idle this long. With 0, the node's limit for writers applies.",
         DURATION,
     ),
+    IN_HOT_STANDBY: Setting("off", f"Whether this node is a follower, and {FOLLOWERS_AS_STANDBYS} is on."),
     "intervalstyle": Setting("postgres", "How intervals are shown.", OneOf(STYLES)),
     ISOLATION_LEVELS: Setting("on", "Whether levels below SERIALIZABLE take effect; set by ALTER SYSTEM."),
     "lock_timeout": Setting("0", "How long a statement waits for a lock; 0: no limit.", DURATION),

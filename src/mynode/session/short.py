@@ -23,7 +23,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
 from mynode.session.api import Completion, Row, StatementRequest, check_columns
-from mynode.session.settings import ISOLATION, READ_ONLY
+from mynode.session.settings import IN_HOT_STANDBY, ISOLATION, READ_ONLY
 from mynode.session.steps import WriteResult
 from mynode.sql.engine import PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext
@@ -65,6 +65,8 @@ class _ShortSettings:
     def get(self, name: str) -> str:
         if name in ("search_path", "timezone"):
             raise NeedsSessionError("a routine's SET clause may have changed this setting, but not in the session")
+        if self._is_copy and name == IN_HOT_STANDBY:
+            raise NeedsSessionError("the session may be on another node")
         try:
             return self._data.get(name)
         except UndefinedSettingError:

@@ -160,6 +160,7 @@ class ErrandsActor:
         self._paced: Version = 0
         self._excused_until: dict[NodeId, float] = {}
         backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
+        backends.is_leader = self.is_here
         backends.locks = backends.blockers = backends.vacuum = wait_for
         backends.signal_elsewhere = lambda pid, terminates: wait_for(SignalBackend(pid, terminates))
 

@@ -466,7 +466,6 @@ CATALOG: Final = (
     Function("getdatabaseencoding", (), NAME, lambda: _ENCODING),
     Function("pg_client_encoding", (), NAME, lambda: _ENCODING),
     Function("pg_tablespace_location", (OID,), TEXT, lambda _: ""),
-    Function("pg_is_in_recovery", (), BOOLEAN, lambda: False),
     _asking(
         "pg_is_other_temp_schema", (OID,), BOOLEAN, lambda context, oid: oid in context.facts().temporary_schemas()[1]
     ),

@@ -185,6 +185,10 @@ def _current_setting(context: SystemContext, name: str) -> str:
     return settings_of(context).get(_known_length(name))
 
 
+def _is_in_recovery(context: SystemContext) -> bool:
+    return context.settings is not None and context.settings.get("in_hot_standby") == "on"
+
+
 def _setting_if_known(context: SystemContext, name: str, missing_ok: bool) -> str | None:
     try:
         return _current_setting(context, name)
@@ -233,6 +237,7 @@ SYSTEM: Final = (
     Function("current_setting", (TEXT, BOOLEAN), TEXT, _setting_if_known, nullable=True, takes_context=True),
     Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, strict=False, takes_context=True, volatile=True),
     Function("pg_export_snapshot", (), TEXT, _export_snapshot, takes_context=True, volatile=True),
+    Function("pg_is_in_recovery", (), BOOLEAN, _is_in_recovery, takes_context=True),
     Function("pg_reload_conf", (), BOOLEAN, _reload, takes_context=True, volatile=True),
     Function("pg_trigger_depth", (), INTEGER, _trigger_depth, takes_context=True),
     *(

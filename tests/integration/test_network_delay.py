@@ -1,0 +1,93 @@
+"""How many round trips between the nodes each statement waits for, in virtual time. The manual has the table."""
+
+import re
+from pathlib import Path
+
+import pytest
+import trio
+
+from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
+from tests.integration.test_postgres_faults import connect, server_on
+from tests.integration.test_postgres_pipelines import execute, message, parse, run
+
+__all__ = ["connect"]
+
+MANUAL = Path(__file__).parents[2] / "docs" / "performance.md"
+SCHEMA = "CREATE TABLE t (id SERIAL PRIMARY KEY, n INTEGER)", "INSERT INTO t (n) VALUES (0)"
+SELECT, UPDATE = "SELECT n FROM t WHERE id = 1", "UPDATE t SET n = n + 1 WHERE id = 1"
+INSERT = "INSERT INTO t (n) VALUES (0)"
+STATEMENTS = {
+    "a query outside a transaction": ((), SELECT, ()),
+    "a write outside a transaction": ((), INSERT, ()),
+    "the first query of a transaction": (("BEGIN",), SELECT, ("COMMIT",)),
+    "a later query": (("BEGIN", "SELECT 1"), SELECT, ("COMMIT",)),
+    "a later write": (("BEGIN", "SELECT 1"), UPDATE, ("COMMIT",)),
+    "a later write that takes numbers from a sequence": (("BEGIN", "SELECT 1"), INSERT, ("COMMIT",)),
+    "`COMMIT` after a write": (("BEGIN", UPDATE), "COMMIT", ()),
+}
+
+
+@pytest.fixture
+async def places(nursery):
+    """Five nodes, the leader, and a follower."""
+    cluster = InProcessCluster(5, seed=1, nursery=nursery)
+    await cluster.start_all()
+    leader = await cluster.leader()
+    for sql in SCHEMA:
+        await SqlClient(cluster.nodes[leader]).execute(sql)
+    return cluster, leader, next(node for node in cluster.nodes if node != leader)
+
+
+async def round_trips(client, before, sql, after):
+    """The fewest of several runs, since the first ones look for a follower's witness.
+
+    It is rounded down, because a simulated link carries one frame at a time, which can add half a round trip.
+    """
+    found = []
+    for _ in range(8):
+        for each in before:
+            await client.execute(each)
+        began = trio.current_time()
+        await client.execute(sql)
+        found.append(int((trio.current_time() - began) / (2 * LATENCY_S) + 0.01))
+        for each in after:
+            await client.execute(each)
+    return min(found)
+
+
+async def test_the_table_of_the_manual(places, autojump_clock):
+    cluster, *nodes = places
+    measured = {name: [] for name in STATEMENTS}
+    for node in nodes:
+        for level in ("serializable", "read committed"):
+            client = SqlClient(cluster.nodes[node])
+            await client.execute(f"SET default_transaction_isolation = '{level}'")
+            for name, statements in STATEMENTS.items():
+                measured[name].append(await round_trips(client, *statements))
+    rows = re.findall(r"^\| (.+?) \| (\d \| \d \| \d \| \d) \|$", MANUAL.read_text("utf-8"), re.MULTILINE)
+    assert measured == {name: list(map(int, counts.split(" | "))) for name, counts in rows}
+
+
+ROWS = 200
+MANY_ROWS = {
+    "VALUES": run(f"INSERT INTO t (n) VALUES {', '.join(['(0)'] * ROWS)}"),
+    "batch": parse("INSERT INTO t (n) VALUES ($1)") + execute("0") * ROWS,
+    "pipeline": parse("INSERT INTO t (n) VALUES ($1) RETURNING id") + execute("0") * ROWS,
+    "COPY": run("COPY t (n) FROM STDIN") + message(b"d", b"0\n" * ROWS) + message(b"c"),
+}
+
+
+@pytest.mark.parametrize("way", MANY_ROWS)
+async def test_a_follower_asks_once_for_the_numbers_of_many_rows(
+    places, nursery, autojump_clock, connect, monkeypatch, way
+):
+    cluster, leader, follower = places
+    client, errands = await connect(server_on(cluster, follower, nursery)), cluster.nodes[follower].errands
+    await SqlClient(cluster.nodes[leader]).execute("SELECT count(nextval('t_id_seq')) FROM generate_series(1, 999)")
+    await client.ask(run("INSERT INTO t (n) VALUES (0) RETURNING id"))
+    asked, ask = [], errands.ask
+    monkeypatch.setattr(errands, "ask", lambda errand: asked.append(errand.count) or ask(errand))
+    await client.sql("BEGIN")
+    assert (await client.ask(MANY_ROWS[way]))[-1] == "ZT"
+    assert asked == [ROWS]
+    assert (await client.ask(run("INSERT INTO t (n) VALUES (0) RETURNING id")))[0] == str(1002 + ROWS)
