@@ -371,6 +371,23 @@ async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch):
         assert max(lags[1:]) <= 3
 
 
+async def test_a_distant_node_does_not_set_the_pace(autojump_clock, monkeypatch):
+    async with three_nodes() as (cluster, one, _):
+        leader = await cluster.leader()
+        errands, distant = cluster.nodes[leader % 3 + 1].errands, (leader + 1) % 3 + 1
+        ask, asked = errands._ask, []
+
+        async def far_away(node, errand):
+            asked.append(node)
+            await trio.sleep(0.1 * (node == distant))
+            return await ask(node, errand)
+
+        monkeypatch.setattr(errands, "_ask", far_away)
+        await one.execute(LOAD)
+        assert asked.count(leader) > 10
+        assert asked.count(distant) == 1
+
+
 async def test_a_load_does_not_wait_for_the_heartbeats_of_a_node_without_clients(autojump_clock):
     async with three_nodes() as (cluster, one, _):
         await trio.sleep(5)

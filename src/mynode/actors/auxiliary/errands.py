@@ -76,6 +76,10 @@ _PACE_PATIENCE_S: Final = 1.0
 _EXCUSED_S: Final = 20.0
 """Bulk work waits that long for a node, and then leaves it behind for this long. So a dead node costs it 5 %."""
 _PACE_POLL_S: Final = 0.005
+_NEAR_S: Final = 0.005
+_PACE_REST: Final = 8
+"""A distant node must not set the pace. While it keeps up, bulk work asks it again only after so many times the part of
+its round trip that exceeds `_NEAR_S`."""
 _ASK_AGAIN_S: Final = 0.02
 _INBOX: Final = 2 * MAX_PEERS * MAX_SESSIONS
 _NOT_HERE: Final = NotHere()
@@ -159,6 +163,8 @@ class ErrandsActor:
         self._threads = trio.CapacityLimiter(_THREADS)
         self._paced: Version = 0
         self._excused_until: dict[NodeId, float] = {}
+        self._round_trip_s: defaultdict[NodeId, float] = defaultdict(lambda: inf)
+        """The time of each node's quickest answer to `keep_pace`, since the last pause in bulk work."""
         backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
         backends.is_leader = self.is_here
         backends.locks = backends.blockers = backends.vacuum = wait_for
@@ -218,9 +224,15 @@ class ErrandsActor:
         errand = FindOldest(wanted if is_urgent else 0)
 
         async def wait(peer: NodeId) -> None:
+            began = trio.current_time()
+            if began > self._excused_until.get(peer, -inf) + _PACE_PATIENCE_S:
+                self._round_trip_s[peer] = inf
             with trio.move_on_after(_PACE_PATIENCE_S):
                 while isinstance(answer := await self._ask(peer, errand), Oldest):
+                    now = trio.current_time()
+                    round_trip_s = self._round_trip_s[peer] = min(now - began, self._round_trip_s[peer])
                     if answer.applied >= wanted:
+                        self._excused_until[peer] = now + _PACE_REST * max(0, round_trip_s - _NEAR_S)
                         return
                     await trio.sleep(_PACE_POLL_S)
             self._excused_until[peer] = trio.current_time() + _EXCUSED_S
