@@ -289,7 +289,7 @@ class Node:
             newest=self.newest_view,
             checkpointer=self._pages_inbox,
             log_margin_entries=checkpoint_entries,
-            clock=self._surroundings.monotonic if self._timing.lease_reads else None,
+            clock=self._surroundings.monotonic,
             now_ms=self.clock.now_ms,
             ticker=self._ticker,
             gate=self._gate,

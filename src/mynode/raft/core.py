@@ -146,9 +146,10 @@ class RaftCore:
     ) -> Effects:
         """Process events in order, ticks last, and return what the caller must do; see `Effects`.
 
-        `clock_ms` is read after the events arrived, from a clock that also runs while the machine sleeps; only leases
-        use it. `time_ms()` becomes `Entry.time_ms` of entries that a leader appends; no decision depends on it. If
-        `gate_clear_in` is the term, the gate would let everything pass now, so nothing is offered to it.
+        `clock_ms` is read after the events arrived, from a clock that also runs while the machine sleeps. Only leases
+        rely on it; a leader also uses it to prefer near followers. `time_ms()` becomes `Entry.time_ms` of entries that
+        a leader appends; no decision depends on it. If `gate_clear_in` is the term, the gate would let everything pass
+        now, so nothing is offered to it.
         """
         effects = self._state.effects = Effects()
         self._term_before = self._state.term

@@ -4,10 +4,17 @@ from __future__ import annotations
 
 from collections import deque
 from enum import Enum
+from math import inf
+from typing import Final
 
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.invariant import invariant
 from mynode.raft.messages import Entry, HeartbeatResponse
+
+_DISTANCE_MS: Final = 4
+"""Round trips are compared in this unit, so that busy nodes do not seem farther away than idle ones."""
+_RISE_MS: Final = 0.25
+"""One heartbeat raises the estimate of a round trip by a tenth plus this at most. It falls at once."""
 
 
 class ProgressState(Enum):
@@ -46,12 +53,18 @@ class Progress:
         """Until this tick, its clients probably wait for entries."""
         self.heard_at = now
         self.answered_round = 0
+        self.nearness = 0
+        """0 if the follower is close by, and the lower the longer its quickest answers to recent heartbeats took."""
+        self._round_trip_ms = inf
+        self.matched_as = 0
+        """The number of the answer that raised `match_index`, among those of all followers."""
         self.promised_round = 0
         """The newest round whose answer counts for a lease."""
         self.load_generation: int | None = None
         self.loaded: tuple[Entry, ...] = ()
         self._check_round = 0
         self._check_index: LogIndex = 0
+        self._check_ms = 0.0
 
     def sent(self, last_index: LogIndex, commit: LogIndex) -> None:
         """An append up to `last_index`, with this commit index, was sent."""
@@ -90,13 +103,13 @@ class Progress:
             self._probe_from(self.match_index + 1)
         self.probe_sent = False
 
-    def heartbeat_sent(self, round_: int) -> None:
+    def heartbeat_sent(self, round_: int, clock_ms: float = 0) -> None:
         """A periodic heartbeat is sent. Remember which entries were sent before it, unless a check already runs."""
         if self._check_round == 0:
-            self._check_round = round_
+            self._check_round, self._check_ms = round_, clock_ms
             self._check_index = self.next_index - 1
 
-    def heartbeat_answered(self, response: HeartbeatResponse, now: int) -> None:
+    def heartbeat_answered(self, response: HeartbeatResponse, now: int, clock_ms: float = 0) -> None:
         """Detect lost appends: a link keeps the order, so an append sent before the heartbeat has arrived, or is lost.
 
         For example, entries 7 to 9 were sent, then heartbeat 20. Its answer says that the follower holds entry 6: the
@@ -106,6 +119,9 @@ class Progress:
         self.answered_round = max(self.answered_round, response.round)
         if self.state is ProgressState.SNAPSHOT or not 0 < self._check_round <= response.round:
             return
+        if response.round == self._check_round:
+            self._round_trip_ms = min(max(0, clock_ms - self._check_ms), 1.1 * self._round_trip_ms + _RISE_MS)
+            self.nearness = -int(self._round_trip_ms / _DISTANCE_MS)
         self._check_round = 0
         held = max(response.last_index, self.match_index)
         if self.state is ProgressState.PROBE:

@@ -36,9 +36,8 @@ from mynode.raft.snapshots import SnapshotSender
 from mynode.raft.state import NodeState
 
 _REPLICATE: Final = ProgressState.REPLICATE
-_quickness: Final = attrgetter("answered_round", "heard_at", "match_index")
-_furthest: Final = attrgetter("match_index", "has_clients_until")
-"""These sort peers by how soon they will probably answer a heartbeat, and an append."""
+_quickness: Final = attrgetter("answered_round", "nearness", "heard_at", "match_index")
+"""Sorts peers by how soon they will probably answer a heartbeat."""
 
 
 class Leadership:
@@ -61,6 +60,7 @@ class Leadership:
         self._next_sends = self._next_heartbeat
         """When followers that are not needed get entries again. Waiting reads postpone `_next_heartbeat` each tick."""
         self._commit_at_tick = state.commit
+        self._matches = 0
         self._transfer_to: NodeId | None = None
         self._transfer_until = 0
         self._transfer_told = False
@@ -108,7 +108,7 @@ class Leadership:
         self._next_heartbeat = self._state.now + self._state.config.heartbeat_ticks
         round_ = self._begin_round(self.progress.values(), is_for_reads=False)
         for progress in self.progress.values():
-            progress.heartbeat_sent(round_)
+            progress.heartbeat_sent(round_, self._state.clock_ms or 0)
         self.snapshots.heartbeat_sent(round_)
         return round_
 
@@ -146,7 +146,7 @@ class Leadership:
     def has_lease(self) -> bool:
         """Whether the promises of a quorum prove, without a new round, that this node still leads."""
         state = self._state
-        if state.clock_ms is None:
+        if not state.config.lease_reads:
             return False
         voters = state.membership.voters
         promised = [progress.promised_round for progress in self.progress.values() if progress.peer in voters]
@@ -168,6 +168,8 @@ class Leadership:
             self._snapshot_accepted(progress, min(response.match_index, log.last_index))
             return
         if response.accepted:
+            if response.match_index > progress.match_index:
+                progress.matched_as = self._matches = self._matches + 1
             progress.accepted(min(response.match_index, log.last_index))
             return
         hint = min(response.hint_index, log.last_index)
@@ -178,7 +180,7 @@ class Leadership:
         progress = self.progress.get(peer)
         if progress is None:
             return
-        progress.heartbeat_answered(response, self._state.now)
+        progress.heartbeat_answered(response, self._state.now, self._state.clock_ms or 0)
         if self._lease.counts(response):
             progress.promised_round = max(progress.promised_round, response.round)
         self.snapshots.heartbeat_answered(peer, response.round)
@@ -277,11 +279,16 @@ class Leadership:
             if self._is_in_a_hurry(progress):
                 self._send_appends_to(progress, requests, state.commit)
                 self._send_commit(progress)
-            elif progress.next_index <= last_index and progress in (quorum := quorum or self._quorum(_furthest)):
+            elif progress.next_index <= last_index and progress in (quorum := quorum or self._quorum(self._furthest)):
                 self._send_appends_to(progress, requests, min(state.commit, progress.commit_sent))
             progress.sends += len(sent) > before
         if self._transfer_to is not None:
             self._tell_successor(self._transfer_to)
+
+    def _furthest(self, progress: Progress) -> tuple[int, ...]:
+        """Sorts peers by how soon they will probably store an append. One with clients gets it anyway."""
+        has_clients = progress.has_clients_until > self._state.now
+        return progress.match_index, progress.nearness, has_clients, -progress.matched_as
 
     def _is_in_a_hurry(self, progress: Progress) -> bool:
         """Whether the follower gets everything at once. This also holds if the leader is not busy, or the follower is
