@@ -58,8 +58,15 @@ def general(text: str) -> tuple[str, tuple[int | str, ...]] | None:
         (
             "SELECT f('a') FROM t WHERE b = 'x'::uuid AND c = DATE 'today' AND d LIKE 'y%' AND (e, f) > (1, 2)",
             (
-                "SELECT f($1) FROM t WHERE b = $2::uuid AND c = DATE 'today' AND d LIKE $3 AND (e, f) > ($4, $5)",
-                ("a", "x", "y%", 1, 2),
+                "SELECT f($1) FROM t WHERE b = $2::uuid AND c = CAST($3 AS DATE) AND d LIKE $4 AND (e, f) > ($5, $6)",
+                ("a", "x", "today", "y%", 1, 2),
+            ),
+        ),
+        (
+            "SELECT now() - interval '5 s', INTERVAL '1' DAY, bit '01', timestamp without time zone 'now'",
+            (
+                "SELECT now() - CAST($1 AS interval), INTERVAL '1' DAY, bit '01', timestamp without time zone 'now'",
+                ("5 s",),
             ),
         ),
         (

@@ -8,6 +8,7 @@ from typing import Final
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
 
+TYPES_OF_TIMES: Final = "date", "time", "timestamp", "timestamptz", "interval"
 _COMPARISONS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
 _LITERALS: Final = (ast.IntegerLiteral, ast.DecimalLiteral, ast.StringLiteral)
 
@@ -47,10 +48,16 @@ def _of_literals(values: Iterable[object]) -> set[int]:
 
 
 def _without_cast(value: object) -> object:
-    """If the type comes first, as in `DATE '2026-01-01'`, the syntax allows no parameter."""
-    while isinstance(value, ast.Cast) and value.operand.position < value.type.position:
+    while isinstance(value, ast.Cast) and (value.operand.position < value.type.position or _is_of_time(value)):
         value = value.operand
     return value
+
+
+def _is_of_time(cast: ast.Cast) -> bool:
+    """Whether it is like `DATE '2026-01-01'`. Other types before a string can mean something else in a CAST."""
+    type_ = cast.type
+    is_adjacent = cast.operand.position == type_.position + len(type_.name) + 1
+    return is_adjacent and type_.name in TYPES_OF_TIMES and not type_.arguments and type_.schema is None
 
 
 def _whole_values(node: object) -> Iterable[object]:

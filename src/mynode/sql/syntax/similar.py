@@ -31,7 +31,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
 from mynode.sql.syntax.parser import parse
-from mynode.sql.syntax.replaceable import replaceable_literals
+from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, replaceable_literals
 from mynode.sql.syntax.tokens import BYTES, DECIMAL, INTEGER, PARAMETER, STRING, tokenize
 
 T = TypeVar("T")
@@ -54,6 +54,7 @@ _LIST: Final = re.compile(r"[\s)\"]in ?\(\Z", re.IGNORECASE)
 _POSITION: Final = re.compile(r"\bposition\s*\(", re.IGNORECASE)
 """In this function, a row can follow IN."""
 _COMMA: Final = re.compile(r"((?:::\w+)?), ?")
+_TYPE_BEFORE: Final = re.compile(rf"(?<![\w$.])({'|'.join(TYPES_OF_TIMES)})\s\Z", re.IGNORECASE)
 _SHORT_LIST: Final = 4
 _LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
 _FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
@@ -262,7 +263,9 @@ def _opened(opening: Opening, ordinals: Sequence[int], shape: Shape) -> Opening:
 def _with_parameters(shape: Shape, ordinals: Sequence[int], first: int) -> str:
     pieces = shape.pieces.copy()
     for number, ordinal in enumerate(ordinals, first):
-        pieces[ordinal] = f"${number}"
+        before, pieces[ordinal] = pieces[ordinal - 1], f"${number}"
+        if before[-2:-1].isalpha() and (type_ := _TYPE_BEFORE.search(before[-16:])):  # `DATE $1` is a syntax error.
+            pieces[ordinal - 1 : ordinal + 1] = before[: -len(type_[0])], f"CAST(${number} AS {type_[1]})"
     return "".join(pieces)
 
 
