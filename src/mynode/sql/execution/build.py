@@ -32,6 +32,7 @@ from mynode.sql.binding.late import inverted, partitions, routines
 from mynode.sql.execution import (
     access_changes,
     alter_table,
+    analyze,
     changes,
     frames,
     function_rows,
@@ -48,7 +49,6 @@ from mynode.sql.execution import (
     with_changes,
     with_queries,
 )
-from mynode.sql.execution.analyze import B, Source, analyzed, measured
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import (
     Batches,
@@ -284,7 +284,7 @@ class Builder:
                 )
             case plan.Explain(options=options) if options.analyze:
                 self._measures = True
-                return analyzed(self.statement(node.plan), node, estimates_of(node))
+                return analyze.analyzed(self.statement(node.plan), node, estimates_of(node))
             case plan.Explain():
                 lines = explain.explain(node, explain.Measures(estimates_of(node)))
                 return select(operators.value_rows(lambda _: lines), [0], tag="EXPLAIN")
@@ -541,9 +541,9 @@ class Builder:
             lambda node, table: counts_in(list(map(self.for_partition(table).ranges, stored_scans(node))))
         )
 
-    def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
+    def measured(self, operator: analyze.Source[analyze.B], node: plan.QueryNode) -> analyze.Source[analyze.B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
-        return measured(operator, node) if self._measures else operator
+        return analyze.measured(operator, node) if self._measures else operator
 
     def _fresh(self) -> Builder:
         """A builder for more operators of the same statement, which may be built while it runs."""

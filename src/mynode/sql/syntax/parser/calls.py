@@ -7,14 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import Final, TypeAlias
 
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.relation.names import qualified
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY
-from mynode.sql.syntax.parser import precedence
+from mynode.sql.syntax.parser import precedence, windows
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.literals import parse_string
 from mynode.sql.syntax.parser.names import (
@@ -27,11 +26,6 @@ from mynode.sql.syntax.parser.names import (
 from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.tokens import STRING, Token
 from mynode.values.types import is_later_name
-
-if TYPE_CHECKING:
-    from mynode.sql.syntax.parser import windows
-else:
-    windows = LateModule("mynode.sql.syntax.parser.windows", "window functions")
 
 _OF_ANY_LENGTH: Final = {"bit": '"bit"'}
 """Before a string, `bit` does not mean a length of 1. `char` does, since stored indexes may rely on that."""

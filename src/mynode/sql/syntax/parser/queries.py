@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.relation.names import TEMPORARY, qualified
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import BARE_ALIASES
-from mynode.sql.syntax.parser import grouping
+from mynode.sql.syntax.parser import grouping, windows
 from mynode.sql.syntax.parser.calls import parse_qualified_column
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import QUERY_TAILS, parse_expression
@@ -21,11 +20,6 @@ from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.parser.search_cycle import parse_cycle, parse_search
 from mynode.sql.syntax.parser.sources import parse_sources
 from mynode.sql.syntax.tokens import END, IDENTIFIER
-
-if TYPE_CHECKING:
-    from mynode.sql.syntax.parser import windows
-else:
-    windows = LateModule("mynode.sql.syntax.parser.windows", "window functions")
 
 QUERY_STARTS: Final = frozenset({"SELECT", "VALUES", "WITH", "TABLE", "("})
 _QUERY_LEVELS: Final = 4
