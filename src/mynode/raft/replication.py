@@ -434,10 +434,10 @@ class Leadership:
         return not self._state.is_voter and self._state.memberships.newest_index <= self._state.commit
 
     def successor(self) -> NodeId | None:
-        """The recently heard voter with the longest log; None if there is no other voter."""
+        """The recently heard voter with the longest log, and a near one of these; None if there is no other voter."""
         state = self._state
         voters = [each for each in self.progress.values() if each.peer in state.membership.voters]
-        best = max(voters, key=lambda each: (self._was_heard(each), each.match_index), default=None)
+        best = max(voters, key=lambda each: (self._was_heard(each), each.match_index, each.nearness), default=None)
         return None if best is None else best.peer
 
     # --- handing over ------------------------------------------------------------------------------------------------
