@@ -354,9 +354,25 @@ async def test_a_sort_that_is_ended_leaves_no_file(autojump_clock, monkeypatch, 
                 file.size()
 
 
-async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch):
+def put_far_away(monkeypatch, cluster, leader, round_trip_s):
+    """Delay the errands of one follower to the other. Returns the nodes that it asks."""
+    errands, asked = cluster.nodes[leader % 3 + 1].errands, []
+    ask = errands._ask
+
+    async def delayed(node, errand):
+        asked.append(node)
+        await trio.sleep(0 if node == leader else round_trip_s)
+        return await ask(node, errand)
+
+    monkeypatch.setattr(errands, "_ask", delayed)
+    return asked
+
+
+@pytest.mark.parametrize(("round_trip_s", "most_lag"), [(0, 3), (0.03, 6), (0.1, 6)])
+async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch, round_trip_s, most_lag):
     async with three_nodes() as (cluster, one, _):
         leader = await cluster.leader()
+        put_far_away(monkeypatch, cluster, leader, round_trip_s)
         slow = cluster.nodes[(leader + 1) % 3 + 1]
         apply, lags = slow._state_machine._apply, []
 
@@ -368,24 +384,15 @@ async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch):
         monkeypatch.setattr(slow._state_machine, "_apply", slowly)
         await one.execute(LOAD)
         assert len(lags) > 10
-        assert max(lags[1:]) <= 3
+        assert max(lags[1:]) <= most_lag
 
 
 async def test_a_distant_node_does_not_set_the_pace(autojump_clock, monkeypatch):
     async with three_nodes() as (cluster, one, _):
         leader = await cluster.leader()
-        errands, distant = cluster.nodes[leader % 3 + 1].errands, (leader + 1) % 3 + 1
-        ask, asked = errands._ask, []
-
-        async def far_away(node, errand):
-            asked.append(node)
-            await trio.sleep(0.1 * (node == distant))
-            return await ask(node, errand)
-
-        monkeypatch.setattr(errands, "_ask", far_away)
+        asked = put_far_away(monkeypatch, cluster, leader, 0.1)
         await one.execute(LOAD)
-        assert asked.count(leader) > 10
-        assert asked.count(distant) == 1
+        assert len(asked) - asked.count(leader) < asked.count(leader) / 4
 
 
 async def test_a_load_does_not_wait_for_the_heartbeats_of_a_node_without_clients(autojump_clock):

@@ -10,7 +10,6 @@ their statements.
 
 from __future__ import annotations
 
-from collections import Counter
 from datetime import timedelta
 from typing import Final
 
@@ -102,27 +101,24 @@ class Together:
         self._numbers = Numbers(self._engine.numbers, data.last_numbers.copy())
         end = None if self._has_run else clock() + _LONGEST  # A second run must keep all that have their locks.
         self._has_run = True
-        repeats = Counter([each.counts for each in self._members])
         for each in self._members:
             pause_if_due()
-            results.append(self._numbers.for_rows(repeats[each.counts], self._result, each, transaction))
+            try:
+                result = self._shortcut.run(
+                    data,
+                    each.request,
+                    transaction,
+                    self._block.now,
+                    self._numbers,
+                    may_write=each.may_write,
+                    is_generalized=each.is_generalized,
+                    may_pause=True,
+                )
+            except (SqlError, NeedsSessionError, TooLongError) as error:
+                each.counts.needs_session = not isinstance(error, SqlError)
+                raise _StatementFailed from error
+            results.append(result)
             if end is not None and clock() > end:
                 break
         del self._members[len(results) :]
         return results
-
-    def _result(self, member: _Member, transaction: Transaction) -> WriteResult:
-        try:
-            return self._shortcut.run(
-                self._runner.data,
-                member.request,
-                transaction,
-                self._block.now,
-                self._numbers,
-                may_write=member.may_write,
-                is_generalized=member.is_generalized,
-                may_pause=True,
-            )
-        except (SqlError, NeedsSessionError, TooLongError) as error:
-            member.counts.needs_session = not isinstance(error, SqlError)
-            raise _StatementFailed from error

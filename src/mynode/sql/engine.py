@@ -928,7 +928,7 @@ class PreparedStatement:
                     return None
                 converted.append(statement._convert(row))
         context.engine = self._engine
-        return bulk.insert(context.numbers.for_rows(len(rows), bulk.compute, converted, context))(context)
+        return bulk.insert(bulk.compute(converted, context))(context)
 
     def can_run_for_sessions(self) -> bool:
         """Whether `run_for_sessions` is possible. The first call compiles what it needs."""

@@ -40,6 +40,7 @@ from mynode.actors.plumbing.errand_messages import (
 )
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.pace import PATIENCE_S, Pace
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import LocksMessage, LookAtLocks
 from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
@@ -72,14 +73,7 @@ _THREADS: Final = 2
 _LIST_PATIENCE_S: Final = 1.0
 LEADERLESS_S: Final = 10.0
 """After this long without a leader, listeners are sent away: other nodes may have notifications for them."""
-_PACE_PATIENCE_S: Final = 1.0
-_EXCUSED_S: Final = 20.0
-"""Bulk work waits that long for a node, and then leaves it behind for this long. So a dead node costs it 5 %."""
 _PACE_POLL_S: Final = 0.005
-_NEAR_S: Final = 0.005
-_PACE_REST: Final = 8
-"""A distant node must not set the pace. While it keeps up, bulk work asks it again only after so many times the part of
-its round trip that exceeds `_NEAR_S`."""
 _ASK_AGAIN_S: Final = 0.02
 _INBOX: Final = 2 * MAX_PEERS * MAX_SESSIONS
 _NOT_HERE: Final = NotHere()
@@ -162,9 +156,7 @@ class ErrandsActor:
         """The nodes that have not listed their sessions in time, and have sent no errand or result since."""
         self._threads = trio.CapacityLimiter(_THREADS)
         self._paced: Version = 0
-        self._excused_until: dict[NodeId, float] = {}
-        self._round_trip_s: defaultdict[NodeId, float] = defaultdict(lambda: inf)
-        """The time of each node's quickest answer to `keep_pace`, since the last pause in bulk work."""
+        self._paces: defaultdict[NodeId, Pace] = defaultdict(Pace)
         backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
         backends.is_leader = self.is_here
         backends.locks = backends.blockers = backends.vacuum = wait_for
@@ -223,24 +215,22 @@ class ErrandsActor:
         wanted, self._paced = self._paced, self._access.newest_view.version
         errand = FindOldest(wanted if is_urgent else 0)
 
-        async def wait(peer: NodeId) -> None:
+        async def wait(peer: NodeId, pace: Pace) -> None:
             began = trio.current_time()
-            if began > self._excused_until.get(peer, -inf) + _PACE_PATIENCE_S:
-                self._round_trip_s[peer] = inf
-            with trio.move_on_after(_PACE_PATIENCE_S):
-                while isinstance(answer := await self._ask(peer, errand), Oldest):
-                    now = trio.current_time()
-                    round_trip_s = self._round_trip_s[peer] = min(now - began, self._round_trip_s[peer])
+            with trio.move_on_after(PATIENCE_S):
+                if isinstance(answer := await self._ask(peer, errand), Oldest):
+                    pace.answered(trio.current_time() - began, has_kept_up=answer.applied >= wanted)
+                while isinstance(answer, Oldest):
                     if answer.applied >= wanted:
-                        self._excused_until[peer] = now + _PACE_REST * max(0, round_trip_s - _NEAR_S)
                         return
                     await trio.sleep(_PACE_POLL_S)
-            self._excused_until[peer] = trio.current_time() + _EXCUSED_S
+                    answer = await self._ask(peer, errand)
+            pace.leave_behind(trio.current_time())
 
         async with trio.open_nursery() as nursery:
             for peer in self._peers_for(None):
-                if trio.current_time() >= self._excused_until.get(peer, -inf):
-                    nursery.start_soon(wait, peer)
+                if self._paces[peer].must_ask(trio.current_time()):
+                    nursery.start_soon(wait, peer, self._paces[peer])
 
     def _peers_for(self, pid: int | None) -> list[NodeId]:
         peers = self._members() if self.is_available() else ()
