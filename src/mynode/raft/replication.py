@@ -286,9 +286,9 @@ class Leadership:
             self._tell_successor(self._transfer_to)
 
     def _furthest(self, progress: Progress) -> tuple[int, ...]:
-        """Sorts peers by how soon they will probably store an append. One with clients gets it anyway."""
-        has_clients = progress.has_clients_until > self._state.now
-        return progress.match_index, progress.nearness, has_clients, -progress.matched_as
+        """Sorts peers by how soon they will probably store an append. A near one with clients gets it anyway."""
+        saves_a_message = progress.has_clients_until > self._state.now and not progress.nearness
+        return progress.match_index, saves_a_message, -progress.matched_as
 
     def _is_in_a_hurry(self, progress: Progress) -> bool:
         """Whether the follower gets everything at once. This also holds if the leader is not busy, or the follower is
