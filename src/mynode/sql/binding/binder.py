@@ -658,21 +658,26 @@ class Binder:
         return self.windows.call(node, over)
 
     def _aggregate(self, node: ast.FunctionCall) -> Expression:
-        with self.inside_aggregate():
+        with self.inside_aggregate() as mark:
             filter_ = None if node.filter is None else self.condition(node.filter, "FILTER")
             arguments = [self.bind(argument) for argument in node.arguments]
             order = [self.value(item.expression) for item in node.order_by]
         call = aggregate_call(self._calls, node, arguments, order, filter_)
-        return finished(call.aggregate, self.own_aggregate(call, node.position))
+        return finished(call.aggregate, self.own_aggregate(call, node.position, mark))
 
     @contextmanager
-    def inside_aggregate(self) -> Iterator[None]:
-        """A block for binding the arguments of an aggregate. They can contain the aggregates of outer queries."""
+    def inside_aggregate(self) -> Iterator[int]:
+        """A block for binding the arguments of an aggregate. They can contain the aggregates of outer queries.
+
+        It gives the `mark` for `own_aggregate`.
+        """
         before, self.in_aggregate = self.in_aggregate, True
-        yield
+        yield self._results.mark()
         self.in_aggregate = before
 
-    def own_aggregate(self, call: AggregateCall, position: int, deciding: AggregateCall | None = None) -> Expression:
+    def own_aggregate(
+        self, call: AggregateCall, position: int, mark: int, deciding: AggregateCall | None = None
+    ) -> Expression:
         """The aggregate, or the outer column with its value.
 
         As in standard SQL, an aggregate whose columns all come from an outer query is computed by that outer query.
@@ -685,21 +690,21 @@ class Binder:
             raise GroupingError("aggregate function calls cannot be nested", position=position)
         if owner.aggregates_in is not None:
             raise GroupingError(f"aggregate functions are not allowed in {owner.aggregates_in}", position=position)
-        return call if owner is self else OuterValue(owner._called_from_below(call, self._results))
+        return call if owner is self else OuterValue(owner._called_from_below(call, self._results, mark))
 
     def _owner_of(self, columns: set[PlanColumn]) -> Binder | None:
         """The binder of the innermost query that has one of the columns, or computes it as an aggregate."""
         own = self._scope.all_columns().union(self.outer_calls.values())
         return self if columns & own else self._outer and self._outer._owner_of(columns)
 
-    def _called_from_below(self, call: AggregateCall, below: SubqueryResults) -> PlanColumn:
+    def _called_from_below(self, call: AggregateCall, below: SubqueryResults, mark: int) -> PlanColumn:
         """The column for an aggregate that belongs to this query but is written in a sub-query."""
         own_columns = self._scope.all_columns()
 
         def as_own(node: Expression) -> Expression | None:
             return ColumnValue(node.column) if isinstance(node, OuterValue) and node.column in own_columns else None
 
-        below.hand_over(columns_in(call), self._results, lambda operand: substitute(operand, as_own))
+        below.hand_over(columns_in(call), mark, self._results, lambda operand: substitute(operand, as_own))
         moved = with_children(call, [substitute(part, as_own) for part in children(call)])
         if moved not in self.outer_calls:
             column = self._ids.column(call.aggregate.name, call.type, nullable=call.aggregate.nullable)

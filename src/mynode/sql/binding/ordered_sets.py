@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Expression:
     """The bound call. Raises an `SqlError` if there is no such aggregate."""
     _check(node)
-    with binder.inside_aggregate():
+    with binder.inside_aggregate() as mark:
         filter_ = None if node.filter is None else binder.condition(node.filter, "FILTER")
         order = tuple(
             SortKey(
@@ -70,7 +70,7 @@ def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Ex
     binder.direct_arguments.update(dict.fromkeys(fixed, node.position))
     if node.name in RANKS:
         counts = _counts(calls, node, given, order, filter_)
-        results = [binder.own_aggregate(each, node.position, deciding=counts[0]) for each in counts]
+        results = [binder.own_aggregate(each, node.position, mark, deciding=counts[0]) for each in counts]
         return Call(RANKS[node.name], (*results, *fixed))
     aggregate = _chosen(node, given, order)
     value = calls.coerced(order[0].value, aggregate.parameter or order[0].value.type, CastLevel.IMPLICIT, node.position)
@@ -78,7 +78,7 @@ def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Ex
     if aggregate.second is not None:
         fraction = calls.coerced(given[0], aggregate.second, CastLevel.IMPLICIT, node.arguments[0].position)
     call = AggregateCall(aggregate, value, distinct=False, filter=filter_, second=fraction, order=order)
-    result = binder.own_aggregate(call, node.position)
+    result = binder.own_aggregate(call, node.position, mark)
     return Call(same_in_group(call.type), (result, *fixed)) if fixed else result
 
 

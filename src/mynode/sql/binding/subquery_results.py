@@ -48,14 +48,13 @@ class SubqueryResults:
     The same sub-query, written again, has the same column. So `SELECT (SELECT …) FROM t GROUP BY (SELECT …)` works.
     """
 
-    __slots__ = ("_calls", "_conditional", "_ids", "_in_branch", "_known", "_made", "_pending", "_reused")
+    __slots__ = ("_calls", "_conditional", "_ids", "_in_branch", "_known", "_made", "_pending")
 
     def __init__(self, ids: ColumnIds, calls: TypedCalls) -> None:
         self._ids = ids
         self._calls = calls
         self._pending: list[Pending] = []
         self._made: list[Pending] = []
-        self._reused: set[PlanColumn] = set()
         self._known: dict[Hashable, Expression] = {}
         self._conditional = self._in_branch = False
 
@@ -81,16 +80,20 @@ class SubqueryResults:
                 columns = columns - {pending.column} | pending.needs() | outer
         return columns
 
+    def mark(self) -> int:
+        """How many sub-queries have been bound so far."""
+        return len(self._made)
+
     def hand_over(
-        self, columns: set[PlanColumn], outer: SubqueryResults, change: Callable[[Expression], Expression]
+        self, columns: set[PlanColumn], mark: int, outer: SubqueryResults, change: Callable[[Expression], Expression]
     ) -> None:
         """Let an outer query run the sub-queries for these columns, with `change` applied to their operands.
 
-        Those that another expression has used, too, also stay here.
+        Those from before the `mark` also stay here, since another expression uses them.
         """
-        moving, staying = parted(self._made, columns)[0], parted(self._made, self._reused)[0]
+        moving = parted(self._made, columns)[0]
         outer._pending += [each.with_operands(change) for each in moving if each.column not in _results(outer._pending)]
-        gone = _results(moving) - _results(staying)
+        gone = _results(moving) - _results(self._made[:mark])
         self._pending = [each for each in self._pending if each.column not in gone]
         self._known = {key: result for key, result in self._known.items() if gone.isdisjoint(columns_in(result))}
 
@@ -115,8 +118,6 @@ class SubqueryResults:
             found = create()
             if not any(calls_volatile(each.subquery) for each in self._pending):
                 self._known[key] = found
-        else:
-            self._reused |= columns_in(found)
         return found
 
     def column_for(
