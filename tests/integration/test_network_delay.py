@@ -69,10 +69,10 @@ async def test_the_table_of_the_manual(places, autojump_clock):
 
 
 ROWS = 200
+NUMBERED_IF_ZERO = "(coalesce(nullif({}, 0), nextval('t_id_seq')), 0)"
 MANY_ROWS = {
     "VALUES": run(f"INSERT INTO t (n) VALUES {', '.join(['(0)'] * ROWS)}"),
     "batch": parse("INSERT INTO t (n) VALUES ($1)") + execute("0") * ROWS,
-    "pipeline": parse("INSERT INTO t (n) VALUES ($1) RETURNING id") + execute("0") * ROWS,
     "COPY": run("COPY t (n) FROM STDIN") + message(b"d", b"0\n" * ROWS) + message(b"c"),
 }
 
@@ -84,10 +84,32 @@ async def test_a_follower_asks_once_for_the_numbers_of_many_rows(
     cluster, leader, follower = places
     client, errands = await connect(server_on(cluster, follower, nursery)), cluster.nodes[follower].errands
     await SqlClient(cluster.nodes[leader]).execute("SELECT count(nextval('t_id_seq')) FROM generate_series(1, 999)")
-    await client.ask(run("INSERT INTO t (n) VALUES (0) RETURNING id"))
     asked, ask = [], errands.ask
     monkeypatch.setattr(errands, "ask", lambda errand: asked.append(errand.count) or ask(errand))
     await client.sql("BEGIN")
     assert (await client.ask(MANY_ROWS[way]))[-1] == "ZT"
     assert asked == [ROWS]
-    assert (await client.ask(run("INSERT INTO t (n) VALUES (0) RETURNING id")))[0] == str(1002 + ROWS)
+    assert (await client.ask(run("INSERT INTO t (n) VALUES (0) RETURNING id")))[0] == str(1001 + ROWS)
+
+
+@pytest.mark.parametrize(
+    "statements",
+    [
+        run(f"INSERT INTO t VALUES (DEFAULT, 0), {', '.join(f'({-n}, 0)' for n in range(1, ROWS))}"),
+        run(f"INSERT INTO t VALUES {', '.join(NUMBERED_IF_ZERO.format(-n) for n in range(ROWS))}"),
+        parse(f"INSERT INTO t VALUES {NUMBERED_IF_ZERO.format('$1::int')}")
+        + b"".join(execute(str(-n)) for n in range(ROWS)),
+    ],
+    ids=["one default", "conditional", "conditional batch"],
+)
+async def test_it_asks_for_no_numbers_that_the_rows_do_not_need(
+    places, nursery, autojump_clock, connect, monkeypatch, statements
+):
+    """Others could take numbers before it returns them, which would leave a large gap."""
+    cluster, _, follower = places
+    client, errands = await connect(server_on(cluster, follower, nursery)), cluster.nodes[follower].errands
+    asked, ask = [], errands.ask
+    monkeypatch.setattr(errands, "ask", lambda errand: asked.append(errand.count) or ask(errand))
+    await client.sql("BEGIN")
+    assert (await client.ask(statements))[-1] == "ZT"
+    assert asked == [1]

@@ -7,8 +7,8 @@
 | any other, on the leader                       | the leader's block (`number_keeper`), without waiting             |
 | any other, on another node                     | the leader, by a message                                          |
 
-A statement that knows how many rows it makes asks for their numbers at once. Any other asks for more with each message.
-Both return the rest when they have run.
+A statement that knows how many numbers its rows need asks for all at once. Any other asks for more with each message,
+and returns the rest when it has run.
 """
 
 from __future__ import annotations
@@ -156,7 +156,7 @@ class Numbers:
         self.last = {} if last is None else last
 
     def for_rows(self, count: int, compute: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
-        """The result of `compute`, which will probably take this many numbers from each sequence that it uses."""
+        """The result of `compute`, which will take at least this many numbers from each sequence that it uses."""
         before, self._rows = self._rows, count
         try:
             return compute(*arguments)

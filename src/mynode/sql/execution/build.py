@@ -40,6 +40,7 @@ from mynode.sql.execution import (
     index_expressions,
     insert_or,
     kept_filter,
+    numbered_rows,
     operators,
     recursion,
     schema_changes,
@@ -345,7 +346,8 @@ class Builder:
                     is_plain and each.moment is plan.Moment.INSERTED and not each.values.query for each in node.guards
                 ):
                     return None
-                target, compute = self._target(node), Compiler().row_for_each(values)
+                target = self._target(node)
+                compute = numbered_rows.for_parameters(values, Compiler().row_for_each(values))
                 if node.table.partitioning is not None:
                     return changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
                 return changes.BulkInsert(compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), None))
@@ -561,10 +563,8 @@ class Builder:
     def _operator(self, node: plan.QueryNode) -> Batches:
         match node:
             case plan.ValueRows():
-                compute, count = Compiler().value_rows(node.rows), len(node.rows)
-                if count == 1:
-                    return operators.value_rows(compute)
-                return operators.value_rows(lambda context: context.numbers.for_rows(count, compute, context))
+                compute = Compiler().value_rows(node.rows)
+                return operators.value_rows(numbered_rows.for_values(node.rows, compute) if node.rows[1:] else compute)
             case plan.FunctionRows():
                 calls = [
                     (function, Compiler().values(arguments))

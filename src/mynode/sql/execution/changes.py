@@ -19,8 +19,7 @@ from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.rows import TableRows
-from mynode.sql.execution.compiler import RowsFunction
-from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
+from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.execution.foreign_keys import Consequences, ForeignKeys
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck
@@ -55,7 +54,7 @@ class BulkInsert(Frozen):
         insert: inserts such rows.
     """
 
-    compute: RowsFunction
+    compute: PerRow
     insert: Callable[[list[Row]], Execute]
 
 
