@@ -34,7 +34,7 @@ def health(cluster, node):
 
 
 async def test_drivers_find_the_leader(tmp_path):
-    async with real_cluster(tmp_path, nodes=3) as cluster:
+    async with real_cluster(tmp_path, nodes=3, settings={"election_ticks": 200}) as cluster:  # Only a kill ends a term.
         leader = await cluster.wait_for_leader()
         nodes = first, second, _ = [*(node for node in cluster.node_ids if node != leader), leader]
         assert chosen(cluster, nodes, "primary") == first

@@ -28,9 +28,9 @@ STATEMENTS = {
 
 
 @pytest.fixture
-async def places(nursery):
-    """Five nodes, the leader, and a follower."""
-    cluster = InProcessCluster(5, seed=1, nursery=nursery)
+async def places(nursery, request):
+    """Five nodes, the leader, and a follower. The parameter turns leases on."""
+    cluster = InProcessCluster(5, seed=1, nursery=nursery, lease_reads=getattr(request, "param", False))
     await cluster.start_all()
     leader = await cluster.leader()
     for sql in SCHEMA:
@@ -66,6 +66,15 @@ async def test_the_table_of_the_manual(places, autojump_clock):
                 measured[name].append(await round_trips(client, *statements))
     rows = re.findall(r"^\| (.+?) \| (\d \| \d \| \d \| \d) \|$", MANUAL.read_text("utf-8"), re.MULTILINE)
     assert measured == {name: list(map(int, counts.split(" | "))) for name, counts in rows}
+
+
+@pytest.mark.parametrize("places", [True], indirect=True)
+async def test_with_leases_only_commits_wait_at_the_leader(places, autojump_clock):
+    cluster, leader, _ = places
+    client = SqlClient(cluster.nodes[leader])
+    await client.execute("SET default_transaction_isolation = 'read committed'")
+    waiting = [name for name, statements in STATEMENTS.items() if await round_trips(client, *statements)]
+    assert waiting == ["a write outside a transaction", "`COMMIT` after a write"]
 
 
 ROWS = 200
