@@ -90,8 +90,8 @@ from mynode.sql.plan.expressions import (
     as_outer,
     children,
     columns_in,
+    outer_columns_of,
     substitute,
-    walk,
     with_children,
 )
 from mynode.sql.syntax import ast
@@ -683,8 +683,7 @@ class Binder:
         As in standard SQL, an aggregate whose columns all come from an outer query is computed by that outer query.
         If one call in SQL needs several aggregates, `deciding` is the one that uses all its columns.
         """
-        outer = {node.column for node in walk(deciding or call) if isinstance(node, OuterValue)}
-        used = outer | self._results.resolved(columns_in(deciding or call))
+        used = outer_columns_of([deciding or call]) | self._results.resolved(columns_in(deciding or call))
         owner = self._owner_of(used) or self
         if owner.in_aggregate or not used.isdisjoint(owner.outer_calls.values()):
             raise GroupingError("aggregate function calls cannot be nested", position=position)

@@ -23,12 +23,11 @@ from mynode.sql.plan.expressions import (
     Constant,
     Expression,
     Not,
-    OuterValue,
     PlanColumn,
     columns_in,
     is_nullable,
     is_volatile,
-    walk,
+    outer_columns_of,
 )
 from mynode.sql.plan.parts import calls_volatile, outer_columns
 from mynode.sql.syntax import ast
@@ -74,10 +73,7 @@ class SubqueryResults:
         """The columns, with each result of a sub-query replaced by the columns that the sub-query uses."""
         for pending in reversed(self._made):
             if pending.column in columns:
-                outer = {
-                    part.column for each in pending.operands for part in walk(each) if isinstance(part, OuterValue)
-                }
-                columns = columns - {pending.column} | pending.needs() | outer
+                columns = columns - {pending.column} | pending.needs() | outer_columns_of(pending.operands)
         return columns
 
     def mark(self) -> int:
@@ -91,8 +87,8 @@ class SubqueryResults:
 
         Those from before the `mark` also stay here, since another expression uses them.
         """
-        moving = parted(self._made, columns)[0]
-        outer._pending += [each.with_operands(change) for each in moving if each.column not in _results(outer._pending)]
+        moving, there = parted(self._made, columns)[0], _results(outer._pending)
+        outer._pending += [each.with_operands(change) for each in moving if each.column not in there]
         gone = _results(moving) - _results(self._made[:mark])
         self._pending = [each for each in self._pending if each.column not in gone]
         self._known = {key: result for key, result in self._known.items() if gone.isdisjoint(columns_in(result))}

@@ -452,6 +452,11 @@ def columns_of(expressions: Iterable[Expression]) -> set[PlanColumn]:
     return {column for expression in expressions for column in columns_in(expression)}
 
 
+def outer_columns_of(expressions: Iterable[Expression]) -> set[PlanColumn]:
+    """The columns of outer rows that any of the expressions uses."""
+    return {node.column for expression in expressions for node in walk(expression) if isinstance(node, OuterValue)}
+
+
 def is_fixed(expression: Expression) -> bool:
     """Whether the value does not depend on the input row. It may depend on the outer row and on parameters."""
     if isinstance(expression, Constant | ParameterValue | OuterValue):

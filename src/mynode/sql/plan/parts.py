@@ -17,6 +17,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     conjuncts,
     is_volatile,
+    outer_columns_of,
     walk,
 )
 
@@ -198,13 +199,7 @@ def _has_outer(expression: Expression) -> bool:
 def outer_columns(node: plan.QueryNode) -> set[PlanColumn]:
     """The columns that the plan uses but no node of it produces: they belong to rows of an outer query."""
     below = list(nodes(node))
-    outer = {
-        part.column
-        for each in below
-        for expression in expressions(each)
-        for part in walk(expression)
-        if isinstance(part, OuterValue)
-    }
+    outer = outer_columns_of(expression for each in below for expression in expressions(each))
     for each in below:
         if not outer:
             break

@@ -43,13 +43,13 @@ from mynode.sql.plan.expressions import (
     IsNull,
     Not,
     Or,
-    OuterValue,
     PreviousValue,
     columns_in,
     conjuncts,
     is_nullable,
     is_steady,
     is_volatile,
+    outer_columns_of,
     rewrite,
     walk,
 )
@@ -282,7 +282,7 @@ def _check_outer_values(query: plan.QueryNode, arguments: Sequence[Expression]) 
 
     So they may only be compared with columns. For example, `$1 IS NULL OR id = $1` would lose its index.
     """
-    outer = {part.column for each in arguments for part in walk(each) if isinstance(part, OuterValue)}
+    outer = outer_columns_of(arguments)
     for node in nodes(query) if outer else ():
         for value in expressions(node) if isinstance(node, plan.Filter | plan.Join | plan.Sort) else ():
             for part in (part for part in conjuncts(value) if uses(part, outer)):
