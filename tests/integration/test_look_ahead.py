@@ -67,6 +67,7 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
         links=PeerLinks(1, raft=raft_inbox, transport=None, random=Random(1), addresses={}, displaced=trio.Event()),
         newest=newest,
         checkpointer=Inbox(PAGES_INBOX),
+        clock=trio.current_time,
         now_ms=lambda: 0,
         health=Health(),
         ticker=(ticker := Ticker(TICK_MS / 1000)),

@@ -124,14 +124,14 @@ class RaftActor:
         newest: NewestView,
         checkpointer: Inbox[PagesMessage],
         log_margin_entries: int = CHECKPOINT_ENTRIES,
-        clock: Callable[[], float] | None = None,
+        clock: Callable[[], float],
         now_ms: Callable[[], int],
         health: Health,
         tracer: Tracer,
         ticker: Ticker,
         gate: ClearGate,
     ) -> None:
-        """`clock` measures leases in seconds and must never stop; None disables leases. `now_ms` dates new entries."""
+        """`clock` measures leases and round trips in seconds, and must never stop. `now_ms` dates new entries."""
         self._core = core
         self._clock = clock
         self._now_ms = now_ms
@@ -214,7 +214,7 @@ class RaftActor:
         abandoned: list[ProposalId] = []
         events_ = self._events(batch, abandoned)
         # Read the clock after the batch has arrived: a lease must still hold when a read is requested.
-        clock_ms = None if self._clock is None else 1_000 * self._clock()
+        clock_ms = 1_000 * self._clock()
         clear_in = None if self._locks else self._gate.term  # Requests that wait there come first.
         effects = self._core.step(events_, clock_ms, self._now_ms, clear_in)
         if effects.admitted and clear_in is not None:
