@@ -21,7 +21,7 @@ import structlog
 
 from mynode.base.errors import MyNodeError, ShuttingDownError
 from mynode.base.invariant import unreachable
-from mynode.base.limits import KIB, LONG_BYTES, PORTION
+from mynode.base.limits import LONG_BYTES, PORTION
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     DuplicateCursorError,
@@ -70,7 +70,6 @@ log = structlog.get_logger(__name__)
 
 _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 """After these errors, the connection ends."""
-_COUNTED_BYTES: Final = 128 * KIB
 _CURSOR: Final = Statement("SELECT 1")
 """Stands for the query of an SQL cursor, which is already open."""
 _OF_UNNAMED_PORTAL: Final = (Execute("", 0), Execute("", 1), Describe(True, ""))
@@ -94,8 +93,8 @@ class PostgresConnection:
         self._portals: dict[str, Portal] = {}
         self._runner = Portals(exchange, session)
         self._skips = False
-        self._new_bytes = 0
-        self._rounds = Rounds(session, self._statements, self._keep, scripts)
+        exchange.share.named = self._statements, self._portals
+        self._rounds = Rounds(session, self._statements, exchange.share.add, scripts)
         self._had_rounds = False
         """Whether a round came before the last other requests. Then the next request is probably a round again."""
         self._is_ready = False
@@ -134,7 +133,7 @@ class PostgresConnection:
                 await self._fail(error, is_simple=_is_simple(request))
             del request  # It may be long, and so may the parameters that a portal has just let go of.
             if self._exchange.share.named_bytes > LONG_BYTES and not self._exchange.peek():
-                self._count_kept()
+                self._exchange.share.count()
 
     def _can_overtake(self, request: Request | None) -> bool:
         """Whether the request can be carried out while earlier statements still run."""
@@ -368,7 +367,7 @@ class PostgresConnection:
         if name or not isinstance(self._exchange.peek(), Bind):
             await self._description(statement)  # Errors must be reported now: the client may never run it.
         self._statements[name] = statement
-        self._keep(statement)
+        self._exchange.share.add(statement)
         self._exchange.replies += replies.PARSED
 
     def _listed(self) -> list[tuple[str, str, tuple[int, ...]]]:
@@ -399,18 +398,6 @@ class PostgresConnection:
                 del self._statements[name]
                 return True
         return False
-
-    def _keep(self, new: Statement | Portal) -> None:
-        """Count the memory of a new statement or portal. Removed ones are subtracted from time to time."""
-        self._new_bytes += new.kept_bytes
-        if self._new_bytes > _COUNTED_BYTES:
-            self._new_bytes = 0
-            self._count_kept()
-            self._exchange.share.memory.check()
-
-    def _count_kept(self) -> None:
-        kept: list[Statement | Portal] = [*self._statements.values(), *self._portals.values()]
-        self._exchange.share.named_bytes = sum([each.kept_bytes for each in kept])
 
     def _portal(self, name: str) -> Portal:
         found = self._portals.get(name)
@@ -443,7 +430,7 @@ class PostgresConnection:
         values = values[: statement.used]
         portal = Portal(request.portal, statement, values, request.result_formats, kept_bytes=ENTRY_BYTES + length)
         self._portals[request.portal] = portal
-        self._keep(portal)
+        self._exchange.share.add(portal)
         self._exchange.replies += replies.BOUND
 
     async def _describe(self, name: str, *, is_portal: bool) -> None:

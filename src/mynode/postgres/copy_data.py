@@ -117,7 +117,6 @@ class TextReader:
         self._begun_bytes = 0
         self._not_null = _chosen(options.force_not_null, columns)
         self._quoted_null = _chosen(options.force_null, columns)
-        self._split = self._split_csv if self._is_csv else self._split_text
         if self._is_csv:
             quote, escape, delimiter = (re.escape(each) for each in (options.quote, options.escape, options.delimiter))
             other = f"{quote}{quote}" if quote == escape else f"{escape}[{quote}{escape}]|{escape}"
@@ -317,6 +316,9 @@ class TextReader:
         return is_open
 
     # --- one row -----------------------------------------------------------------------------------------------------
+
+    def _split(self, row: str) -> list[str | None]:
+        return self._split_csv(row) if self._is_csv else self._split_text(row)
 
     def _split_text(self, row: str) -> list[str | None]:
         delimiter, null = self._options.delimiter, self._options.null

@@ -6,10 +6,10 @@ parameters. One request can have 134 MiB, so a thousand clients could fill the n
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Protocol
 
 import trio
 
@@ -18,6 +18,12 @@ from mynode.base.limits import KIB, MAX_KEPT_BYTES, MIB
 
 ENTRY_BYTES: Final = KIB
 """The approximate size of a statement or portal, without its text and parameters."""
+_COUNTED_BYTES: Final = 128 * KIB
+
+
+class _Named(Protocol):
+    @property
+    def kept_bytes(self) -> int: ...
 
 
 @dataclass(slots=True, eq=False)
@@ -26,18 +32,33 @@ class Share:
 
     Attributes:
         incomplete_bytes: the request that has not arrived completely.
-        named_bytes: statements and portals.
+        named: the client's statements and portals.
+        named_bytes: their size, as of the last `count`.
     """
 
     scope: trio.CancelScope
     memory: KeptMemory
     incomplete_bytes: int = 0
+    named: Sequence[Mapping[str, _Named]] = ()
     named_bytes: int = 0
+    _new_bytes: int = 0
 
     @property
     def total_bytes(self) -> int:
         """The total."""
         return self.incomplete_bytes + self.named_bytes
+
+    def add(self, new: _Named) -> None:
+        """Note a new statement or portal. Removed ones are subtracted from time to time."""
+        self._new_bytes += new.kept_bytes
+        if self._new_bytes > _COUNTED_BYTES:
+            self._new_bytes = 0
+            self.count()
+            self.memory.check()
+
+    def count(self) -> None:
+        """Update `named_bytes`."""
+        self.named_bytes = sum([each.kept_bytes for kind in self.named for each in kind.values()])
 
 
 class KeptMemory:

@@ -192,6 +192,7 @@ class PostgresServer:
         finally:
             session.close()
             if exchange is not None:
+                exchange.unasked = None
                 if why is _TERMINATED and session.ended and session.ended.sqlstate != why.sqlstate:
                     why = session.ended
                 if why is not None:

@@ -126,7 +126,7 @@ class PostgresSession:
         """Earlier such settings that differ only in a role, and in nothing that the client is told."""
         self._reported: Mapping[str, str] = {}
         self._told: Mapping[str, str] = {}
-        self._wake: Callable[[], None] = lambda: None
+        self._wake: Callable[[], None] = _nothing
         self._stop = self._wake
         self.connection.on_signal, self.connection.client_host = self._on_signal, client_host
         self.driver_statements: DriverStatements = tuple
@@ -466,8 +466,15 @@ class PostgresSession:
         return () if completion is None else completion.notices
 
     def close(self) -> None:
-        """End the session."""
-        self.connection.close()
+        """End the session, and drop the callbacks that would form cycles."""
+        connection = self.connection
+        connection.close()
+        connection.on_signal, connection.copying, connection.on_cancel = None, _nothing, _nothing
+        connection.driver_statements = self.driver_statements = tuple
+
+
+def _nothing() -> None:
+    return None
 
 
 _AT_FIRST: Final = {name: SETTINGS[name].default for name in (*REPORTED, *FOR_FORMATTING)}

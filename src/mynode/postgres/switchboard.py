@@ -41,7 +41,7 @@ class Line:
     def __init__(self, stream: ClientStream, connection: ClientConnection, rounds: Rounds) -> None:
         self.stream, self.connection, self.rounds = stream, connection, rounds
         self.context = copy_context()
-        self.back: Reply[Line] = Reply()
+        self.back: Reply[bool] = Reply()
         self.is_polled = self.is_running = False
         self.received = b""
         self.reply: StatementReply | None = None
@@ -95,7 +95,7 @@ class Switchboard:
                 self._selector.unregister(line.stream.descriptor)
             del self._lines[line]
             line.connection.diversion = None
-            line.back.answer(line)
+            line.back.answer(True)
 
     async def _read(self) -> None:
         selector, descriptor = self._selector, self._selector.fileno()

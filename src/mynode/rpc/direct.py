@@ -150,7 +150,8 @@ class DirectBuffer:
             self._acknowledge(self.unacked_size())
 
     def drop(self) -> None:
-        """The call has ended: drop the remaining bytes."""
+        """The call has ended: drop the remaining bytes, and their receiver."""
+        self._take = None
         self._data.clear()
         self._tell_kept()
 

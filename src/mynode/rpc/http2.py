@@ -44,7 +44,14 @@ from mynode.base.process.forks import keep_from_children
 from mynode.base.security.cluster_token import Greeting
 from mynode.rpc.bridge import as_asyncio
 from mynode.rpc.direct import DirectBuffer, PlainFrames, buffer_of, check_size
-from mynode.rpc.internals import GracefulH2Connection, Servable, configuration, http2_of, incomplete_bytes
+from mynode.rpc.internals import (
+    GracefulH2Connection,
+    Servable,
+    configuration,
+    drop_traceback,
+    http2_of,
+    incomplete_bytes,
+)
 
 log = structlog.get_logger(__name__)
 
@@ -190,7 +197,12 @@ class TolerantProcessor(EventsProcessor):
         stream_id = cast(int, stream.id)
         self._releases[stream_id] = super().register(stream)
         self.connection.keep(CALL_BYTES)
-        return lambda: self._release(stream_id)
+        return partial(self._end_call, stream_id, stream)
+
+    def _end_call(self, stream_id: int, stream: Stream) -> None:
+        self._release(stream_id)
+        if stream.headers is None and stream.wrapper is not None:
+            drop_traceback(stream.wrapper)
 
     def process_stream_reset(self, event: StreamReset) -> None:
         stream = self.streams.get(event.stream_id)

@@ -13,6 +13,7 @@ from grpclib.const import Handler
 from grpclib.protocol import Connection, Stream
 from grpclib.server import Server
 from grpclib.server import Stream as ServerCall
+from grpclib.utils import Wrapper
 from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.events import ConnectionTerminated, Event
@@ -27,6 +28,7 @@ PRIVATE: Final = {
     Channel: ("_protocol_factory",),
     ServerCall: ("_stream", "_recv_type", "_send_type"),
     ClientCall: ("_stream",),
+    Wrapper: ("_error",),
     FrameBuffer: ("_data", "_headers_buffer"),
     Configuration: ("_keepalive_time",),
 }
@@ -123,3 +125,9 @@ def count_sent(http2: H2Connection, stream_id: int, size: int) -> bool:
 def transport_of(connection: Connection) -> asyncio.Transport:
     """The transport of an open connection."""
     return connection._transport
+
+
+def drop_traceback(wrapper: Wrapper) -> None:
+    """After a call that was cut off. The traceback of its error forms a cycle that would keep the whole connection."""
+    if wrapper._error is not None:
+        wrapper._error.__traceback__ = wrapper._error.__context__ = None

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
+from weakref import proxy
 
 from mynode.base.errors import QueryCanceledError, ShuttingDownError
 from mynode.base.ids import NodeId, SessionId, Version
@@ -146,7 +147,7 @@ class Backend:
 
     def __init__(self, backends: Backends, data: SessionData, pid: int) -> None:
         self._backends = backends
-        self._data = data
+        self._data: SessionData = proxy(data)
         self.listener: Listener | None = None
         self.pid = pid
         self.sql = ""
@@ -176,8 +177,10 @@ class Backend:
         self.send, self.client_host, self.began = send, client_host, now
 
     def end(self) -> None:
-        """Call this at the end of the session."""
+        """Call this at the end of the session. The actor's callbacks are dropped, because they form cycles."""
         self._backends.by_pid.pop(self.pid, None)
+        self.elapsed_s = float
+        self.effect = self.cancel = self.oldest_version = self.roll_back = _nothing
         if self.listener is not None:
             self.listener.end(ShuttingDownError.of_node())
 

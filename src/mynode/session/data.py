@@ -172,6 +172,7 @@ class SessionData:
     """
 
     __slots__ = (
+        "__weakref__",
         "_context",
         "_login",
         "_others",

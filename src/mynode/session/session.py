@@ -22,10 +22,9 @@ from mynode.base.sql_errors import ActiveTransactionError, AdvisoryLocksLostErro
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
-from mynode.session import together
+from mynode.session import cursor_control, together
 from mynode.session.api import Completion, StatementReply, StatementRequest, TransactionStatus
 from mynode.session.autocommit import Autocommit
-from mynode.session.cursor_control import CursorControl
 from mynode.session.data import SessionRegistry
 from mynode.session.effects import Emit, Limit, OpenView
 from mynode.session.explicit import ExplicitTransactions
@@ -92,15 +91,15 @@ class Session:
         self._runner = runner
         self._autocommit = Autocommit(runner, random, registry.fence_queues)
         self._explicit = ExplicitTransactions(runner)
-        self._cursors = CursorControl(runner, engine)
         self._short = ShortStatements(runner, self._explicit, self._run, engine, registry.shared, random)
         self.data.locks.session = session_id
         self._state_control = StateControl(runner, self._autocommit, engine)
 
     def end(self) -> None:
-        """Call this after the last statement. It releases the view, because this object may stay in memory for long."""
+        """Call this after the last statement. It releases the view and the locks."""
         self.data.block = None
         self.data.end()
+        del self._short  # It refers back to this session.
 
     @property
     def transaction_status(self) -> TransactionStatus:
@@ -276,13 +275,14 @@ class Session:
             if isinstance(control, ast.ExplainTrace):
                 return self._explain_trace(request, control)
             if isinstance(control, ast.CursorControl):
-                return self._cursors.run(request, parsed, control)
+                return cursor_control.CursorControl(self._runner, self._engine).run(request, parsed, control)
             return self._state_control.run(request, parsed, control)
         if isinstance(parsed.ast, ast.Maintain) and parsed.ast.is_full:
             return self._vacuum_full(request, parsed)
         if block is not None:
             if request.portal is not None and isinstance(parsed.ast, ast.Query) and parsed.is_read_only:
-                return self._cursors.portal(request, parsed, request.portal, block)
+                cursors = cursor_control.CursorControl(self._runner, self._engine)
+                return cursors.portal(request, parsed, request.portal, block)
             if request.following:
                 return self._together(request, parsed, block)
             return self._explicit.run(request, parsed, block)

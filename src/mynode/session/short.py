@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from random import Random
 from typing import TYPE_CHECKING, Final, NoReturn, cast
+from weakref import proxy
 
 from msgspec.structs import replace
 
@@ -60,7 +61,8 @@ class _ShortSettings:
     __slots__ = ("_data", "_is_copy")
 
     def __init__(self, data: SessionData, *, is_copy: bool) -> None:
-        self._data, self._is_copy = data, is_copy
+        self._data: SessionData = proxy(data)
+        self._is_copy = is_copy
 
     def get(self, name: str) -> str:
         if name in ("search_path", "timezone"):
