@@ -276,8 +276,7 @@ class QueryPlanner:
         having = None
         if select.having is not None:
             binder.windows = None
-            # With grouping sets, PostgreSQL computes a key with a sub-query again, from the columns of the row's set.
-            with binder.results_apart(group_keys if sets else {part for key in group_keys for part in walk(key)}):
+            with binder.results_apart({part for key in group_keys for part in walk(key)}):
                 having = binder.row_filter(select.having, "HAVING")
             binder.windows = windows
         keys = self._sort_keys(query.order_by, outputs, binder)
