@@ -1,6 +1,6 @@
 """Lets rows that each take a number from a sequence ask for all at once. At a follower, a request is a round trip.
 
-The count must be exact: numbers that are not used leave a gap if somebody else has taken one meanwhile.
+The count must not be too high: numbers that are not used leave a gap if somebody else has taken one meanwhile.
 """
 
 from __future__ import annotations
