@@ -460,12 +460,9 @@ class Node:
             user=connection.user,
             user_id=connection.user_id,
         )
-        connection.pid, session.data.backend.secret = session.data.number, connection.secret
-        session.data.backend.driver_statements = connection.driver_statements
-        session.data.backend.session, session.data.backend.copying = session_id, connection.copying
-        session.data.backend.on_cancel = connection.on_cancel
+        connection.pid = session.data.number
         send = partial(connection.signal, session_id)
-        session.data.backend.attach(send, connection.client_host, self.clock.now())
+        session.data.backend.attach(session_id, send, connection.client, self.clock.now())
         return OpenSession(
             session,
             connection,

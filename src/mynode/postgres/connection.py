@@ -99,7 +99,7 @@ class PostgresConnection:
         """Whether a round came before the last other requests. Then the next request is probably a round again."""
         self._is_ready = False
         """Whether the last reply has told the client that it can send the next query."""
-        session.driver_statements = self._listed
+        session.client.statements = partial(_listed, self._statements)
         session.follow_signals(wake=exchange.wake, stop=exchange.stop)
 
     async def serve(self) -> None:
@@ -119,7 +119,7 @@ class PostgresConnection:
                 await self._exchange.flush_if_large()
             request = await self._exchange.next_request()
             if is_new_work:  # As in PostgreSQL, a cancel does not wait for a request.
-                self._session.is_cancelled = False
+                self._session.client.is_cancelled = False
             if request is None or isinstance(request, Terminate):
                 await self._exchange.flush()
                 return
@@ -370,13 +370,6 @@ class PostgresConnection:
         self._exchange.share.add(statement)
         self._exchange.replies += replies.PARSED
 
-    def _listed(self) -> list[tuple[str, str, tuple[int, ...]]]:
-        return [
-            (name, each.sql, each.description[0])
-            for name, each in self._statements.items()
-            if name and each.description
-        ]
-
     def _statement(self, name: str) -> Statement:
         found = self._statements.get(name)
         if found is None:
@@ -512,3 +505,7 @@ def _decoded(decode: Callable[[bytes], Value], data: bytes | None) -> Value:
 
 def _is_simple(request: Request) -> bool:
     return isinstance(request, Query | FunctionCall) or (isinstance(request, Malformed) and request.is_query)
+
+
+def _listed(statements: dict[str, Statement]) -> list[tuple[str, str, tuple[int, ...]]]:
+    return [(name, each.sql, each.description[0]) for name, each in statements.items() if name and each.description]

@@ -65,18 +65,22 @@ class Copying:
         if not isinstance(copy, ast.Copy):
             raise ProtocolViolationError("not a COPY statement")
         table, schema = ("", None) if copy.table is None else (copy.table.name, copy.table.schema)
-        self._session.copy = CopyProgress(sql[:LONG_BYTES], copy.is_from, table, () if schema is None else (schema,))
+        self._session.client.copy = CopyProgress(
+            sql[:LONG_BYTES], copy.is_from, table, () if schema is None else (schema,)
+        )
         try:
             count = await (self._take(copy, is_last=is_last) if copy.is_from else self._give(copy, is_last=is_last))
             if copy.is_from and is_last:
                 self._exchange.tell(await self._session.end_implicit(commits=True))
         finally:
-            self._session.copy = None
+            self._session.client.copy = None
         self._exchange.replies += replies.command_complete(f"COPY {count}")
 
     def _advance(self, more_bytes: int, rows: int, excluded: int = 0) -> None:
-        if (copy := self._session.copy) is not None:
-            self._session.copy = replace(copy, size_bytes=copy.size_bytes + more_bytes, rows=rows, excluded=excluded)
+        if (copy := self._session.client.copy) is not None:
+            self._session.client.copy = replace(
+                copy, size_bytes=copy.size_bytes + more_bytes, rows=rows, excluded=excluded
+            )
 
     async def _select(self, copy: ast.Copy) -> str:
         """See `select_of`."""

@@ -224,7 +224,7 @@ class Rounds:
         return self._begin(Series(parts=parts), rest) if rest or len(parts) > 1 else None
 
     def _begin(self, series: Series, rest: bytes) -> StatementRequest | None:
-        self._session.is_cancelled = False
+        self._session.client.is_cancelled = False
         if (request := self._next_of(series, rest)) is not None:
             self.series, self.rest = series, rest
         return request
@@ -239,7 +239,7 @@ class Rounds:
     def _next_of(self, series: Series, rest: bytes) -> StatementRequest | None:
         session, left = self._session, len(series.statements) + len(series.parts)
         sql = "" if not left else series.statements[0][1] if series.is_simple else self._text_of(series.parts[0])
-        if left and (not is_ordinary(sql) or session.leaves_implicit(sql) or session.is_cancelled):
+        if left and (not is_ordinary(sql) or session.leaves_implicit(sql) or session.client.is_cancelled):
             return None
         series.is_implicit = not left or session.begins_implicit(sql, is_last=left == 1)
         if series.is_implicit:

@@ -162,7 +162,7 @@ class PostgresServer:
         if len(self._running) >= self._max_clients:
             raise NodeBusyError("sorry, too many clients already", hint="Close connections, or use another node.")
         session = PostgresSession(self._sessions, user, self._random, stream.caller.host)
-        self._running[session] = session.connection.secret = secrets.randbits(31)
+        self._running[session] = session.client.secret = secrets.randbits(31)
         try:
             with trio.fail_after(OPENING_TIMEOUT_S):
                 await self._begin(stream, session, start)

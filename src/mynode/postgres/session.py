@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import re
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -34,13 +34,11 @@ from mynode.base.errors import (
     QueryCanceledError,
     ShuttingDownError,
 )
-from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import NoActiveTransactionError, ParameterCountError, SqlError, UndefinedParameterError
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
     CancelRequest,
     ColumnInfo,
-    DriverStatements,
     ErrorInfo,
     Notice,
     Portal,
@@ -126,16 +124,10 @@ class PostgresSession:
         """Earlier such settings that differ only in a role, and in nothing that the client is told."""
         self._reported: Mapping[str, str] = {}
         self._told: Mapping[str, str] = {}
-        self._wake: Callable[[], None] = _nothing
+        self._wake: Callable[[], None] = lambda: None
         self._stop = self._wake
-        self.connection.on_signal, self.connection.client_host = self._on_signal, client_host
-        self.driver_statements: DriverStatements = tuple
-        self.connection.driver_statements = self._list_statements
-        self.copy: CopyProgress | None = None
-        """How far its COPY is, while one runs."""
-        self.is_cancelled = False
-        """Set by a cancel, which can fall between the statements of a COPY, `Query` or pipeline. New work resets it."""
-        self.connection.copying, self.connection.on_cancel = lambda: self.copy, self._note_cancel
+        self.client = self.connection.client
+        self.connection.on_signal, self.client.host = self._on_signal, client_host
         self.is_listening = False
         self.has_signals = False
         """Whether the session listens, or has sent a signal that is not dealt with. Most never do."""
@@ -186,9 +178,6 @@ class PostgresSession:
         if self.ended is not None:
             stop()
 
-    def _list_statements(self) -> Iterable[tuple[str, str, tuple[int, ...]]]:
-        return self.driver_statements()
-
     def _on_signal(self, signal: Signal) -> None:
         self.ended, self.has_signals = self.ended or signal.ended, True
         (self._wake if self.ended is None else self._stop)()
@@ -203,17 +192,14 @@ class PostgresSession:
             self.has_signals = self.is_listening or self.ended is not None
         return [notification for signal in signals for notification in signal.notifications]
 
-    def _note_cancel(self) -> None:
-        self.is_cancelled = True
-
     def check_cancelled(self) -> None:
-        """Raises `QueryCanceledError` if `is_cancelled`. A termination is left for the next statement to report."""
-        if self.is_cancelled and self.ended is None:
+        """Raises `QueryCanceledError` after a cancel. A termination is left for the next statement to report."""
+        if self.client.is_cancelled and self.ended is None:
             raise QueryCanceledError("canceling statement due to user request")
 
     def cancel(self) -> None:
         """Cancel the statements that run or wait, if there are any. Their final replies still follow."""
-        self._note_cancel()
+        self.client.is_cancelled = True
         self._cancel_unanswered()
 
     def _cancel_unanswered(self) -> None:
@@ -466,15 +452,9 @@ class PostgresSession:
         return () if completion is None else completion.notices
 
     def close(self) -> None:
-        """End the session, and drop the callbacks that would form cycles."""
-        connection = self.connection
-        connection.close()
-        connection.on_signal, connection.copying, connection.on_cancel = None, _nothing, _nothing
-        connection.driver_statements = self.driver_statements = tuple
-
-
-def _nothing() -> None:
-    return None
+        """End the session, and drop the callback that would form a cycle."""
+        self.connection.close()
+        self.connection.on_signal = None
 
 
 _AT_FIRST: Final = {name: SETTINGS[name].default for name in (*REPORTED, *FOR_FORMATTING)}

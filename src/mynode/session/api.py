@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final, TypeAlias
 
 from mynode.base.errors import ErrorSubject, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, SessionId, Version
+from mynode.base.progress import CopyProgress
 from mynode.base.remote_errors import error_from_wire
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.sql.plan.result import ColumnInfo as ColumnInfo
@@ -96,8 +98,25 @@ def short_id(session: SessionId) -> str:
     return session[:4].hex()
 
 
-DriverStatements: TypeAlias = Callable[[], Iterable[tuple[str, str, tuple[int, ...]]]]
-"""Lists the statements that a driver has prepared in PostgreSQL's protocol: name, text and oids of parameters."""
+@dataclass(slots=True, eq=False)
+class ClientState:
+    """What a connection shares with its sessions. It refers to neither, so it keeps neither in memory.
+
+    Attributes:
+        host: the client's IP address, or empty.
+        secret: lets another node cancel its statements; see `SessionPort.cancel_elsewhere`.
+        statements: lists what its driver has prepared in PostgreSQL's protocol: name, text and oids of parameters.
+        copy: how far its COPY is, while one runs.
+        is_cancelled: set by a cancel, which can fall between the statements of a COPY, `Query` or pipeline. New work
+            resets it.
+    """
+
+    host: str = ""
+    secret: int | None = None
+    statements: Callable[[], Iterable[tuple[str, str, tuple[int, ...]]]] = tuple
+    copy: CopyProgress | None = None
+    is_cancelled: bool = False
+
 
 RESULT_CHANGED: Final = "cached plan must not change result type"
 

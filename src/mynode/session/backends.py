@@ -12,12 +12,12 @@ from mynode.base.errors import QueryCanceledError, ShuttingDownError
 from mynode.base.ids import NodeId, SessionId, Version
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.pausing import Errand
-from mynode.base.progress import CopyProgress, Progress
+from mynode.base.progress import Progress
 from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.notifications import Channel, Notification, notify
-from mynode.session.api import DriverStatements, TransactionStatus, short_id
+from mynode.session.api import ClientState, TransactionStatus, short_id
 from mynode.session.listeners import Listener, Listeners, SendSignal
 from mynode.session.signals import Signal
 from mynode.session.statistics import Statistics
@@ -104,10 +104,10 @@ class Backends:
         A sender whose privileges were not checked must give the session's `secret`.
         """
         backend = self.by_pid.get(pid)
-        if backend is None or secret not in (None, backend.secret):
+        if backend is None or secret not in (None, backend.client.secret):
             return False
         backend.cancel()
-        backend.on_cancel()
+        backend.client.is_cancelled = True
         if terminates:
             backend.terminate()
         return True
@@ -136,13 +136,10 @@ class Backend:
         oldest_version: returns the oldest version that it needs, if any.
         roll_back: requests the end of its transaction. The session's actor sets these five.
         send: queues a signal for the client.
-        began, client_host: when the session began, and where its client is.
+        began: when the session began.
         session: the id by which its client knows it.
         progress: what the running statement has last reported.
-        copying: returns the COPY that its connection carries out, if any.
-        on_cancel: tells its connection of a cancellation.
         listener: collects its notifications, once it has run LISTEN.
-        secret: that of its connection, for cancel requests.
     """
 
     def __init__(self, backends: Backends, data: SessionData, pid: int) -> None:
@@ -153,34 +150,32 @@ class Backend:
         self.sql = ""
         self.is_running = False
         self.took_s = 0.0
+        self.send: SendSignal = _drop
+        self.began: datetime | None = None
+        self.client = ClientState()
+        self.session: SessionId = b""
+        self.progress: Progress | None = None
+        self._reset_callbacks()
+
+    def _reset_callbacks(self) -> None:
         self.elapsed_s: Callable[[], float] = float
         self.effect: Callable[[], object] = _nothing
         self.cancel: Callable[[], None] = _nothing
         self.oldest_version: Callable[[], Version | None] = _nothing
         self.roll_back: Callable[[], None] = _nothing
-        self.send: SendSignal = _drop
-        self.began: datetime | None = None
-        self.client_host = ""
-        self.secret: int | None = None
-        self.driver_statements: DriverStatements = tuple
-        self.session: SessionId = b""
-        self.progress: Progress | None = None
-        self.copying: Callable[[], CopyProgress | None] = _nothing
-        self.on_cancel: Callable[[], None] = _nothing
 
     def all_upgraded(self) -> bool:
         """See `Backends`."""
         return self._backends.all_upgraded()
 
-    def attach(self, send: SendSignal, client_host: str, now: datetime) -> None:
+    def attach(self, session: SessionId, send: SendSignal, client: ClientState, now: datetime) -> None:
         """The session begins, for this client."""
-        self.send, self.client_host, self.began = send, client_host, now
+        self.session, self.send, self.client, self.began = session, send, client, now
 
     def end(self) -> None:
         """Call this at the end of the session. The actor's callbacks are dropped, because they form cycles."""
         self._backends.by_pid.pop(self.pid, None)
-        self.elapsed_s = float
-        self.effect = self.cancel = self.oldest_version = self.roll_back = _nothing
+        self._reset_callbacks()
         if self.listener is not None:
             self.listener.end(ShuttingDownError.of_node())
 
@@ -239,14 +234,14 @@ class Backend:
             in_transaction_since = in_transaction_since or started
         elif started is not None:
             changed = started + timedelta(seconds=self.took_s)
-        copy, progress = self.copying(), self.progress if self.is_running else None
+        copy, progress = self.client.copy, self.progress if self.is_running else None
         sql = self.sql if copy is None else copy.sql
         return BackendRow(
             pid=self.pid,
             datname=data.database,
             usename=data.user,
             application_name=data.get("application_name")[:MAX_IDENTIFIER_BYTES],
-            client_addr=self.client_host,
+            client_addr=self.client.host,
             backend_start=_us(self.began),
             xact_start=_us(in_transaction_since),
             query_start=_us(started),

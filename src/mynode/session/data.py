@@ -544,7 +544,7 @@ class SessionData:
         if table == CURSORS_TABLE:
             return cursor_rows(self.cursors)
         if table == PREPARED_TABLE:
-            return prepared_rows(self.state.prepared, self.backend.driver_statements())
+            return prepared_rows(self.state.prepared, self.backend.client.statements())
         return self._others.statement_rows()
 
     def restore(self, encoded: bytes) -> None:

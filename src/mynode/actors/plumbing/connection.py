@@ -13,10 +13,9 @@ from mynode.actors.plumbing.ports import Diversion
 from mynode.base.errors import MyNodeError, NodeBusyError
 from mynode.base.ids import SessionId
 from mynode.base.limits import CONNECTION_OUTBOX_PARTS, CONNECTION_OUTBOX_REPLIES, MAX_UNREAD_NOTIFICATION_BYTES
-from mynode.base.progress import CopyProgress
 from mynode.relation.roles import SUPERUSER
 from mynode.session.api import (
-    DriverStatements,
+    ClientState,
     ErrorInfo,
     KnownMembers,
     SessionRequest,
@@ -36,23 +35,10 @@ class Connection(Protocol):
     user_id: int | None
     """See `Identity.login_id`."""
 
-    client_host: str
-    """The client's IP address, or empty."""
-
-    driver_statements: DriverStatements
-    """For `pg_prepared_statements`."""
-
-    copying: Callable[[], CopyProgress | None]
-    """For `pg_stat_progress_copy`."""
-
-    on_cancel: Callable[[], None]
-    """Called when another connection cancels the session's statement, even if none runs."""
+    client: ClientState
 
     pid: int
     """The process id of its newest session."""
-
-    secret: int | None
-    """Lets another node cancel its statements; see `SessionPort.cancel_elsewhere`. Set it before the first request."""
 
     overflow: list[StatementReply]
     """Replies from `post` that wait because the client reads too slowly."""
@@ -111,12 +97,8 @@ class FrontConnection:
         self.overflow: list[StatementReply] = []
         self._members: KnownMembers | None = None
         self._closed = False
-        self.client_host = ""
-        self.driver_statements: DriverStatements = tuple
-        self.copying: Callable[[], CopyProgress | None] = lambda: None
-        self.on_cancel: Callable[[], None] = lambda: None
+        self.client = ClientState()
         self.pid = 0
-        self.secret: int | None = None
         self.on_signal: Callable[[Signal], None] | None = None
         self._signals: list[tuple[SessionId, Signal]] = []
         self._signal_bytes = 0

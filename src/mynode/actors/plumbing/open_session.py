@@ -237,7 +237,7 @@ class OpenSession:
             session.data.settle_advisory_locks()
             self._idle_deadline, self._ending = inf, None
             self._give_back()
-        elif now >= self._idle_deadline and self._data.backend.copying():  # It waits for data, so it is not idle.
+        elif now >= self._idle_deadline and self._data.backend.client.copy:  # It waits for data, so it is not idle.
             self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
         elif now >= self._idle_deadline:
             session.time_out_transaction()

@@ -16,14 +16,13 @@ from mynode.base.address import Address
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.base.measures import Measures
-from mynode.base.progress import CopyProgress
 from mynode.base.versions import FORMAT
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.raft.membership import MembershipChange
 from mynode.raft.messages import Message
 from mynode.relation.roles import Roles
-from mynode.session.api import DriverStatements, KnownMembers, SessionRequest, StatementReply, StatementRequest
+from mynode.session.api import ClientState, KnownMembers, SessionRequest, StatementReply, StatementRequest
 from mynode.session.batch_messages import BatchMessage
 from mynode.session.signals import Signal
 from mynode.transactions.lock_messages import LockMessage
@@ -46,23 +45,10 @@ Diversion: TypeAlias = Callable[[StatementReply | None], None]
 class ClientConnection(Protocol):
     """A client's connection, which carries any number of SQL sessions. One task sends and one receives."""
 
-    client_host: str
-    """The client's IP address, for `pg_stat_activity`. Set it before the first request."""
-
-    driver_statements: DriverStatements
-    """For `pg_prepared_statements`. Set it before the first request."""
-
-    copying: Callable[[], CopyProgress | None]
-    """For `pg_stat_progress_copy`. Set it before the first request."""
-
-    on_cancel: Callable[[], None]
-    """See `Connection.on_cancel`. Set it before the first request."""
+    client: ClientState
 
     pid: int
     """The process id of its newest session."""
-
-    secret: int | None
-    """Lets another node cancel its statements; see `SessionPort.cancel_elsewhere`. Set it before the first request."""
 
     on_signal: Callable[[Signal], None] | None
     """If set, this announces signals for `take_signals`. Otherwise `replies` returns them; see `Signal.replies`."""

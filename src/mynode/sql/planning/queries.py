@@ -282,7 +282,7 @@ class QueryPlanner:
         keys = self._sort_keys(query.order_by, outputs, binder)
         distinct_on = [ordered_by(item, outputs, binder, "DISTINCT ON") for item in select.distinct_on]
         pending += binder.take_pending()
-        binder.windows = None
+        binder.windows = None  # They refer to the binder, and such a cycle would wait for a full collection.
 
         chosen = Selection(outputs, keys, distinct_on, pending)
         used = chosen.expressions()
