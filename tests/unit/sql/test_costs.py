@@ -296,3 +296,14 @@ def test_an_exists_over_a_join_stops_at_the_first_match(database: SqlDatabase) -
     assert database.run(transaction, query).rows == [(30,)]
     assert "Seq Scan" not in str(database.rows(f"EXPLAIN {query}"))
     assert len(transaction.reads.keys) < 100
+
+
+def test_a_sub_query_is_not_run_for_each_row_if_that_row_narrows_only_its_last_join(database: SqlDatabase) -> None:
+    database.execute("CREATE TABLE label (t INTEGER, tag INTEGER, PRIMARY KEY (t, tag))")
+    database.execute("INSERT INTO label SELECT n / 2, n FROM generate_series(2, 40000) n")
+    database.execute("ANALYZE")
+    earlier = "SELECT DISTINCT tag FROM t AS post JOIN label ON label.t = post.id WHERE post.v <= 150"
+    exists = f"EXISTS (SELECT FROM ({earlier}) AS earlier WHERE tag = t.id)"
+    query = f"SELECT count(*) FROM t WHERE id BETWEEN 297 AND 306 AND NOT {exists}"
+    assert database.rows(query) == [(5,)]
+    assert "Hash Anti Join" in str(database.rows(f"EXPLAIN {query}"))

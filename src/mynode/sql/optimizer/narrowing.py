@@ -16,7 +16,16 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
 from mynode.sql.optimizer.barriers import admitted
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_in, is_volatile, substitute
+from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.plan.expressions import (
+    ColumnValue,
+    Expression,
+    PlanColumn,
+    columns_in,
+    conjunction,
+    is_volatile,
+    substitute,
+)
 from mynode.sql.plan.parts import partition_columns
 
 
@@ -67,12 +76,20 @@ class Narrowing(Frozen):
         if (left := self.of(node.left, conditions)) is not None:
             node = replace(node, left=left, rows=None)
         elif node.kind is plan.JoinKind.INNER and (right := self.of(node.right, conditions)) is not None:
-            node = replace(node, right=right, rows=None)
+            node = replace(node, right=right, rows=_rows_left(node, conditions))
         else:
             return None
         if isinstance(node, plan.Join) and node.whole_condition is not None:
             return self.choose(plan.Join(node.kind, node.left, node.right, node.whole_condition))
         return node
+
+
+def _rows_left(node: plan.Join | plan.LookupJoin, conditions: Sequence[Expression]) -> float | None:
+    """The rows of a join whose right side has got the conditions. A look-up alone is taken to find at least one."""
+    condition = conjunction(tuple(part for part in conditions if columns_in(part) <= set(node.right.columns)))
+    if isinstance(node, plan.Join) or condition is None:
+        return None
+    return max(1, estimated_rows(plan.Filter(node, condition)))
 
 
 def _below(
