@@ -222,6 +222,7 @@ def test_lookups_that_find_many_rows_become_a_scan(decodings, monkeypatch):
     assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
     assert database.rows(sql) == [(400,)]
     assert sum(decodings) == 2 + 1000
+    assert "Lookups Replaced by a Scan: 2'" in str(database.rows(f"EXPLAIN ANALYZE {sql}"))
 
 
 @pytest.mark.parametrize(

@@ -38,12 +38,14 @@ class Measure:
         loops: how often it ran.
         seconds: the time of all runs together, including the operators below.
         is_timed: whether to show the time.
+        saved_lookups: for a join, the left rows whose partners a scan has found instead of its right side.
     """
 
     rows: int = 0
     loops: int = 0
     seconds: float = 0.0
     is_timed: bool = True
+    saved_lookups: int = 0
 
     def __str__(self) -> str:
         time = f"time={self.seconds * 1000:.3f} " if self.is_timed else ""
@@ -342,7 +344,9 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
             return _join(node, measures)
         case plan.LookupJoin():
             title = "Nested Loop" if node.kind is plan.JoinKind.INNER else f"Nested Loop{node.kind.value} Join"
-            return _Shown(title, inputs=(_shown(node.left, measures), _shown(node.right, measures)))
+            saved = (measures.actual or {}).get(id(node), Measure()).saved_lookups
+            details = (f"Lookups Replaced by a Scan: {saved}",) if saved else ()
+            return _Shown(title, details, (_shown(node.left, measures), _shown(node.right, measures)))
         case plan.Apply():
             below = _shown(node.input, measures)
             label = node.column.source

@@ -315,7 +315,7 @@ class _Builder:
                 yield from ((low, low + ABOVE) for low in map(encode, new))
 
         scan = self._scan(lookup.scan, needed, by_path=False)
-        return scanned_or_looked_up(join, scan, lookup, look_up, ranges_for), set(columns)
+        return scanned_or_looked_up(join, scan, lookup, look_up, ranges_for, id(node)), set(columns)
 
 
 def _later(source: Vectors, context: ExecutionContext) -> Iterator[Batch]:

@@ -255,11 +255,13 @@ def scanned_or_looked_up(
     lookup: Lookup,
     look_up: Callable[[Batch, ExecutionContext], Iterator[Batch]],
     ranges_for: Callable[[Batch, ExecutionContext], Iterable[KeyLimits]],
+    measure: int,
 ) -> Callable[[Iterable[Batch], ExecutionContext], Iterator[Batch]]:
     """A join that the plan does by looking up the partners of each row. One scan of their table can cost much less.
 
     Args:
         ranges_for: the ranges that `look_up` would read. They enter the read set instead of the table.
+        measure: the join's key in `ExecutionContext.measures`.
     """
     choice, lookup_us = ScanChoice(right, lookup.scan.table_rows), lookup.cost_us()
     right.is_recorded, record = False, recorder(lookup.scan)
@@ -268,6 +270,8 @@ def scanned_or_looked_up(
         for batch in enlarged(left, rows=4 * BATCH_ROWS):
             if choice.is_worth(len(batch) * lookup_us, context):
                 record(context.transaction.for_scan(), ranges_for(batch, context))
+                if measure in context.measures:
+                    context.measures[measure].saved_lookups += len(batch)
                 yield from join.run(
                     [batch], join.narrowed(batch, right.batches(right.whole, context), context), context
                 )
