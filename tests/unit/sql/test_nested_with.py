@@ -31,6 +31,7 @@ def sales() -> SqlDatabase:
 
 
 TOTAL = "WITH total AS (SELECT shop, sum(price) AS sales FROM sale GROUP BY shop)"
+ABOVE = "SELECT shop, count(*) FROM sale WHERE price > (SELECT {}(id) FROM sale WHERE id < 401) GROUP BY shop"
 COUNTING = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 9)"
 
 
@@ -42,6 +43,8 @@ COUNTING = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHER
         (f"{TOTAL}, top AS (SELECT max(sales) FROM total) SELECT a.max - b.max FROM top a, top b", 0, 4),
         (f"{TOTAL} SELECT b.sales - a.sales FROM total a, total b WHERE a.shop = 1 AND b.shop = 2", 20, 0),
         (f"{TOTAL} SELECT max(sales) FROM total", 42_000, 0),
+        (f"WITH c AS ({ABOVE.format('max')}) SELECT max(a.count) FROM c a JOIN c b ON b.count = a.count + 0", 18, 2),
+        (f"SELECT min(a.count - b.count) FROM ({ABOVE.format('min')}) a, ({ABOVE.format('max')}) b", 1, 0),
         (f"{COUNTING} SELECT count(*) FROM n JOIN n AS m USING (i)", 9, 2),
         (f"{TOTAL} SELECT (SELECT max(sales) FROM total) - (SELECT max(shop) FROM total)", 41_801, 0),
         ("SELECT scale((SELECT sum(id * 1.0) FROM sale)) - scale((SELECT sum(id * 1.00) FROM sale))", -1, 0),

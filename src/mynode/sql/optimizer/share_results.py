@@ -10,7 +10,7 @@ plans, and nothing is computed that the plan would not have computed anyway.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from functools import cache
 from typing import Any, Final
@@ -46,11 +46,18 @@ def share_results(node: plan.Plan) -> plan.Plan:
         return node
     keys: dict[tuple[Hashable, ...], int] = {}
     uses: Counter[int | None] = Counter()
+    queries: dict[Function, int] = {}
+
+    def key_of(part: object) -> int:
+        return keys.setdefault(tuple(_shape(part, queries)), new_column("", BOOLEAN, nullable=False).id)
+
+    for each in (each for top in tops for each in nodes(top) if isinstance(each, plan.InitPlan)):
+        queries[each.function] = key_of((each.result, each.outer))  # It calls only those above it.
 
     def wrapped(each: plan.QueryNode) -> plan.QueryNode:
         if not isinstance(each, _CONDENSING) or outer_columns(each) or any(column.deferred for column in each.columns):
             return each
-        key = keys.setdefault(tuple(_shape(each)), new_column("", BOOLEAN, nullable=False).id)
+        key = key_of(each)
         uses[key] += 1
         return plan.Shared(each, key)
 
@@ -67,8 +74,12 @@ def _is_costly(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Recursion) or cost_of(node) > _LEAST_SAVED + estimated_rows(node) * _KEPT
 
 
-def _shape(node: plan.QueryNode) -> Iterator[Hashable]:
-    """All parts of the plan, with its columns numbered in order. Plans with the same shape return the same rows."""
+def _shape(node: object, queries: Mapping[Function, int]) -> Iterator[Hashable]:
+    """All parts of the plan, with its columns numbered in order. Plans with the same shape return the same rows.
+
+    Args:
+        queries: for the functions of `InitPlan`s, a number for the shape of their sub-query.
+    """
     numbers: dict[int, int] = {}
     waiting: list[Any] = [node]
     while waiting:
@@ -86,6 +97,8 @@ def _shape(node: plan.QueryNode) -> Iterator[Hashable]:
                 waiting.append(part.columns)
             case Function(name=plan.LAST_ROWS, routine=None):  # Each use has its own.
                 yield plan.LAST_ROWS
+            case Function(is_query=True) if part in queries:
+                yield plan.InitPlan, queries[part]
             case _ if names := _fields_of(part.__class__):
                 yield type(part).__name__
                 waiting += (getattr(part, name) for name in names)
