@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from mynode.base.sql_errors import StatementTooComplexError
 from tests.support.sql_database import SqlDatabase
 
 
@@ -13,6 +14,13 @@ def test_deep_nesting_costs_no_more_than_its_length() -> None:
     for _ in range(20):
         query = f"WITH q AS ({query}) SELECT a FROM q"
     assert SqlDatabase().rows(query) == [(7,)]
+
+
+def test_a_chain_that_doubles_its_uses_is_refused_with_advice() -> None:
+    steps = "".join(f", q{n + 1} AS (SELECT a FROM q{n} JOIN q{n} AS other USING (a))" for n in range(40))
+    with pytest.raises(StatementTooComplexError) as refusal:
+        SqlDatabase().rows(f"WITH q0 AS (SELECT 7 AS a){steps} TABLE q40")
+    assert "temporary table" in refusal.value.hint
 
 
 def test_each_use_has_rows_of_its_own() -> None:

@@ -245,7 +245,9 @@ class QueryPlanner:
     def _count_use(self, name: ast.TableName) -> None:
         if next(self._uses) > MAX_WITH_USES:
             raise StatementTooComplexError(
-                "views and WITH queries refer to each other too many times", position=name.position
+                "views and WITH queries refer to each other too many times",
+                hint="The uses in a query count again for each use of it. Store one of them in a temporary table.",
+                position=name.position,
             )
 
     # --- SELECT -------------------------------------------------------------------------------------------------------
