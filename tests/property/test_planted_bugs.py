@@ -18,6 +18,7 @@ import pytest
 import structlog
 
 import mynode.machine.machine
+import mynode.relation.number_keeper
 import mynode.session.short_statements
 import mynode.transactions.advisory
 import mynode.transactions.gate
@@ -125,11 +126,12 @@ BUGS = {
             "self._staging.seen(self._engine.tree)",
         ),
         Bug(
-            "a counter stays where it is",
-            Machine,
-            "_apply_once",
-            "self._write(editor, version, ((command.counter, next_record),))",
+            "a block of numbers is not reserved",
+            mynode.relation.number_keeper,
+            "_storing",
+            "transaction.put(counter_key(counter), state.record)",
             "pass",
+            faulty("unique ids"),
         ),
     ],
     "session": [
