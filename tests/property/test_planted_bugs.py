@@ -157,6 +157,7 @@ BUGS = {
             "_attempt",
             "if is_first and not",
             "if False and not",
+            faulty("single registers"),
         ),
         Bug(
             "a read takes the node's own state",

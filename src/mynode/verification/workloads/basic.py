@@ -251,7 +251,9 @@ class SingleRegisters(Workload):
             await database.execute(sql, key, numbers[0])
             return asked
         expected, value, _ = numbers
-        sql = "UPDATE single SET value = $3 WHERE id = $1 AND value = $2 RETURNING id"
+        # Every second register is swapped outside the batcher, which cannot read this setting.
+        alone = "current_setting('timezone') <> '' AND " if key % 2 else ""
+        sql = f"UPDATE single SET value = $3 WHERE {alone}id = $1 AND value = $2 RETURNING id"
         return key, expected, value, bool(await database.execute(sql, key, expected, value))
 
     def last(self) -> Iterator[Plan]:
