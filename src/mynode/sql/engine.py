@@ -90,7 +90,7 @@ from mynode.sql.optimizer import array_parameters, index_constants
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths, with_given_values
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
-from mynode.sql.optimizer.rewriting import Rule
+from mynode.sql.optimizer.rewriting import Rule, change_top
 from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
@@ -567,6 +567,8 @@ def _plan(
     try:
         planner = Planner(tables, parameters)
         bound, inlined, gone = planner.statement(parsed.ast), tuple[Routine, ...](), frozenset[int]()
+        if planner.uses.planned_once:
+            bound = change_top(bound, planner.uses.with_plans)
         if any(routine.language == "sql" for routine, _ in calls):
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
         text = " ".join((parsed.text, *(routine.body for routine in inlined)))  # for a quick look at its words

@@ -16,11 +16,61 @@ def test_deep_nesting_costs_no_more_than_its_length() -> None:
     assert SqlDatabase().rows(query) == [(7,)]
 
 
-def test_a_chain_that_doubles_its_uses_is_refused_with_advice() -> None:
-    steps = "".join(f", q{n + 1} AS (SELECT a FROM q{n} JOIN q{n} AS other USING (a))" for n in range(40))
+def doubling(first: str, length: int = 5, how: str = "") -> str:
+    """The queries q0, q1 and so on, each of which uses the one before twice."""
+    steps = (f"q{n + 1} AS {how}(SELECT a FROM q{n} JOIN q{n} AS other USING (a))" for n in range(length))
+    return f"WITH q0 (a) AS ({first}), {', '.join(steps)}"
+
+
+def test_a_chain_that_doubles_its_uses_is_not_copied_for_each() -> None:
+    assert SqlDatabase().rows(f"{doubling('SELECT 7', 40)} TABLE q40") == [(7,)]
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        f"{doubling('SELECT 7', 40, 'NOT MATERIALIZED ')} TABLE q40",
+        f"SELECT ({doubling('SELECT n', 40)} TABLE q40) FROM generate_series(1, 2) AS n",
+    ],
+)
+def test_a_chain_that_must_be_copied_is_refused_with_advice(query) -> None:
     with pytest.raises(StatementTooComplexError) as refusal:
-        SqlDatabase().rows(f"WITH q0 AS (SELECT 7 AS a){steps} TABLE q40")
+        SqlDatabase().rows(query)
     assert "temporary table" in refusal.value.hint
+
+
+def test_explain_shows_a_query_that_is_planned_once_by_its_name() -> None:
+    lines = [line.strip() for (line,) in SqlDatabase().rows(f"EXPLAIN (COSTS OFF) {doubling('SELECT 7', 4)} TABLE q4")]
+    assert [line for line in lines if "CTE" in line] == ["->  CTE Scan on q3", "->  CTE Scan on q3", "CTE q3"]
+
+
+def test_a_chain_can_be_in_a_view_a_function_and_a_merge() -> None:
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (a INT)")
+    database.execute(
+        f"CREATE FUNCTION f(INT) RETURNS SETOF INT STABLE LANGUAGE sql AS '{doubling('SELECT $1')} TABLE q5'"
+    )
+    database.execute(f"CREATE VIEW v AS {doubling('SELECT * FROM f(7)', 12)} TABLE q12")
+    actions = "WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (q3.a)"
+    database.execute(f"{doubling('TABLE v', 3)} MERGE INTO t USING q3 ON t.a = q3.a {actions}")
+    assert database.rows("SELECT * FROM t, f(a + 1), generate_series(1, 2) AS n, f(n) AS g") == [
+        (7, 8, 1, 1),
+        (7, 8, 2, 2),
+    ]
+
+
+def test_a_volatile_query_in_a_chain_runs_once_for_the_whole_statement() -> None:
+    database = SqlDatabase()
+    database.execute("CREATE SEQUENCE s")
+    database.execute("CREATE TABLE t (a INT)")
+    steps = f"{doubling('SELECT 7', 3)}, n AS (SELECT nextval('s') AS first, nextval('s') AS second FROM q3)"
+    assert database.rows(f"{steps} INSERT INTO t SELECT first FROM n RETURNING a, (SELECT second FROM n)") == [(1, 2)]
+
+
+def test_a_query_that_is_planned_once_runs_only_as_far_as_needed() -> None:
+    endless = "WITH RECURSIVE r (i) AS (TABLE q3 UNION ALL SELECT i + 1 FROM r) TABLE r"
+    query = f"{doubling('SELECT 7', 3)}, n AS ({endless}) (TABLE n LIMIT 1) UNION ALL (TABLE n LIMIT 1 OFFSET 2)"
+    assert SqlDatabase().rows(query) == [(7,), (9,)]
 
 
 def test_each_use_has_rows_of_its_own() -> None:

@@ -86,9 +86,11 @@ from mynode.sql.execution.sort import limits_of, sort_passes, sorted_rows
 from mynode.sql.execution.variants import staked
 from mynode.sql.execution.vectors.choice import (
     Counts,
+    Large,
     chosen_parts,
     counts_in,
     fetches_many,
+    has_vector_form,
     if_large,
     if_many_entries,
     is_large,
@@ -191,7 +193,7 @@ class Builder:
         """See `_lazy_below`."""
         self._first_rows: dict[int, FirstRows] = {}
         """For scans, by `id()`."""
-        self._chosen: dict[int, list[plan.Scan]] = {}
+        self._chosen: dict[int, list[Large]] = {}
         """The nodes that may run on vectors, by `id()`, with their large scans."""
         self._read_whole: set[int] = set()
         """The nodes of a query that will run to their end, by `id()`."""
@@ -443,6 +445,8 @@ class Builder:
             return lambda context: (compute(batch, context) for batch in source(context))
         if isinstance(node, plan.InitPlan):
             return subqueries.on_demand(node, self._one_by_one(node.input), self.query(node.result))
+        if isinstance(node, plan.With):
+            return self._with(node, self._one_by_one(node.input))
         found = self._found(node)
         return lambda context: ([row] for batch in found(context) for row in batch)
 
@@ -526,13 +530,14 @@ class Builder:
     def _measured(self, node: plan.QueryNode) -> Batches:
         operator = self._operator(node)
         scans = self._chosen.get(id(node), [])
+        tables = [each for each in scans if isinstance(each, plan.Scan)]
         if scans and fetches_many(scans[0]):
             if not self._measures:  # EXPLAIN ANALYZE runs the plan that it shows.
                 by_vectors = cache(lambda: vectors.instead_of_index(node, self._fresh()))
-                operator = if_many_entries(scans[0], self.ranges(scans[0]), by_vectors, operator)
+                operator = if_many_entries(tables[0], self.ranges(tables[0]), by_vectors, operator)
         elif scans:
-            is_whole = any(isinstance(each.access, plan.FullScan) and not each.partitions for each in scans)
-            counts = [] if is_whole else list(map(self._counts, scans))
+            is_whole = any(isinstance(each.access, plan.FullScan) and not each.partitions for each in tables)
+            counts = [] if is_whole or len(tables) < len(scans) else list(map(self._counts, tables))
             operator = if_large(counts, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
         return self.measured(operator, node)
 
@@ -612,6 +617,10 @@ class Builder:
                 return self._apply(node)
             case plan.InitPlan():
                 return subqueries.on_demand(node, self.query(node.input), self.query(node.result))
+            case plan.With():
+                return self._with(node, self.query(node.input))
+            case plan.WithScan():
+                return with_queries.scanned(node)
             case plan.SetOperation():
                 return self._set_operation(node)
             case plan.Recursion():
@@ -629,6 +638,13 @@ class Builder:
             case plan.FirstOfEach():
                 return grouping.distinct(self.query(node.input), Compiler(node.columns).keys(node.keys))
         assert_never(node)
+
+    def _with(self, node: plan.With, source: Batches) -> Batches:
+        self._keeps_rows = True
+        rows, scans = with_queries.shared(self.query(node.query), node.key, ()), self._chosen.get(id(node.query))
+        if scans and has_vector_form(node.query) and not fetches_many(scans[0]):
+            return with_queries.offering(node.key, cache(lambda: vectors.with_query(node, self._fresh())), source)
+        return with_queries.offering(node.key, partial(with_queries.WithQuery, node.query.columns, rows), source)
 
     def _recursion(self, node: plan.Recursion) -> Batches:
         left, right = self.query(node.left), self.query(node.right)

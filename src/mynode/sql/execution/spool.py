@@ -50,23 +50,30 @@ class Spool(Sequence[T]):
         memory: counts the items in memory, and has the file.
         size_of: estimates the memory of some items.
         spills: keep at most a block in memory from the start, because there are many such spools.
+        loads: how many blocks it keeps after it has read them by an ordinal.
 
     Attributes:
         size_bytes: the memory that all items would need.
     """
 
     __slots__ = (
-        "_blocks", "_loaded", "_memory", "_size_of", "_starts", "_tail", "_tail_bytes",
+        "_blocks", "_loaded", "_loads", "_memory", "_size_of", "_starts", "_tail", "_tail_bytes",
         "size_bytes", "spills",
     )  # fmt: skip
 
     def __init__(
-        self, memory: Memory, size_of: Callable[[Sequence[Any]], int] = estimated_bytes, *, spills: bool = False
+        self,
+        memory: Memory,
+        size_of: Callable[[Sequence[Any]], int] = estimated_bytes,
+        *,
+        spills: bool = False,
+        loads: int = _LOADED_BLOCKS,
     ) -> None:
         self.spills = spills
         self.size_bytes = 0
         self._memory = memory
         self._size_of = size_of
+        self._loads = loads
         self._blocks: list[Block] = []
         self._starts = [0]
         """The ordinal of the first item of each block, and of the tail."""
@@ -186,7 +193,7 @@ class Spool(Sequence[T]):
             items = _unpickled(self._memory.file().read(self._blocks[number]))
         if keeps:
             self._loaded[number] = items
-            if len(self._loaded) > _LOADED_BLOCKS:
+            if len(self._loaded) > self._loads:
                 del self._loaded[next(iter(self._loaded))]
         return items, self._starts[number]
 

@@ -2,22 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any
+from operator import itemgetter
+from typing import Any, Generic, TypeVar
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
-from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql import plan
+from mynode.sql.execution.context import Batches, ExecutionContext, Memory
 from mynode.sql.execution.spool import Spool
+from mynode.sql.plan.expressions import PlanColumn
 from mynode.values.compare import exact
 from mynode.values.types import Row
 
+T = TypeVar("T")
+
 
 @dataclass(slots=True)
-class _Run:
+class _Run(Generic[T]):
     """The shared run for one outer row.
 
     Attributes:
@@ -27,8 +32,8 @@ class _Run:
     """
 
     outer: list[Hashable]
-    batches: Iterator[list[Row]]
-    rows: Spool[Row]
+    batches: Iterator[list[T]]
+    rows: Spool[T]
     users: int = 1
     error: MyNodeError | None = None
 
@@ -61,24 +66,31 @@ class _Newest(Frozen):
         self.kept[self.token].rows.close()
 
 
-def shared(source: Batches, key: int | None, outer: Sequence[int]) -> Batches:
+def shared(
+    source: Callable[[ExecutionContext], Iterator[list[T]]],
+    key: Hashable | None,
+    outer: Sequence[int],
+    new_spool: Callable[[Memory], Spool[T]] = Spool,
+    at_once: int = ROWS_PER_BATCH,
+) -> Callable[[ExecutionContext], Iterator[list[T]]]:
     """The rows of the source, which runs once for all operators with this key, or once for each outer row.
 
     Args:
         outer: the ids of the outer columns that the source uses.
+        new_spool, at_once: for a source whose "rows" are whole batches of vectors.
     """
     token = object() if key is None else (shared, key)
 
-    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+    def run(context: ExecutionContext) -> Iterator[list[T]]:
         values = [exact(context.outer[column]) for column in outer]
-        known: _Run | None = context.kept.get(token)
+        known: _Run[T] | None = context.kept.get(token)
         if known is None or known.outer != values:
             batches = source(context.before_statement())  # This can raise already.
             if known is None:
                 context.held.append(_Newest(context.kept, token))
             else:
                 known.leave()
-            known = context.kept[token] = _Run(values, batches, Spool(context.memory))
+            known = context.kept[token] = _Run(values, batches, new_spool(context.memory))
         rows_read = 0
         known.users += 1
         try:
@@ -86,10 +98,55 @@ def shared(source: Batches, key: int | None, outer: Sequence[int]) -> Batches:
                 pause_if_due()
                 if rows_read == len(known.rows) and not known.fetch():
                     return
-                portion = known.rows[rows_read : rows_read + ROWS_PER_BATCH]
+                portion = known.rows[rows_read : rows_read + at_once]
                 rows_read += len(portion)
                 yield portion
         finally:
             known.leave()
+
+    return run
+
+
+class WithQuery(Frozen):
+    """The operators of the query of a `plan.With`.
+
+    Attributes:
+        vectors: returns its batches, if it runs on vectors.
+    """
+
+    columns: tuple[PlanColumn, ...]
+    rows: Batches
+    vectors: Callable[[ExecutionContext], Iterator[Any]] | None = None
+
+
+def offering(key: int, query: Callable[[], WithQuery], source: Batches) -> Batches:
+    """The rows of the source, which can use the query."""
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        context.kept[WithQuery, key] = query
+        return source(context)
+
+    return run
+
+
+def offered(key: int, context: ExecutionContext) -> WithQuery:
+    """The query with this key."""
+    query: WithQuery = context.kept[WithQuery, key]()
+    return query
+
+
+def scanned(node: plan.WithScan) -> Batches:
+    """The picked columns of the query's rows."""
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        query = offered(node.key, context)
+        ids = tuple(column.id for column in query.columns)
+        if ids == node.picked:
+            return query.rows(context)
+        getters = [itemgetter(ids.index(id_)) for id_ in node.picked]
+        return (
+            list(zip(*[map(get, rows) for get in getters], strict=True)) if getters else [()] * len(rows)
+            for rows in query.rows(context)
+        )
 
     return run

@@ -88,6 +88,8 @@ def estimated_rows(node: plan.QueryNode) -> float:
             return _CATALOG_ROWS
         case plan.FunctionRows():
             return _FUNCTION_ROWS
+        case plan.WithScan():
+            return node.rows
         case plan.Scan():
             return _scanned(node)
         case plan.Filter():
@@ -96,7 +98,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
             most = node.limit.value if isinstance(node.limit, Constant) else PAGE_ROWS
             share = most / max(1, _groups(node.keys, node.input, 1)) if isinstance(most, int) else 1
             return estimated_rows(node.input) * min(1, max(0, share))
-        case plan.Project() | plan.TiedLimit() | plan.Apply() | plan.InitPlan():
+        case plan.Project() | plan.TiedLimit() | plan.Apply() | plan.InitPlan() | plan.With():
             return estimated_rows(node.input)
         case plan.Sort(first=(Constant(value=int() as most), None)) | plan.Limit(limit=Constant(value=int() as most)):
             return min(estimated_rows(node.input), max(most, 0))

@@ -46,6 +46,7 @@ from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
+from mynode.sql.optimizer.with_queries import in_parts
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import nodes
 
@@ -115,9 +116,12 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
     def wanted(*rules: Rule) -> list[Rule]:
         return [rule for rule in rules if rule is not without]
 
-    def optimized(top: plan.QueryNode) -> plan.QueryNode:
+    def after_rules(top: plan.QueryNode) -> plan.QueryNode:
         top = rewrite_query(top, note_knowledge(knowledge), *wanted(*FIRST_RULES))
-        top = rewrite_query(top if without is init_plans else init_plans(top), *wanted(*RULES), with_guards)
+        return rewrite_query(top if without is init_plans else init_plans(top), *wanted(*RULES), with_guards)
+
+    def optimized(top: plan.QueryNode) -> plan.QueryNode:
+        top = in_parts(top, after_rules)
         return top if without is prune_columns else prune_columns(top)
 
     return share_results(change_top(node, optimized))

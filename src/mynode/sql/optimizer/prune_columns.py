@@ -28,6 +28,7 @@ from mynode.sql.plan.parts import (
     expressions,
     filter_conditions,
     is_plain_left_join,
+    nodes,
     outer_columns,
 )
 from mynode.values.types import SHORT_TYPES
@@ -103,7 +104,23 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
             return _apply(node, wanted)
         case plan.InitPlan():
             return replace(node, input=_pruned(node.input, wanted), result=prune_columns(node.result))
+        case plan.With():
+            return _with_query(node, _pruned(node.input, wanted))
+        case plan.WithScan():
+            picked = {column: id_ for column, id_ in zip(node.columns, node.picked, strict=True) if column in wanted}
+            return replace(node, columns=tuple(picked), picked=tuple(picked.values()))
     assert_never(node)
+
+
+def _with_query(node: plan.With, users: plan.QueryNode) -> plan.QueryNode:
+    """The query keeps the columns that its users read. A volatile one may have more users in another plan."""
+    uses = [each for each in nodes(users) if isinstance(each, plan.WithScan) and each.key == node.key]
+    if not uses:
+        return users
+    picked = {id_ for each in uses for id_ in each.picked}
+    wanted = {column for column in node.query.columns if column.id in picked}
+    query = prune_columns(node.query) if calls_volatile(node.query) else _narrowed(node.query, wanted)
+    return replace(node, input=users, query=query)
 
 
 def _covered(scan: plan.Scan) -> plan.Scan:

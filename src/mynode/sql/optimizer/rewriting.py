@@ -149,7 +149,7 @@ def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
     """The node with `change` applied to each of its inputs."""
     pause_if_due()
     match node:
-        case plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.Scan():
+        case plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.Scan() | plan.WithScan():
             return node
         case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion():
             left, right = change(node.left), change(node.right)
@@ -162,6 +162,10 @@ def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
             changed, result = change(node.input), change(node.result)
             is_same = changed is node.input and result is node.result
             return node if is_same else replace(node, input=changed, result=result)
+        case plan.With():
+            changed, query = change(node.input), change(node.query)
+            is_same = changed is node.input and query is node.query
+            return node if is_same else replace(node, input=changed, query=query)
         case plan.Filter() | plan.Project() | plan.Sort() | plan.Limit() | plan.TiedLimit() | plan.Aggregation():
             changed = change(node.input)
             return node if changed is node.input else replace(node, input=changed)
@@ -207,7 +211,7 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
             return replace(node, question=replace(question, operands=tuple(map(change, question.operands))))
         case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.Apply() | plan.InitPlan():
             return node
-        case plan.SetOperation() | plan.Recursion() | plan.Shared() | plan.Barrier():
+        case plan.SetOperation() | plan.Recursion() | plan.Shared() | plan.Barrier() | plan.With() | plan.WithScan():
             return node
     assert_never(node)
 

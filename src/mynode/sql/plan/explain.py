@@ -354,8 +354,10 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
                 label = f"{label} (hashed, for {describe_list(node.question.operands)})"
             subquery = replace(_shown(node.subquery, measures), label=label)
             return replace(below, inputs=(*below.inputs, subquery))
-        case plan.InitPlan():
+        case plan.InitPlan() | plan.With():
             return _with_init_plans(node, measures)
+        case plan.WithScan():
+            return _Shown(f"CTE Scan on {node.name}")
         case plan.SetOperation():
             return _Shown(node.operator.value, inputs=tuple(_shown(side, measures) for side in _sides(node)))
         case plan.Recursion():
@@ -374,8 +376,11 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
 
 def _with_init_plans(node: plan.QueryNode, measures: Measures) -> _Shown:
     subqueries: list[_Shown] = []
-    while isinstance(node, plan.InitPlan):
-        subqueries += _shown(node.result, measures).inputs
+    while isinstance(node, plan.InitPlan | plan.With):
+        if isinstance(node, plan.With):
+            subqueries.append(replace(_shown(node.query, measures), label=f"CTE {node.name}"))
+        else:
+            subqueries += _shown(node.result, measures).inputs
         node = node.input
     below = _shown(node, measures)
     return replace(below, inputs=(*below.inputs, *subqueries))

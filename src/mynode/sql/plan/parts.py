@@ -27,7 +27,7 @@ def inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
     match node:
         case plan.Project() | plan.Filter() | plan.Sort() | plan.Limit() | plan.Aggregation():  # the most frequent
             return (node.input,)
-        case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows():
+        case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.WithScan():
             return ()
         case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion():
             return node.left, node.right
@@ -35,6 +35,8 @@ def inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
             return node.input, node.subquery
         case plan.InitPlan():
             return node.input, node.result
+        case plan.With():
+            return node.input, node.query
         case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.Barrier() | plan.FirstOfEach() | plan.TiedLimit():
             return (node.input,)
     assert_never(node)
@@ -81,7 +83,7 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
             yield from operands
         case plan.CatalogRows() | plan.Apply() | plan.LookupJoin() | plan.SetOperation() | plan.Distinct():
             return
-        case plan.Recursion() | plan.Shared() | plan.Barrier() | plan.InitPlan():
+        case plan.Recursion() | plan.Shared() | plan.Barrier() | plan.InitPlan() | plan.With() | plan.WithScan():
             return
 
 
@@ -133,7 +135,7 @@ def are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, boo
             return is_read_whole, True
         case plan.Apply():
             return is_read_whole, not isinstance(node.question, plan.AnyRow)
-        case plan.InitPlan():
+        case plan.InitPlan() | plan.With():
             return is_read_whole, True
         case plan.LookupJoin():
             return is_read_whole, is_read_whole and node.kind not in plan.ONE_SIDED
@@ -218,7 +220,7 @@ def _new_columns(node: plan.QueryNode) -> tuple[PlanColumn, ...]:
             return (*node.columns, node.last)
         case plan.Join() | plan.LookupJoin() | plan.Filter() | plan.Sort() | plan.Distinct() | plan.InitPlan():
             return ()
-        case plan.Limit() | plan.TiedLimit() | plan.FirstOfEach() | plan.Shared() | plan.Barrier():
+        case plan.Limit() | plan.TiedLimit() | plan.FirstOfEach() | plan.Shared() | plan.Barrier() | plan.With():
             return ()
     return node.columns
 

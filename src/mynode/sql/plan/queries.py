@@ -397,6 +397,33 @@ class Shared(_SameColumns):
     key: int | None
 
 
+class With(_SameColumns):
+    """The rows of its input, whose `WithScan`s read a query that is planned only once (see `planning.with_uses`).
+
+    The query uses no outer row. Like a `Shared`, it runs once for all nodes with its key, and only as far as needed.
+    """
+
+    name: str
+    key: int
+    query: QueryNode
+
+
+class WithScan(Frozen):
+    """The rows of the query of the `With` above it that has this key.
+
+    Attributes:
+        picked: for each column, the id of the query's column.
+        rows, scanned: about how many rows the query has, and the most that one of its scans reads.
+    """
+
+    name: str
+    key: int
+    columns: tuple[PlanColumn, ...]
+    picked: tuple[int, ...]
+    rows: float = UNKNOWN_ROWS
+    scanned: float = 0
+
+
 class Barrier(_SameColumns):
     """The rows of its input. The optimizer moves no expression below it that could fail or have an effect.
 
@@ -624,6 +651,8 @@ QueryNode: TypeAlias = (
     | Windowed
     | Distinct
     | Shared
+    | With
+    | WithScan
     | Barrier
     | FirstOfEach
     | Join

@@ -102,7 +102,7 @@ class ChangePlanner:
 
     def change(self, statement: ast.Insert | ast.Update | ast.Delete) -> plan.Insert | plan.Update | plan.Delete:
         """The plan of the statement. Raises an `SqlError` if the statement is invalid."""
-        self._queries = self._queries.after_with(statement.common_tables)
+        self._queries = self._queries.after_with(statement.common_tables, statement)
         target = self._target(statement)
         match statement := target.translated(statement, self._queries):
             case ast.Insert():

@@ -16,17 +16,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence, Set
 from dataclasses import replace
 from functools import partial
-from itertools import chain, count
+from itertools import chain
 from typing import TYPE_CHECKING
 
-from mynode.base.limits import MAX_WITH_USES
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
     DuplicateAliasError,
     InvalidColumnReferenceError,
     SqlError,
     SqlSyntaxError,
-    StatementTooComplexError,
 )
 from mynode.relation.roles import SELECT, UPDATE
 from mynode.relation.schema import View
@@ -67,6 +65,7 @@ from mynode.sql.planning.locking import (
 )
 from mynode.sql.planning.select_list import HIDDEN, Output, Selection, grouped_by, ordered_by, outputs_of
 from mynode.sql.planning.windows import window_calls, windowed
+from mynode.sql.planning.with_uses import WithUses
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_query
 from mynode.values.casts import CastLevel
@@ -88,7 +87,12 @@ class QueryPlanner:
     __slots__ = ("_calls", "_common", "_ids", "_outer", "_parameters", "_tables", "_uses", "stars")
 
     def __init__(
-        self, tables: TableNames, parameters: ParameterTypes, ids: ColumnIds, outer: Binder | None = None
+        self,
+        tables: TableNames,
+        parameters: ParameterTypes,
+        ids: ColumnIds,
+        outer: Binder | None = None,
+        uses: WithUses | None = None,
     ) -> None:
         self._tables = tables
         self._parameters = parameters
@@ -97,7 +101,7 @@ class QueryPlanner:
         self._outer = outer
         self.stars: dict[int, list[PlanColumn]] = {}
         self._common: dict[str, Callable[[], plan.QueryNode]] = {}
-        self._uses = count(1)
+        self._uses = uses or WithUses(ids)
 
     def query(self, query: ast.Query) -> plan.QueryNode:
         """The plan of a query. Raises an `SqlError` if the query is invalid."""
@@ -105,7 +109,8 @@ class QueryPlanner:
 
     def open_query(self, query: ast.Query) -> plan.QueryNode:
         """Like `query`, but leaves open column types (`open_types`) for an enclosing INSERT or UNION to decide."""
-        return self.after_with(query.common_tables)._body(query)
+        first = len(self._uses.planned_once)
+        return self._uses.with_plans(self.after_with(query.common_tables, query)._body(query), first)
 
     def binder(self, scope: Scope, aggregates_in: str | None) -> Binder:
         """The binder for one clause. For `aggregates_in`, see `Binder`."""
@@ -118,8 +123,8 @@ class QueryPlanner:
 
     def _beside(self, outer: Binder | None) -> QueryPlanner:
         """The planner for another query of the same statement."""
-        planner = QueryPlanner(self._tables, self._parameters, self._ids, outer)
-        planner._uses, planner.stars = self._uses, self.stars
+        planner = QueryPlanner(self._tables, self._parameters, self._ids, outer, self._uses)
+        planner.stars = self.stars
         return planner
 
     def _body(self, query: ast.Query) -> plan.QueryNode:
@@ -144,12 +149,8 @@ class QueryPlanner:
 
     # --- WITH ---------------------------------------------------------------------------------------------------------
 
-    def after_with(self, tables: Sequence[ast.CommonTable]) -> QueryPlanner:
-        """The planner that knows these common tables.
-
-        Each query is planned here, so that its errors are found even if nobody uses it. The first use takes this plan;
-        each further use gets a new plan with its own columns.
-        """
+    def after_with(self, tables: Sequence[ast.CommonTable], statement: ast.Statement) -> QueryPlanner:
+        """The planner that knows these common tables of the statement."""
         if not tables:
             return self
         names: set[str] = set()
@@ -162,9 +163,8 @@ class QueryPlanner:
             names.add(table.name)
         for table in recursion.in_order(tables):
             outer, inner = inner, self._beside(self._outer)
-            self._count_use(ast.TableName(None, table.name, table.position))
-            plan_again = partial(outer._with_query, table, recursion.recursive_terms(table), self._ids.id())
-            inner._common = {**outer._common, table.name: _first_then([plan_again()], plan_again)}
+            new_plan = partial(outer._with_query, table, recursion.recursive_terms(table), self._ids.id())
+            inner._common = {**outer._common, table.name: self._uses.plans(table, statement, new_plan)}
         return inner
 
     def knowing(self, name: str, rows: Callable[[], plan.QueryNode]) -> QueryPlanner:
@@ -177,7 +177,7 @@ class QueryPlanner:
         """The plan of the common table with this name, if there is one."""
         if name.schema is not None or name.name not in self._common:
             return None
-        self._count_use(name)
+        self._uses.count(name.position)
         return self._common[name.name]()
 
     def _with_query(self, table: ast.CommonTable, terms: ast.SetOperation | None, key: int) -> plan.QueryNode:
@@ -185,7 +185,7 @@ class QueryPlanner:
         if terms is None:
             node = self.query(table.query)
         else:
-            node = self.after_with(table.query.common_tables)._recursion(table, terms)
+            node = self.after_with(table.query.common_tables, table.query)._recursion(table, terms)
         renamed = tuple(
             replace(column, name=column.name.removeprefix(HIDDEN))
             for column in called(node.columns, table.name, table.columns)
@@ -227,9 +227,8 @@ class QueryPlanner:
 
     def view(self, view: View, name: ast.TableName, locking: Sequence[ast.Locking] = ()) -> plan.QueryNode:
         """The plan of a view's query. `name` is where it is used."""
-        self._count_use(name)
-        inner = QueryPlanner(self._tables.in_view(view), ParameterTypes({}), self._ids)
-        inner._uses = self._uses
+        self._uses.count(name.position)
+        inner = QueryPlanner(self._tables.in_view(view), ParameterTypes({}), self._ids, uses=self._uses)
         try:
             with as_stored():
                 node = inner.query(with_clauses(parse_stored_query(view.query), locking))
@@ -241,14 +240,6 @@ class QueryPlanner:
             for column, known in zip(node.columns, view.columns, strict=True)
         )
         return plan.Project(plan.Barrier(node) if view.is_barrier else node, tuple(map(ColumnValue, columns)), columns)
-
-    def _count_use(self, name: ast.TableName) -> None:
-        if next(self._uses) > MAX_WITH_USES:
-            raise StatementTooComplexError(
-                "views and WITH queries refer to each other too many times",
-                hint="The uses in a query count again for each use of it. Store one of them in a temporary table.",
-                position=name.position,
-            )
 
     # --- SELECT -------------------------------------------------------------------------------------------------------
 
@@ -495,11 +486,6 @@ class QueryPlanner:
         limited = self._limited(plan.Sort(computed, sorted_keys), query, sorted_keys)
         selected = computed.columns[: len(outputs)]
         return plan.Project(limited, tuple(map(ColumnValue, selected)), selected)
-
-
-def _first_then(ready: list[plan.QueryNode], plan_again: Callable[[], plan.QueryNode]) -> Callable[[], plan.QueryNode]:
-    """A function that hands out each ready plan once, and then plans again on every call."""
-    return lambda: ready.pop() if ready else plan_again()
 
 
 def _check_order(distinct_on: Sequence[Expression], keys: Sequence[plan.SortKey], query: ast.Query) -> None:

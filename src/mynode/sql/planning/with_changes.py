@@ -38,7 +38,7 @@ def with_changes(
             )
         names.add(table.name)
         if isinstance(table, ast.CommonTable):
-            queries = queries.after_with([table])
+            queries = queries.after_with([table], statement)
             continue
         refuse_recursive_change(table)
         change = plan_change(table.change, queries)

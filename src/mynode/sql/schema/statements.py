@@ -25,6 +25,7 @@ from mynode.sql.planning import with_changes
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
 from mynode.sql.planning.queries import QueryPlanner
+from mynode.sql.planning.with_uses import WithUses
 from mynode.sql.schema import (
     alter_relation,
     alter_table,
@@ -52,12 +53,13 @@ from mynode.sql.syntax import ast
 class Planner:
     """Plans one statement for one version of the catalog. This also infers the types of its parameters."""
 
-    __slots__ = ("_parameters", "_tables", "ids")
+    __slots__ = ("_parameters", "_tables", "ids", "uses")
 
     def __init__(self, tables: TableNames, parameters: ParameterTypes) -> None:
         self._tables = tables
         self._parameters = parameters
         self.ids = ColumnIds()
+        self.uses = WithUses(self.ids)
 
     def statement(self, statement: ast.Statement) -> plan.Plan:
         """The plan of a statement. Raises `SqlError`."""
@@ -169,7 +171,7 @@ class Planner:
             case ast.Insert() | ast.Update() | ast.Delete():
                 return self._change(statement, self._queries())
             case ast.Merge():
-                queries = self._queries().after_with(statement.common_tables)
+                queries = self._queries().after_with(statement.common_tables, statement)
                 merges = tuple(
                     ChangePlanner(self._tables, self._parameters, self.ids, queries, in_merge=True).change(change)
                     for change in statement.changes
@@ -184,7 +186,7 @@ class Planner:
         return ChangePlanner(self._tables, self._parameters, self.ids, queries).change(statement)
 
     def _queries(self) -> QueryPlanner:
-        return QueryPlanner(self._tables, self._parameters, self.ids)
+        return QueryPlanner(self._tables, self._parameters, self.ids, uses=self.uses)
 
     # --- changes of the schema ----------------------------------------------------------------------------------------
 

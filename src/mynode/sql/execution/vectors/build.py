@@ -32,6 +32,7 @@ from mynode.sql.execution.vectors.columns import (
     Batch,
     Objects,
     Vectors,
+    enlarged,
     portions,
     repeated,
     vector_of,
@@ -41,6 +42,8 @@ from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
 from mynode.sql.execution.vectors.sorting import Key, Sort
+from mynode.sql.execution.vectors.spilling import for_readers
+from mynode.sql.execution.with_queries import WithQuery, offered, scanned, shared
 from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.optimizer.use_index import without_index
@@ -88,6 +91,35 @@ def as_rows(node: plan.QueryNode, builder: RowBuilder) -> Batches:
         return _sorted(node, builder)
     source = _Builder(builder).operator(node, _used(node))
     return lambda context: _rows(source(context), node.columns)
+
+
+def with_query(node: plan.With, builder: RowBuilder) -> WithQuery:
+    """For the query of a `With`, if its top node has a vector form. Its rows are kept as vectors."""
+    columns = node.query.columns
+    source, ids = _Builder(builder).input(node.query, set(columns)), _ids(columns)
+
+    def compact(context: ExecutionContext) -> Iterator[list[Batch]]:
+        return ([batch.compact(ids)] for batch in enlarged(source(context), ids))
+
+    kept = shared(compact, (Batch, node.key), (), for_readers, at_once=1)
+
+    def vectors(context: ExecutionContext) -> Iterator[Batch]:
+        return chain.from_iterable(kept(context))
+
+    return WithQuery(columns, lambda context: _rows(vectors(context), columns), vectors)
+
+
+def _with_scan(node: plan.WithScan, wanted: Set[PlanColumn]) -> Vectors:
+    own = {column.id: id_ for column, id_ in zip(node.columns, node.picked, strict=True) if column in wanted}
+    rows = scanned(node)
+
+    def run(context: ExecutionContext) -> Iterator[Batch]:
+        vectors = offered(node.key, context).vectors
+        if vectors is None:
+            return _from_rows(rows(context), node.columns, wanted)
+        return (Batch(len(batch), {new: batch[old] for new, old in own.items()}) for batch in vectors(context))
+
+    return run
 
 
 def _sorted(node: plan.Sort, builder: RowBuilder) -> Batches:
@@ -200,6 +232,8 @@ class _Builder:
                 return lambda context: (
                     batch for each in ranges(context) for batch in scan.batches(each, context, sieve)
                 )
+            case plan.WithScan():
+                return _with_scan(node, wanted)
             case plan.Barrier():
                 return behind(node, self.input(node.input, wanted))
             case plan.Filter():

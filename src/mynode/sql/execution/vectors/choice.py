@@ -42,6 +42,8 @@ from mynode.values.types import NUMERIC, Row, has_rows
 
 Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[list[Row]] | None]
 """Takes the µs that another operator would need. Returns the same rows, or None if it would not be faster."""
+Large: TypeAlias = plan.Scan | plan.WithScan
+"""A source of many rows: a table, or a WITH query that reads one."""
 Counts: TypeAlias = Callable[[ExecutionContext], Iterator[float]]
 """Estimates the rows of a scan, for one of its partitions after another."""
 
@@ -64,7 +66,7 @@ _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation
 _AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.second is None)
 
 
-def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[plan.Scan]]]:
+def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[Large]]]:
     """The top node of each part that may run on vectors, with its scans of large tables."""
     if not any(_large_scan(each) or fetches_many(each) for each in nodes(top)) or _is_too_deep(top):
         return
@@ -91,7 +93,7 @@ def _sorts_vectors(node: plan.QueryNode) -> TypeGuard[plan.Sort]:
     return node.first is None or kind_of(node.keys[0].value.type) is not None
 
 
-def _fetching(node: plan.QueryNode) -> list[plan.Scan]:
+def _fetching(node: plan.QueryNode) -> list[Large]:
     """The scan that `fetches_many`, if it is the only source of a part."""
     while isinstance(node, plan.Filter | plan.Project | plan.Aggregation | plan.Distinct) and has_vector_form(node):
         node = node.input
@@ -169,7 +171,7 @@ def recorder(scan: plan.Scan) -> Callable[[Transaction, Iterable[KeyLimits]], No
     return record
 
 
-def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[plan.Scan]] | None:
+def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[Large]] | None:
     """An aggregation without a vector form, such as `array_agg`, over a part that computes its keys and numbers."""
     scans = [] if has_vector_form(node) else _large_scans(_part(node.input))
     if not scans or node.more_keys or outer_columns(node) or is_volatile_plan(node) or _is_too_deep(node):
@@ -191,8 +193,8 @@ def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[pl
     return replace(node, input=below, keys=keys, aggregates=calls), scans
 
 
-def _uses_few_columns(scan: plan.Scan) -> bool:
-    return 3 * len(scan.unused) >= 2 * len(scan.table_columns)
+def _uses_few_columns(scan: Large) -> bool:
+    return not isinstance(scan, plan.Scan) or 3 * len(scan.unused) >= 2 * len(scan.table_columns)
 
 
 def _is_too_deep(top: plan.QueryNode) -> bool:
@@ -210,12 +212,14 @@ def _paired(part: Sequence[plan.QueryNode]) -> Iterator[plan.Scan]:
             yield from (each for each in nodes(join) if isinstance(each, plan.Scan) and each.path is None)
 
 
-def _large_scans(part: Iterable[plan.QueryNode]) -> list[plan.Scan]:
+def _large_scans(part: Iterable[plan.QueryNode]) -> list[Large]:
     return list(filter(None, map(_large_scan, part)))
 
 
-def _large_scan(node: plan.QueryNode) -> plan.Scan | None:
-    """The scan of many rows that the node is, or that could replace its look-ups."""
+def _large_scan(node: plan.QueryNode) -> Large | None:
+    """The source of many rows that the node is, or the scan that could replace its look-ups."""
+    if isinstance(node, plan.WithScan):
+        return node if has_vector_form(node) else None
     if isinstance(node, plan.LookupJoin) and (lookup := lookup_of(node)) is not None:
         is_large = lookup.scan.table_rows > LARGE_ROWS and (node.rows or 0) > LARGE_ROWS
         return replace(lookup.scan, path=None, access=plan.FullScan()) if is_large else None
@@ -330,6 +334,8 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             is_plain = node.key is None and not node.reverse and node.search is None and _is_stored(node)
             has_ranges = isinstance(node.access, plan.FullScan) or bool(ranges_of(node.access))
             return is_in_order and is_plain and has_ranges and not finds_single_rows(node)
+        case plan.WithScan():
+            return node.scanned > LARGE_ROWS
         case plan.Filter():
             return not node.kept
         case plan.Project():

@@ -84,6 +84,11 @@ def _spool(memory: Memory, stack: ExitStack) -> Spool[Batch]:
     return stack.enter_context(Spool(memory, _size_bytes, spills=True))
 
 
+def for_readers(memory: Memory) -> Spool[Batch]:
+    """A spool whose readers ask for one batch after another by its ordinal."""
+    return Spool(memory, _size_bytes, loads=1)
+
+
 def stored(batches: Iterable[Batch], memory: Memory, stack: ExitStack) -> Spool[Batch]:
     """A spool with these rows. It is closed with the stack."""
     spool = _spool(memory, stack)

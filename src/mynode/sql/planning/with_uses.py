@@ -1,0 +1,110 @@
+"""Gives each use of a WITH query its plan.
+
+A use normally gets a plan of its own, so that its conditions can move into it. But if the query has such copies in it
+already, they would multiply: ten queries that each use the one before twice would need a thousand plans. So that query
+is planned once and runs once, as in PostgreSQL, and its uses only read its rows:
+
+    WITH ..., c AS (...) SELECT ... FROM c, c AS d        With(c)
+                                                            Join(WithScan(c), WithScan(c))
+                                                            the plan of c
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Final, TypeAlias
+
+from mynode.base.limits import MAX_WITH_USES
+from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import StatementTooComplexError
+from mynode.sql import plan
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.plan.parts import nodes, outer_columns
+from mynode.sql.syntax import ast
+
+NewPlan: TypeAlias = Callable[[], plan.QueryNode]
+
+_MOST_COPIES: Final = 6
+"""A query with more copies in its plan is not copied itself."""
+
+
+class WithUses:
+    """The uses of WITH queries and views in one statement.
+
+    Attributes:
+        planned_once: the names, keys and plans of the queries that are not copied, each after those that it uses.
+    """
+
+    __slots__ = ("_copies", "_count", "_ids", "planned_once")
+
+    def __init__(self, ids: ColumnIds) -> None:
+        self._ids = ids
+        self._count = self._copies = 0
+        self.planned_once: list[tuple[str, int, plan.QueryNode]] = []
+
+    def count(self, position: int) -> None:
+        """Count one more use. Raises `StatementTooComplexError` if there are too many."""
+        self._count += 1
+        if self._count > MAX_WITH_USES:
+            raise StatementTooComplexError(
+                "views and WITH queries refer to each other too many times",
+                hint="The uses in a query count again for each use of it. Store one of them in a temporary table.",
+                position=position,
+            )
+
+    def plans(self, table: ast.CommonTable, statement: ast.Statement, new_plan: NewPlan) -> NewPlan:
+        """A function that returns the plan for one more use of the table, which is in the WITH of the statement.
+
+        The query is planned at once, so that its errors are found even if nobody uses it.
+        """
+        self.count(table.position)
+        before = self._copies
+        ready = [new_plan()]
+        copies, self._copies = self._copies - before, before  # They count where the plan is used.
+        if copies > _MOST_COPIES and _may_be_shared(table, statement) and not outer_columns(ready[0]):
+            return self._shared(table.name, ready[0])
+
+        def use() -> plan.QueryNode:
+            self._copies += copies if ready else 1
+            return ready.pop() if ready else new_plan()
+
+        return use
+
+    def _shared(self, name: str, query: plan.QueryNode) -> NewPlan:
+        key, rows = self._ids.id(), query.input if isinstance(query, plan.Shared) else query
+        self.planned_once.append((name, key, rows))
+        picked = tuple(column.id for column in rows.columns)
+        return lambda: plan.WithScan(
+            name, key, tuple(replace(column, id=self._ids.id()) for column in rows.columns), picked
+        )
+
+    def with_plans(self, node: plan.QueryNode, first: int = 0) -> plan.QueryNode:
+        """The node below a `With` for each query in `planned_once[first:]` that it needs.
+
+        A query passes here with the queries of its own WITH. A change passes here as a whole, after it is planned.
+        """
+        if first == len(self.planned_once):
+            return node
+        needed = _needed(node)
+        for name, key, rows in reversed(self.planned_once[first:]):
+            if key in needed:
+                needed |= _needed(rows)
+                node = plan.With(node, name, key, rows)
+        return node
+
+
+def _may_be_shared(table: ast.CommonTable, statement: ast.Statement) -> bool:
+    """Whether the table's name occurs twice outside its own query, and it is not NOT MATERIALIZED."""
+
+    def uses(node: object) -> int:
+        names = (part.table for part in with_pauses(ast.walk(node)) if isinstance(part, ast.NamedTable))
+        return sum(name.schema is None and name.name == table.name for name in names)
+
+    return table.materialized is not False and uses(statement) - uses(table) > 1
+
+
+def _needed(top: plan.QueryNode) -> set[int]:
+    """The keys of the `WithScan`s that have no `With` yet."""
+    used = {node.key for node in nodes(top) if isinstance(node, plan.WithScan)}
+    return used - {node.key for node in nodes(top) if isinstance(node, plan.With)}
