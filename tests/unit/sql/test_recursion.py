@@ -54,3 +54,16 @@ def test_what_does_not_depend_on_the_round_is_read_once() -> None:
     assert database.rows(chain) == [(500,)]
     (scan,) = (line for line in lines if "Seq Scan on link" in line)
     assert scan.endswith("rows=500 loops=1)")
+
+
+def test_a_round_whose_condition_fails_for_all_rows_looks_nothing_up() -> None:
+    database = SqlDatabase()
+    database.execute("CREATE TABLE link (a INT, b INT, PRIMARY KEY (a, b))")
+    database.execute("INSERT INTO link SELECT n / 10, n FROM generate_series(10, 9999) AS n")
+    database.execute("ANALYZE")
+    step = "WITH last AS (TABLE t) SELECT b FROM link, last WHERE a = n AND NOT EXISTS (SELECT FROM last WHERE n = 123)"
+    search = f"WITH RECURSIVE t (n) AS (SELECT 1 UNION ALL ({step})) SELECT count(*) FROM t"
+    lines = [str(line) for (line,) in database.rows(f"EXPLAIN (ANALYZE, COSTS OFF) {search}")]
+    assert database.rows(search) == [(111,)]
+    (scan,) = (line for line in lines if " on link" in line)
+    assert scan.endswith("rows=110 loops=11)")

@@ -28,9 +28,10 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_fixed,
     is_steady,
+    outer_columns_of,
     walk,
 )
-from mynode.sql.plan.parts import calls_query, expressions, nodes, outer_columns
+from mynode.sql.plan.parts import calls_query, expressions, filter_conditions, nodes, outer_columns
 
 _PLAIN: Final = (ColumnValue, Constant, ParameterValue, OuterValue)
 
@@ -76,9 +77,17 @@ def with_guards(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
             left = unguarded(node.left)
             node = replace(node, left=left) if guards else node
+            guards += _same_for_all_lookups(node) if isinstance(node, plan.LookupJoin) else ()
     if isinstance(node, plan.Filter) and not node.kept and (own := _guards_of_keys(node)):
         guards += own if computes_keys(node.input) or (calls_query(*own) and not outer_columns(node)) else ()
     return plan.Barrier(node, guards=tuple(dict.fromkeys(guards))) if guards else node
+
+
+def _same_for_all_lookups(join: plan.LookupJoin) -> list[Expression]:
+    """The tests on the right side without which the join has no rows, if one of them asks a sub-query."""
+    fixed = filter(is_fixed, filter_conditions(join.right))
+    tests = [each for each in fixed if outer_columns_of([each]).isdisjoint(join.left.columns)]
+    return tests if join.kind in (plan.JoinKind.INNER, plan.JoinKind.SEMI) and calls_query(*tests) else []
 
 
 def _guards_of_keys(node: plan.Filter) -> tuple[Expression, ...]:
