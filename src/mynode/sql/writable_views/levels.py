@@ -39,11 +39,11 @@ class Level(Frozen):
 
 def level_of(view: View, catalog: Catalog) -> Level | str:
     """The view as a level, or the reason why it is not simple."""
-    found: Level | str = catalog.derived.get((Level, view)) or _level(view, catalog)
-    if isinstance(found, str):
-        return f"Views {found} are not automatically updatable."
-    catalog.derived[Level, view] = found
-    return found
+    known: tuple[View, Level | str] | None = catalog.derived.get((Level, view.key))
+    if known is None or known[0] is not view:
+        known = catalog.derived[Level, view.key] = view, _level(view, catalog)
+    found = known[1]
+    return f"Views {found} are not automatically updatable." if isinstance(found, str) else found
 
 
 def _level(view: View, catalog: Catalog) -> Level | str:
