@@ -148,7 +148,8 @@ def _of_indexes(objects: CatalogObjects) -> Iterator[Row]:
 def needed_by_query(view: View, objects: CatalogObjects) -> Iterator[Row]:
     """Like `named_objects`, for a stored query with the tables and columns that it uses."""
     yield from named_objects(view.query, objects)
-    bound, catalog = bound_view(view, objects.catalog), objects.catalog
+    catalog = objects.catalog
+    bound = bound_view(view, catalog) if any(use.table in catalog.tables for use in view.uses) else None
     for key in sorted(filter(catalog.has_relation, {use.table for use in view.uses})):
         oid, table = objects.oid_of(key), catalog.tables.get(key)
         columns = enumerate(() if table is None else table.columns, 1)

@@ -19,11 +19,13 @@ class Filling(Frozen):
         rows: returns the values of these columns for each row.
         by: for the columns by which tools search, a function that finds the owners of all rows with a value. `rows` is
             then called with a `CatalogObjects.part`.
+        on_demand: further columns, which take long. They are computed from a completed row, if a query uses them.
     """
 
     columns: str
     rows: Callable[[CatalogObjects], Iterable[Row]]
     by: Mapping[str, Callable[[Owners, Value], list[Owner] | None]] | None = None
+    on_demand: Mapping[str, Callable[[CatalogObjects, Row], Value]] | None = None
 
 
 def by_oid(owners: Owners, value: Value) -> list[Owner] | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -67,11 +68,7 @@ def _table_rows(objects: CatalogObjects) -> Iterator[Row]:
     catalog = objects.catalog
     for name in _listed(objects):
         kind = "LOCAL TEMPORARY" if is_temporary(schema_of(name)) else "BASE TABLE"
-        yield (
-            *_of(catalog, name),
-            *(("VIEW", _yes("INSERT" in _events(catalog, name))) if name in catalog.views else (kind, "YES")),
-            "NO",
-        )
+        yield *_of(catalog, name), "VIEW" if name in catalog.views else kind, "NO"
 
 
 def _view_use_rows(catalog: Catalog) -> Iterator[Row]:
@@ -82,15 +79,17 @@ def _view_use_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _view_rows(catalog: Catalog) -> Iterator[Row]:
     for name in sorted(catalog.views):
-        view, events = catalog.views[name], _events(catalog, name)
+        view = catalog.views[name]
         triggers = map(view.has_instead_of, ("UPDATE", "DELETE", "INSERT"))
-        answers = map(_yes, ("UPDATE" in events, "INSERT" in events, *triggers))
-        yield *_of(catalog, name), view_definition.view_definition(view, catalog), view.check_option, *answers
+        yield *_of(catalog, name), view.check_option, *map(_yes, triggers)
 
 
-def _events(catalog: Catalog, key: RelationKey, ordinals: tuple[int] | None = None) -> set[str]:
-    """The statements that can change a view without triggers."""
-    return writable_views.possible_events(key, catalog, with_triggers=False, ordinals=ordinals)
+def _accepts(event: str, objects: CatalogObjects, row: Row, ordinals: tuple[int] | None = None) -> Value:
+    """Whether this statement can change the row's table or view without triggers."""
+    key, catalog = relation_key(str(row[1]), str(row[2])), objects.catalog
+    if key not in catalog.views:
+        return "YES"
+    return _yes(event in writable_views.possible_events(key, catalog, with_triggers=False, ordinals=ordinals))
 
 
 def _columns(objects: CatalogObjects) -> Iterator[tuple[RelationKey, int, Column]]:
@@ -117,7 +116,6 @@ def _column_rows(objects: CatalogObjects) -> Iterator[Row]:
             *_identity_columns(column),
             "NEVER" if generation is None else "ALWAYS",
             generation,
-            _yes(table is not None or "UPDATE" in _events(catalog, key, (number - 1,))),
             str(number),
             "NO",
             *(
@@ -410,8 +408,7 @@ _TYPE: Final = (
 _FILLED: Final[Mapping[str, tuple[str, Callable[[Catalog], Iterator[Row]]]]] = {
     "schemata": ("catalog_name schema_name schema_owner", _schemata),
     "views": (
-        f"{_TABLE} view_definition check_option is_updatable is_insertable_into is_trigger_updatable "
-        "is_trigger_deletable is_trigger_insertable_into",
+        f"{_TABLE} check_option is_trigger_updatable is_trigger_deletable is_trigger_insertable_into",
         _view_rows,
     ),
     "view_table_usage": (f"view_catalog view_schema view_name {_TABLE}", _view_use_rows),
@@ -448,11 +445,11 @@ _FILLED: Final[Mapping[str, tuple[str, Callable[[Catalog], Iterator[Row]]]]] = {
     "check_constraints": (f"{_CONSTRAINT} check_clause", _check_rows),
 }
 _BY_TABLE: Final = {
-    "tables": (f"{_TABLE} table_type is_insertable_into is_typed", _table_rows),
+    "tables": (f"{_TABLE} table_type is_typed", _table_rows),
     "columns": (
         f"{_TABLE} column_name ordinal_position column_default is_nullable {_TYPE} is_identity identity_generation "
         "identity_start identity_increment identity_maximum identity_minimum identity_cycle is_generated "
-        f"generation_expression is_updatable dtd_identifier is_self_referencing {_DOMAIN} {_COLLATION}",
+        f"generation_expression dtd_identifier is_self_referencing {_DOMAIN} {_COLLATION}",
         _column_rows,
     ),
     "table_constraints": (
@@ -464,6 +461,15 @@ _BY_TABLE: Final = {
         _key_column_rows,
     ),
 }
+_ON_DEMAND: Final[Mapping[str, Mapping[str, Callable[[CatalogObjects, Row], Value]]]] = {
+    "tables": {"is_insertable_into": partial(_accepts, "INSERT")},
+    "columns": {"is_updatable": lambda objects, row: _accepts("UPDATE", objects, row, (int(str(row[4])) - 1,))},
+    "views": {
+        "view_definition": lambda objects, row: view_definition.kept_definition(objects, *row[1:3]),
+        "is_updatable": partial(_accepts, "UPDATE"),
+        "is_insertable_into": partial(_accepts, "INSERT"),
+    },
+}
 
 
 def _of_catalog(rows: Callable[[Catalog], Iterator[Row]]) -> Callable[[CatalogObjects], Iterator[Row]]:
@@ -471,5 +477,9 @@ def _of_catalog(rows: Callable[[Catalog], Iterator[Row]]) -> Callable[[CatalogOb
 
 
 INFORMATION_TABLES: Final[Mapping[str, Filling]] = {
-    f"information_schema.{name}": Filling(columns, _of_catalog(rows)) for name, (columns, rows) in _FILLED.items()
-} | {f"information_schema.{name}": Filling(*each, {"table_name": by_name}) for name, each in _BY_TABLE.items()}
+    f"information_schema.{name}": Filling(columns, _of_catalog(rows), None, _ON_DEMAND.get(name))
+    for name, (columns, rows) in _FILLED.items()
+} | {
+    f"information_schema.{name}": Filling(columns, rows, {"table_name": by_name}, _ON_DEMAND.get(name))
+    for name, (columns, rows) in _BY_TABLE.items()
+}

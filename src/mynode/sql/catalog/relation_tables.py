@@ -159,12 +159,7 @@ def _defaults(objects: CatalogObjects) -> Iterator[Row]:
 
 def _views(objects: CatalogObjects) -> Iterator[Row]:
     for _, view in sorted(objects.catalog.views.items()):
-        yield (
-            view.schema,
-            view.name,
-            objects.role_name(view.owner),
-            view_definition.view_definition(view, objects.catalog),
-        )
+        yield view.schema, view.name, objects.role_name(view.owner)
 
 
 def _tables(objects: CatalogObjects) -> Iterator[Row]:
@@ -367,7 +362,11 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_tables": Filling(
         "schemaname tablename tableowner hasindexes hasrules hastriggers rowsecurity", _tables, {"tablename": by_name}
     ),
-    "pg_catalog.pg_views": Filling("schemaname viewname viewowner definition", _views),
+    "pg_catalog.pg_views": Filling(
+        "schemaname viewname viewowner",
+        _views,
+        on_demand={"definition": lambda objects, row: view_definition.kept_definition(objects, *row[:2])},
+    ),
     "pg_catalog.pg_matviews": Filling(
         "schemaname matviewname matviewowner hasindexes ispopulated definition", _materialized_views
     ),

@@ -79,14 +79,12 @@ _WITH_DEFINITIONS: Final = frozenset(
     (
         "information_schema.check_constraints",
         "information_schema.columns",
-        "information_schema.views",
         "information_schema.domains",
         "information_schema.triggers",
         "pg_catalog.pg_aggregate",
         "pg_catalog.pg_operator",
         "pg_catalog.pg_trigger",
         "pg_catalog.pg_indexes",
-        "pg_catalog.pg_views",
         "pg_catalog.pg_matviews",
         "pg_catalog.pg_policies",
     )

@@ -24,11 +24,14 @@ from mynode.relation.schema import View
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.definition_text import NEW_LINE, ExpressionPrinter, laid_out
 from mynode.sql.binding.names import use_of, visible_relation
+from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.bound_views import BoundView, bound_view
+from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.references import named_tables
+from mynode.values.types import Value
 
 _INDENT: Final = 8
 _ITEM_INDENT: Final = 4
@@ -42,6 +45,12 @@ def view_definition(view: View, catalog: Catalog, *, pretty: bool = False) -> st
         return f" {view.query};"
     printer = _QueryPrinter(view, bound, pretty=pretty)
     return f"{laid_out(printer.whole(bound.tree, [column.name for column in view.columns], is_visible=True))};"
+
+
+def kept_definition(objects: CatalogObjects, schema: Value, name: Value) -> str:
+    """Likewise for the view with this name, which is printed only once for each catalog and its settings."""
+    view = objects.catalog.views[relation_key(str(schema), str(name))]
+    return objects.kept((View, view.key), lambda: view_definition(view, objects.catalog), session_context())
 
 
 def condition_text(view: View, catalog: Catalog, *, pretty: bool = False) -> str:

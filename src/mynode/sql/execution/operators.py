@@ -14,12 +14,14 @@ from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
 from mynode.sql import plan
 from mynode.sql.binding.late import large_objects
+from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import (
     CLUSTER_TABLES,
     LIVE_TABLES,
     VALUES_TABLE,
     completed,
+    filling_of,
     live_rows,
     system_rows,
     system_rows_with,
@@ -131,7 +133,11 @@ _CHANGING: Final[Mapping[str, Mapping[str, _State]]] = {
 
 
 def _changing(name: str, unused: frozenset[int]) -> dict[int, _State]:
-    states = _CHANGING.get(name, {})
+    def of_catalog(value: Callable[[CatalogObjects, Row], Value]) -> _State:
+        return lambda context, row: value(context.objects(), row)
+
+    on_demand = filling.on_demand if (filling := filling_of(name)) else None
+    states = {**_CHANGING.get(name, {}), **{column: of_catalog(value) for column, value in (on_demand or {}).items()}}
     columns = enumerate(system_tables()[name].columns)
     return {ordinal: states[each.name] for ordinal, each in columns if each.name in states and ordinal not in unused}
 

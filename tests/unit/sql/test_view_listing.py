@@ -1,0 +1,43 @@
+"""Listing views and their columns plans their queries only where the answer needs that."""
+
+import pytest
+
+from mynode.sql.catalog import bound_views
+from mynode.sql.planning.views import bind_view
+from tests.support.sql_database import SqlDatabase
+
+
+@pytest.fixture
+def database():
+    database = SqlDatabase()
+    database.execute("CREATE SCHEMA other")
+    database.execute("CREATE TABLE t (a INT, b INT)")
+    database.execute("CREATE VIEW other.plain AS SELECT a, b + 1 AS b FROM t")
+    database.execute("CREATE VIEW staged AS WITH s AS (TABLE other.plain) TABLE s")
+    return database
+
+
+@pytest.fixture
+def planned(monkeypatch):
+    names = []
+    monkeypatch.setattr(bound_views, "_binders", [lambda view, at: names.append(view.name) or bind_view(view, at)])
+    return names
+
+
+@pytest.mark.parametrize(
+    ("query", "rows", "views"),
+    [
+        ("count(data_type) FROM information_schema.columns", [(6,)], []),
+        ("count(table_type) FROM information_schema.tables", [(3,)], []),
+        ("count(table_name) FROM information_schema.views", [(2,)], []),
+        ("count(viewname) FROM pg_views", [(2,)], []),
+        ("definition ~ 'public.t|FROM t' FROM pg_views WHERE viewname = 'plain'", [(True,)], ["plain"]),
+        ("is_updatable FROM information_schema.columns WHERE table_name = 'staged'", [("NO",), ("NO",)], ["staged"]),
+        ("is_updatable FROM information_schema.columns WHERE table_schema = 'other'", [("YES",), ("NO",)], ["plain"]),
+        ("table_name FROM information_schema.views WHERE is_updatable = 'NO'", [("staged",)], ["plain", "staged"]),
+        ("count(*) FROM pg_depend WHERE classid = 'pg_rewrite'::regclass", [(5,)], ["plain"]),
+    ],
+)
+def test_each_view_is_planned_at_most_once(database, planned, query, rows, views):
+    assert [database.rows(f"SELECT {query}") for _ in range(2)] == [rows, rows]
+    assert sorted(planned) == views
