@@ -41,3 +41,11 @@ def planned(monkeypatch):
 def test_each_view_is_planned_at_most_once(database, planned, query, rows, views):
     assert [database.rows(f"SELECT {query}") for _ in range(2)] == [rows, rows]
     assert sorted(planned) == views
+
+
+def test_a_distinct_aggregate_in_order_can_be_read_back():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT s::varchar(9) FROM unnest(ARRAY['a', 'b', 'a']) AS s")
+    call = "string_agg(DISTINCT coalesce(s, s), ',' ORDER BY coalesce(s, s) DESC)"
+    database.execute(f"CREATE VIEW v AS SELECT {call} FROM t")
+    assert database.rows(database.rows("SELECT definition FROM pg_views")[0][0]) == [("b,a",)]

@@ -66,7 +66,7 @@ def aggregate_call(
     if _may_be_own(node) and (own := routines.bind_aggregate(node, arguments, calls)):
         row = Call(row_function(record_of(tuple(("", value.type) for value in own[1]))), tuple(own[1]))
         call = AggregateCall(own[0], row, node.distinct, filter_, None, keys)
-        return _distinct_in_order(call, own[1], node) if node.distinct else call
+        return _distinct_in_order(call, arguments, own[1], node) if node.distinct else call
     if node.star and node.name == "count":
         return AggregateCall(resolve_aggregate("count", (), node.position), None, False, filter_)
     _check_count(node)
@@ -87,7 +87,7 @@ def aggregate_call(
     if aggregate.takes_nulls:
         argument = boxed(argument)
     call = AggregateCall(aggregate, argument, node.distinct, filter_, second, keys)
-    return _distinct_in_order(call, given, node) if node.distinct else call
+    return _distinct_in_order(call, arguments, given, node) if node.distinct else call
 
 
 def _check_count(node: ast.FunctionCall) -> None:
@@ -100,11 +100,15 @@ def _check_count(node: ast.FunctionCall) -> None:
         )
 
 
-def _distinct_in_order(call: AggregateCall, arguments: Sequence[Expression], node: ast.FunctionCall) -> AggregateCall:
-    """The call of an aggregate with DISTINCT, whose ORDER BY can contain only its arguments.
+def _distinct_in_order(
+    call: AggregateCall, written: Sequence[Expression], arguments: Sequence[Expression], node: ast.FunctionCall
+) -> AggregateCall:
+    """The call of an aggregate with DISTINCT, whose ORDER BY can contain only its arguments, as written or cast.
 
     If the order of values shows in the result, as in `string_agg(DISTINCT a, ',')`, they are always sorted.
     """
+    with_cast = dict(zip(written, arguments, strict=False))
+    call = replace(call, order=tuple(replace(key, value=with_cast.get(key.value, key.value)) for key in call.order))
     for key, item in zip(call.order, node.order_by, strict=True):
         if key.value not in arguments:
             raise InvalidColumnReferenceError(

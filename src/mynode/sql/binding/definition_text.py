@@ -15,6 +15,7 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
 from enum import Enum, auto
+from functools import partial
 from typing import Final, NamedTuple
 
 from mynode.base.invariant import unreachable
@@ -498,11 +499,20 @@ class ExpressionPrinter:
             arguments[-1] = f"VARIADIC {arguments[-1]}"
         text = f"{name}({'DISTINCT ' * node.distinct}{'*' if node.star else ', '.join(arguments)}"
         if node.order_by:
-            text += f"{') WITHIN GROUP (' if node.within_group else ' '}ORDER BY {self.order(node.order_by)}"
+            order = self.order(node.order_by, partial(self._key_in_call, node))
+            text += f"{') WITHIN GROUP (' if node.within_group else ' '}ORDER BY {order}"
         text += ")" if node.filter is None else f") FILTER (WHERE {self.piece(node.filter).text})"
         if isinstance(node.over, ast.Identifier):
             return f"{text} OVER {quote_identifier(node.over.name)}"
         return text if node.over is None else f"{text} OVER {self.window(node.over)}"
+
+    def _key_in_call(self, node: ast.FunctionCall, key: ast.Expression) -> str:
+        """With DISTINCT, a key must still be an argument when the text is read again. So it gets the same cast."""
+        if node.distinct and key in node.arguments and not isinstance(key, ast.Literal):
+            argument = self._argument(node, node.arguments.index(key))
+            if argument != self.piece(key).text:
+                return argument
+        return self.sort_key(key)
 
     def _argument(self, node: ast.FunctionCall, ordinal: int) -> str:
         argument, bound = node.arguments[ordinal], self.notes.bound(node)
