@@ -17,9 +17,10 @@ from dataclasses import replace
 from enum import Enum
 from functools import lru_cache
 from itertools import chain
-from typing import Final, NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from mynode.base.frozen import Frozen
+from mynode.base.limits import KEPT_RELATIONS
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
@@ -30,8 +31,6 @@ from mynode.sql.functions.object_names import read_name
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import edited, parse_stored
 from mynode.sql.syntax.keywords import quoted, string_literal
-
-_KEPT_TEXTS: Final = 1_024
 
 
 class Kind(Enum):
@@ -90,7 +89,7 @@ def described(name: Name, catalog: Catalog) -> str:
 # --- the names in a text ----------------------------------------------------------------------------------------------
 
 
-@lru_cache(_KEPT_TEXTS)
+@lru_cache(KEPT_RELATIONS)
 def _mentions(text: str) -> tuple[tuple[int, Name], ...]:
     """The names with schemas in a stored text, each with the position of its last token."""
     found: list[tuple[int, Name]] = []
