@@ -21,7 +21,7 @@ from mynode.base.sql_errors import (
     UndefinedTypeError,
 )
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import RelationKey, search_path
+from mynode.relation.names import RelationKey, real_schema, search_path
 from mynode.relation.routines import TypeReference
 from mynode.relation.schema import Column, Table, UserType, View, ViewColumn
 from mynode.sql.binding.binder import check_condition
@@ -286,7 +286,8 @@ def reference_to(written: WrittenType, catalog: Catalog) -> TypeReference:
     """The type as the catalog stores it for a routine: without modifiers. Raises `SqlError`."""
     if isinstance(written, TypeOf):
         if written.is_row:
-            return _relation(written.names, catalog).key, False
+            row = _relation(written.names, catalog)
+            return row.oid if isinstance(row, UserType) else (row.key, False)
         column = _column(written, catalog)
         return column.domain.used_oid if column.domain else column.type.oid
     is_hidden = can_be_hidden(written) and user_type_with_schema(written)
@@ -308,12 +309,17 @@ def reference_to(written: WrittenType, catalog: Catalog) -> TypeReference:
     return (key, written.is_array) if is_relation and (found.element or found).fields else found.oid
 
 
-def _relation(names: Sequence[str], catalog: Catalog) -> Table | View:
-    key = TableNames(catalog).key(ast.TableName(names[-2] if len(names) > 1 else None, names[-1], 0))
-    found = catalog.tables.get(key) or catalog.views.get(key)
-    if found is None:
-        raise UndefinedTableError(f'relation "{".".join(names)}" does not exist')
-    return found
+def _relation(names: Sequence[str], catalog: Catalog) -> Table | View | UserType:
+    """As in PostgreSQL, a composite type counts as a relation."""
+    schema, name = names[-2] if len(names) > 1 else None, names[-1]
+    key = TableNames(catalog).key(ast.TableName(schema, name, 0))
+    if (found := catalog.tables.get(key) or catalog.views.get(key)) is not None:
+        return found
+    for home in map(catalog.schemas.get, search_path() if schema is None else (real_schema(schema),)):
+        for type_ in home.types if home else ():
+            if type_.name == name and type_.attributes:
+                return type_
+    raise UndefinedTableError(f'relation "{".".join(names)}" does not exist')
 
 
 def _column(written: TypeOf, catalog: Catalog) -> Column | ViewColumn:
@@ -321,7 +327,7 @@ def _column(written: TypeOf, catalog: Catalog) -> Column | ViewColumn:
     if not table:
         raise UndefinedTypeError(f'variable "{name}" does not exist')
     relation = _relation(table, catalog)
-    columns: Sequence[Column | ViewColumn] = relation.columns
+    columns: Sequence[Column | ViewColumn] = relation.attributes if isinstance(relation, UserType) else relation.columns
     for column in columns:
         if column.name == name:
             return column
