@@ -43,6 +43,10 @@ class PlanColumn:
     declared: SqlType | None = field(compare=False, default=None)
     in_branch: bool = field(compare=False, default=False)
 
+    def called(self, name: str, source: str | None) -> PlanColumn:
+        """The same column with other names. Each `SELECT *` passes here, and `replace` takes three times as long."""
+        return PlanColumn(self.id, name, self.type, self.nullable, source, self.deferred, self.declared, self.in_branch)
+
     @property
     def declared_type(self) -> SqlType:
         """The type that clients see, and that a view or table made from the query gets: VARCHAR(20), for example."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import assert_never
 
+from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.functions.records import ROW_ADDRESS
 from mynode.sql.plan.expressions import (
@@ -235,7 +236,8 @@ def is_volatile_plan(node: plan.QueryNode) -> bool:
 
     Functions in FROM do not count. As in PostgreSQL, the plan decides for which rows they are called.
     """
-    return any(is_volatile(expression) for part in nodes(node) for expression in expressions(part))
+    values = (value for part in with_pauses(nodes(node)) for value in expressions(part))
+    return any(is_volatile(value) for value in values if type(value) is not ColumnValue)
 
 
 def volatile_sources(node: plan.QueryNode) -> list[plan.FunctionRows]:

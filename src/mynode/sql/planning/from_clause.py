@@ -454,7 +454,7 @@ def called(columns: Sequence[PlanColumn], name: str, names: Sequence[ast.Identif
         )
     new_names = [identifier.name for identifier in names]
     new_names += [column.name for column in columns[len(names) :]]
-    return tuple(replace(column, name=new, source=name) for column, new in zip(columns, new_names, strict=True))
+    return tuple(column.called(new, name) for column, new in zip(columns, new_names, strict=True))
 
 
 def side_by_side(left: Scope, right: Scope, position: int) -> Scope:

@@ -187,7 +187,7 @@ class QueryPlanner:
         else:
             node = self.after_with(table.query.common_tables, table.query)._recursion(table, terms)
         renamed = tuple(
-            replace(column, name=column.name.removeprefix(HIDDEN))
+            column.called(column.name.removeprefix(HIDDEN), table.name)
             for column in called(node.columns, table.name, table.columns)
         )
         projection = plan.Project(node, tuple(map(ColumnValue, renamed)), renamed)
@@ -236,8 +236,7 @@ class QueryPlanner:
             error.position = None
             raise
         columns = tuple(
-            replace(column, name=known.name, source=view.name)
-            for column, known in zip(node.columns, view.columns, strict=True)
+            column.called(known.name, view.name) for column, known in zip(node.columns, view.columns, strict=True)
         )
         return plan.Project(plan.Barrier(node) if view.is_barrier else node, tuple(map(ColumnValue, columns)), columns)
 

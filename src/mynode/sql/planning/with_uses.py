@@ -11,6 +11,7 @@ is planned once and runs once, as in PostgreSQL, and its uses only read its rows
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Final, TypeAlias
@@ -36,11 +37,12 @@ class WithUses:
         planned_once: the names, keys and plans of the queries that are not copied, each after those that it uses.
     """
 
-    __slots__ = ("_copies", "_count", "_ids", "planned_once")
+    __slots__ = ("_copies", "_count", "_ids", "_names", "planned_once")
 
     def __init__(self, ids: ColumnIds) -> None:
         self._ids = ids
         self._count = self._copies = 0
+        self._names: tuple[ast.Statement, Counter[str]] | None = None
         self.planned_once: list[tuple[str, int, plan.QueryNode]] = []
 
     def count(self, position: int) -> None:
@@ -62,7 +64,7 @@ class WithUses:
         before = self._copies
         ready = [new_plan()]
         copies, self._copies = self._copies - before, before  # They count where the plan is used.
-        if copies > _MOST_COPIES and _may_be_shared(table, statement) and not outer_columns(ready[0]):
+        if copies > _MOST_COPIES and self._may_share(table, statement) and not outer_columns(ready[0]):
             return self._shared(table.name, ready[0])
 
         def use() -> plan.QueryNode:
@@ -70,6 +72,12 @@ class WithUses:
             return ready.pop() if ready else new_plan()
 
         return use
+
+    def _may_share(self, table: ast.CommonTable, statement: ast.Statement) -> bool:
+        """Whether the table's name occurs twice outside its own query, and it is not NOT MATERIALIZED."""
+        if self._names is None or self._names[0] is not statement:
+            self._names = statement, _names_in(statement)
+        return table.materialized is not False and self._names[1][table.name] - _names_in(table)[table.name] > 1
 
     def _shared(self, name: str, query: plan.QueryNode) -> NewPlan:
         key, rows = self._ids.id(), query.input if isinstance(query, plan.Shared) else query
@@ -94,14 +102,10 @@ class WithUses:
         return node
 
 
-def _may_be_shared(table: ast.CommonTable, statement: ast.Statement) -> bool:
-    """Whether the table's name occurs twice outside its own query, and it is not NOT MATERIALIZED."""
-
-    def uses(node: object) -> int:
-        names = (part.table for part in with_pauses(ast.walk(node)) if isinstance(part, ast.NamedTable))
-        return sum(name.schema is None and name.name == table.name for name in names)
-
-    return table.materialized is not False and uses(statement) - uses(table) > 1
+def _names_in(tree: object) -> Counter[str]:
+    """How often each table is named without a schema."""
+    names = (part.table for part in with_pauses(ast.walk(tree)) if isinstance(part, ast.NamedTable))
+    return Counter(name.name for name in names if name.schema is None)
 
 
 def _needed(top: plan.QueryNode) -> set[int]:
