@@ -21,7 +21,7 @@ from mynode.base.sql_errors import (
     UndefinedTypeError,
 )
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import RelationKey, real_schema, search_path
+from mynode.relation.names import RelationKey, name_of, schema_of, search_path
 from mynode.relation.routines import TypeReference
 from mynode.relation.schema import Column, Table, UserType, View, ViewColumn
 from mynode.sql.binding.binder import check_condition
@@ -311,15 +311,16 @@ def reference_to(written: WrittenType, catalog: Catalog) -> TypeReference:
 
 def _relation(names: Sequence[str], catalog: Catalog) -> Table | View | UserType:
     """As in PostgreSQL, a composite type counts as a relation."""
-    schema, name = names[-2] if len(names) > 1 else None, names[-1]
-    key = TableNames(catalog).key(ast.TableName(schema, name, 0))
-    if (found := catalog.tables.get(key) or catalog.views.get(key)) is not None:
-        return found
-    for home in map(catalog.schemas.get, search_path() if schema is None else (real_schema(schema),)):
-        for type_ in home.types if home else ():
-            if type_.name == name and type_.attributes:
-                return type_
-    raise UndefinedTableError(f'relation "{".".join(names)}" does not exist')
+
+    def named(key: RelationKey) -> Table | View | UserType | None:
+        home = catalog.schemas.get(schema_of(key))
+        types = (each for each in (home.types if home else ()) if each.name == name_of(key) and each.attributes)
+        return catalog.tables.get(key) or catalog.views.get(key) or next(types, None)
+
+    found = named(TableNames(catalog).key(ast.TableName(names[-2] if len(names) > 1 else None, names[-1], 0), named))
+    if found is None:
+        raise UndefinedTableError(f'relation "{".".join(names)}" does not exist')
+    return found
 
 
 def _column(written: TypeOf, catalog: Catalog) -> Column | ViewColumn:
