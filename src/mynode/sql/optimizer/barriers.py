@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import filterfalse
 from typing import Final
 
 from mynode.sql import plan
@@ -84,10 +85,10 @@ def with_guards(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _same_for_all_lookups(join: plan.LookupJoin) -> list[Expression]:
-    """The tests on the right side without which the join has no rows, if one of them asks a sub-query."""
+    """The tests on the right side without which the join has no rows, if one asks a sub-query about an outer row."""
     fixed = filter(is_fixed, filter_conditions(join.right))
     tests = [each for each in fixed if outer_columns_of([each]).isdisjoint(join.left.columns)]
-    return tests if join.kind in (plan.JoinKind.INNER, plan.JoinKind.SEMI) and calls_query(*tests) else []
+    return tests if join.kind is plan.JoinKind.INNER and calls_query(*filterfalse(is_steady, tests)) else []
 
 
 def _guards_of_keys(node: plan.Filter) -> tuple[Expression, ...]:
