@@ -63,7 +63,9 @@ class _Newest(Frozen):
     token: object
 
     def close(self) -> None:
-        self.kept[self.token].rows.close()
+        run = self.kept[self.token]
+        run.rows.close()
+        run.batches = iter(())  # A source that has not ended refers to the context, and can hold a file.
 
 
 def shared(
