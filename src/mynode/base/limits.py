@@ -114,7 +114,7 @@ KEPT_DIGESTS_BYTES: Final = 32 * MIB
 """How many results of a correlated sub-query an execution caches, by the values of the outer row, and their approximate
 size."""
 MAX_WITH_USES: Final = 1_000
-"""How often one statement can use WITH queries. A use that plans the query again counts those in it again."""
+"""How often one statement can use WITH queries. Each copy of a query counts the uses in it again."""
 KEPT_CATALOGS: Final = 16
 KEPT_RELATIONS: Final = 10_000
 """A node caches the catalogs of so many databases, and of more while they have fewer tables and views in all."""

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.sql_errors import StatementTooComplexError
 from tests.support.sql_database import SqlDatabase
+from tests.support.sql_sessions import SessionDatabase
 
 
 def test_deep_nesting_costs_no_more_than_its_length() -> None:
@@ -44,6 +46,10 @@ def test_explain_shows_a_query_that_is_planned_once_by_its_name() -> None:
     assert [line for line in lines if "CTE" in line] == ["->  CTE Scan on q3", "->  CTE Scan on q3", "CTE q3"]
 
 
+def test_a_long_plan_comes_in_batches_with_its_measurements() -> None:
+    assert len(SqlDatabase().rows(f"EXPLAIN ANALYZE {doubling('SELECT 7', 24)} TABLE q24")) > ROWS_PER_BATCH
+
+
 def test_a_chain_can_be_in_a_view_a_function_and_a_merge() -> None:
     database = SqlDatabase()
     database.execute("CREATE TABLE t (a INT)")
@@ -65,6 +71,29 @@ def test_a_volatile_query_in_a_chain_runs_once_for_the_whole_statement() -> None
     database.execute("CREATE TABLE t (a INT)")
     steps = f"{doubling('SELECT 7', 3)}, n AS (SELECT nextval('s') AS first, nextval('s') AS second FROM q3)"
     assert database.rows(f"{steps} INSERT INTO t SELECT first FROM n RETURNING a, (SELECT second FROM n)") == [(1, 2)]
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "(SELECT a + (SELECT nextval('s')) AS a FROM q3)",
+        "MATERIALIZED (SELECT a + current_setting('x.y')::int AS a FROM q3)",
+    ],
+)
+def test_changes_in_with_see_the_same_run_of_a_query_that_must_run_once(query) -> None:
+    session = SessionDatabase().session()
+    session.execute("CREATE SEQUENCE s")
+    session.execute("CREATE TABLE t (a INT)")
+    session.execute("SET x.y = 1")
+    change = "i AS (INSERT INTO t SELECT a FROM n RETURNING a, set_config('x.y', '2', false))"
+    assert session.execute(f"{doubling('SELECT 7', 3)}, n AS {query}, {change} SELECT i.a, n.a FROM i, n") == [(8, 8)]
+
+
+def test_volatile_functions_run_only_for_the_rows_that_are_read() -> None:
+    database = SqlDatabase()
+    database.execute("CREATE SEQUENCE s")
+    steps = f"{doubling('VALUES (1), (2), (3)', 3)}, n AS (SELECT nextval('s') FROM q3)"
+    assert database.rows(f"{steps} SELECT (TABLE n LIMIT 1), (TABLE n LIMIT 1), nextval('s')") == [(1, 1, 2)]
 
 
 def test_a_query_that_is_planned_once_runs_only_as_far_as_needed() -> None:

@@ -48,7 +48,7 @@ def view_definition(view: View, catalog: Catalog, *, pretty: bool = False) -> st
 
 
 def kept_definition(objects: CatalogObjects, schema: Value, name: Value) -> str:
-    """Likewise for the view with this name, which is printed only once for each catalog and its settings."""
+    """The `view_definition` of the view with this name. It is printed once for each catalog and its settings."""
     view = objects.catalog.views[relation_key(str(schema), str(name))]
     return objects.kept((View, view.key), lambda: view_definition(view, objects.catalog), session_context())
 

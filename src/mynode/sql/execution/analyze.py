@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping, Sized
 from typing import TypeAlias, TypeVar
 
 from mynode.sql import plan
-from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext, in_batches
 from mynode.sql.plan import explain
 from mynode.sql.plan.result import Completion
 
@@ -54,7 +54,8 @@ def analyzed(execute: Execute, node: plan.Explain, estimates: Mapping[int, expla
         if not isinstance(node.plan, plan.Select):
             context.measures[id(node.plan)] = explain.Measure(max(0, completion.rows_affected), 1, seconds)
         read = f"{_counted(new_keys - keys, 'key')}, {_counted(new_ranges - ranges, 'range')}"
-        yield explain.explain(node, explain.Measures(estimates, context.measures), explain.Summary(read, seconds))
+        measures = explain.Measures(estimates, context.measures)
+        yield from in_batches(explain.explain(node, measures, explain.Summary(read, seconds)))
         return Completion("EXPLAIN", completion.rows_affected)
 
     return run

@@ -642,7 +642,7 @@ class Builder:
     def _with(self, node: plan.With, source: Batches) -> Batches:
         self._keeps_rows = True
         rows, scans = with_queries.shared(self.query(node.query), node.key, ()), self._chosen.get(id(node.query))
-        if scans and has_vector_form(node.query) and not fetches_many(scans[0]):
+        if scans and has_vector_form(node.query) and not (node.runs_once or fetches_many(scans[0])):
             return with_queries.offering(node.key, cache(lambda: vectors.with_query(node, self._fresh())), source)
         return with_queries.offering(node.key, partial(with_queries.WithQuery, node.query.columns, rows), source)
 

@@ -29,6 +29,7 @@ from mynode.sql.plan.parts import (
     filter_conditions,
     is_plain_left_join,
     nodes,
+    nodes_read_whole,
     outer_columns,
 )
 from mynode.values.types import SHORT_TYPES
@@ -113,14 +114,15 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
 
 
 def _with_query(node: plan.With, users: plan.QueryNode) -> plan.QueryNode:
-    """The query keeps the columns that its users read. A volatile one may have more users in another plan."""
+    """The query keeps the columns that its users read. One that runs once may have more users in another plan."""
     uses = [each for each in nodes(users) if isinstance(each, plan.WithScan) and each.key == node.key]
     if not uses:
         return users
     picked = {id_ for each in uses for id_ in each.picked}
     wanted = {column for column in node.query.columns if column.id in picked}
-    query = prune_columns(node.query) if calls_volatile(node.query) else _narrowed(node.query, wanted)
-    return replace(node, input=users, query=query)
+    query = prune_columns(node.query) if node.runs_once else _narrowed(node.query, wanted)
+    is_read_whole = any(isinstance(each, plan.WithScan) and each.key == node.key for each in nodes_read_whole(users))
+    return replace(node, input=users, query=query, is_read_whole=is_read_whole)
 
 
 def _covered(scan: plan.Scan) -> plan.Scan:

@@ -12,12 +12,12 @@ from graphlib import TopologicalSorter
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import Rule, new_column, rewrite_query
-from mynode.sql.plan.parts import calls_volatile, nodes
+from mynode.sql.plan.parts import nodes
 from mynode.values.types import BOOLEAN
 
 
 def in_parts(top: plan.QueryNode, optimized: Rule) -> plan.QueryNode:
-    """Takes a whole plan."""
+    """The whole plan, after `optimized` has been applied to the query of each `With`, and to the rest."""
     if not any(isinstance(node, plan.With) for node in nodes(top)):
         return optimized(top)
     queries: dict[int, plan.With] = {}
@@ -40,11 +40,11 @@ def in_parts(top: plan.QueryNode, optimized: Rule) -> plan.QueryNode:
     for key in TopologicalSorter(uses).static_order():
         node = queries[key]
         rows = optimized(rewrite_query(node.query, informed))
-        while isinstance(rows, plan.InitPlan):  # It would keep the rows from staying vectors.
+        while isinstance(rows, plan.InitPlan):  # Only a top node with a vector form can keep its rows as vectors.
             above.append(rows)
             rows = rows.input
         # Other parts of the statement, such as RETURNING, have their own `With`, which may keep other columns.
-        own_key = key if calls_volatile(rows) else new_column("", BOOLEAN, nullable=False).id
+        own_key = key if node.runs_once else new_column("", BOOLEAN, nullable=False).id
         above.append(replace(node, key=own_key, query=rows))
         scans[key] = plan.WithScan(node.name, own_key, (), (), estimated_rows(rows), _most_scanned(rows))
     top = optimized(rewrite_query(top, informed))

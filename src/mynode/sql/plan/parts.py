@@ -136,8 +136,10 @@ def are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, boo
             return is_read_whole, True
         case plan.Apply():
             return is_read_whole, not isinstance(node.question, plan.AnyRow)
-        case plan.InitPlan() | plan.With():
+        case plan.InitPlan():
             return is_read_whole, True
+        case plan.With():
+            return is_read_whole, node.is_read_whole
         case plan.LookupJoin():
             return is_read_whole, is_read_whole and node.kind not in plan.ONE_SIDED
     return is_read_whole, is_read_whole

@@ -400,12 +400,18 @@ class Shared(_SameColumns):
 class With(_SameColumns):
     """The rows of its input, whose `WithScan`s read a query that is planned only once (see `planning.with_uses`).
 
-    The query uses no outer row. Like a `Shared`, it runs once for all nodes with its key, and only as far as needed.
+    The query uses no outer row. Like a `Shared`, it runs once for all nodes with its key.
+
+    Attributes:
+        runs_once: it is volatile or MATERIALIZED. Otherwise RETURNING, for example, may run it again for itself.
+        is_read_whole: whether one of its scans reads all its rows.
     """
 
     name: str
     key: int
     query: QueryNode
+    runs_once: bool
+    is_read_whole: bool = False
 
 
 class WithScan(Frozen):

@@ -34,7 +34,7 @@ class WithUses:
     """The uses of WITH queries and views in one statement.
 
     Attributes:
-        planned_once: the names, keys and plans of the queries that are not copied, each after those that it uses.
+        planned_once: the queries that are not copied, each after those that it uses. Their `input` is not set yet.
     """
 
     __slots__ = ("_copies", "_count", "_ids", "_names", "planned_once")
@@ -43,7 +43,7 @@ class WithUses:
         self._ids = ids
         self._count = self._copies = 0
         self._names: tuple[ast.Statement, Counter[str]] | None = None
-        self.planned_once: list[tuple[str, int, plan.QueryNode]] = []
+        self.planned_once: list[plan.With] = []
 
     def count(self, position: int) -> None:
         """Count one more use. Raises `StatementTooComplexError` if there are too many."""
@@ -81,7 +81,7 @@ class WithUses:
 
     def _shared(self, name: str, query: plan.QueryNode) -> NewPlan:
         key, rows = self._ids.id(), query.input if isinstance(query, plan.Shared) else query
-        self.planned_once.append((name, key, rows))
+        self.planned_once.append(plan.With(rows, name, key, rows, runs_once=rows is not query))
         picked = tuple(column.id for column in rows.columns)
         return lambda: plan.WithScan(
             name, key, tuple(replace(column, id=self._ids.id()) for column in rows.columns), picked
@@ -95,10 +95,10 @@ class WithUses:
         if first == len(self.planned_once):
             return node
         needed = _needed(node)
-        for name, key, rows in reversed(self.planned_once[first:]):
-            if key in needed:
-                needed |= _needed(rows)
-                node = plan.With(node, name, key, rows)
+        for each in reversed(self.planned_once[first:]):
+            if each.key in needed:
+                needed |= _needed(each.query)
+                node = replace(each, input=node)
         return node
 
 
