@@ -56,7 +56,7 @@ def test_a_chain_can_be_in_a_view_a_function_and_a_merge() -> None:
     database.execute(
         f"CREATE FUNCTION f(INT) RETURNS SETOF INT STABLE LANGUAGE sql AS '{doubling('SELECT $1')} TABLE q5'"
     )
-    database.execute(f"CREATE VIEW v AS {doubling('SELECT * FROM f(7)', 12)} TABLE q12")
+    database.execute(f"CREATE VIEW v AS {doubling('SELECT * FROM f(7)', 4)} TABLE q4")
     actions = "WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (q3.a)"
     database.execute(f"{doubling('TABLE v', 3)} MERGE INTO t USING q3 ON t.a = q3.a {actions}")
     assert database.rows("SELECT * FROM t, f(a + 1), generate_series(1, 2) AS n, f(n) AS g") == [

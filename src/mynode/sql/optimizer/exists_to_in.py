@@ -18,6 +18,7 @@ from math import inf
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer import uncorrelate
 from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_aggregates import fails_for_no_row
@@ -25,7 +26,6 @@ from mynode.sql.optimizer.join_subqueries import only_existence
 from mynode.sql.optimizer.push_down_filters import push_down_filters
 from mynode.sql.optimizer.rewriting import change_inputs, column_for, rewrite_query
 from mynode.sql.optimizer.trial import final_cost
-from mynode.sql.optimizer.uncorrelate import uncorrelated
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, IsNull, Not, is_nullable
 from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
@@ -52,7 +52,7 @@ def _as_set(node: plan.QueryNode, most_runs: float) -> plan.Apply | None:
     if not isinstance(node, plan.Apply) or not isinstance(node.question, plan.AnyRow):
         return None
     outer, source = frozenset(node.input.columns), only_existence(node.subquery)
-    if (found := uncorrelated(source, outer, only_existence=True)) is None:
+    if (found := uncorrelate.uncorrelated(source, outer, only_existence=True)) is None:
         return None
     rows, conditions = found
     if len(conditions) != 1 or not isinstance(equal := conditions[0], Call):

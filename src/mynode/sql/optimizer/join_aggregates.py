@@ -28,6 +28,7 @@ from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.attempts import RAISE_ERROR, attempts, is_attempt
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.registry import resolve_aggregate
+from mynode.sql.optimizer import uncorrelate
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.fold_constants import folded
@@ -35,7 +36,6 @@ from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.optimizer.reduce_groups import reduce_groups
 from mynode.sql.optimizer.rewriting import change_inputs, new_column, replaced, rewrite_query
 from mynode.sql.optimizer.trial import final_cost
-from mynode.sql.optimizer.uncorrelate import as_inner, uncorrelated, uses
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.plan.expressions import (
     AggregateCall,
@@ -172,9 +172,9 @@ def _cannot_fail(call: Call) -> bool:
 
 def _joined(node: plan.Apply, value: Expression, source: plan.Aggregation) -> plan.Project | None:
     outer = frozenset(node.input.columns)
-    if is_volatile_plan(node.subquery) or any(uses(call, outer) for call in source.aggregates):
+    if is_volatile_plan(node.subquery) or any(uncorrelate.uses(call, outer) for call in source.aggregates):
         return None
-    found = uncorrelated(source.input, outer, only_existence=False)
+    found = uncorrelate.uncorrelated(source.input, outer, only_existence=False)
     if found is None:
         return None
     rows, conditions = found
@@ -192,7 +192,7 @@ def _joined(node: plan.Apply, value: Expression, source: plan.Aggregation) -> pl
         tuple(replace(call, arguments=(of_outer, ColumnValue(columns[inner]))) for of_outer, inner, call in equalities)
     )
     joined = plan.Join(plan.JoinKind.LEFT, node.input, groups, condition)
-    result = _value_or_empty(as_inner(value, outer), source, replace(key_columns[0], nullable=True))
+    result = _value_or_empty(uncorrelate.as_inner(value, outer), source, replace(key_columns[0], nullable=True))
     passed = node.input.columns
     return plan.Project(joined, (*map(ColumnValue, passed), result), (*passed, node.column))
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer import with_queries
 from mynode.sql.optimizer.assumptions import note_knowledge
 from mynode.sql.optimizer.barriers import with_guards
 from mynode.sql.optimizer.choose_joins import choose_joins
@@ -46,7 +47,6 @@ from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
-from mynode.sql.optimizer.with_queries import in_parts
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import nodes
 
@@ -121,7 +121,8 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
         return rewrite_query(top if without is init_plans else init_plans(top), *wanted(*RULES), with_guards)
 
     def optimized(top: plan.QueryNode) -> plan.QueryNode:
-        top = in_parts(top, after_rules)
+        has_with = any(isinstance(each, plan.With) for each in nodes(top))
+        top = with_queries.in_parts(top, after_rules) if has_with else after_rules(top)
         return top if without is prune_columns else prune_columns(top)
 
     return share_results(change_top(node, optimized))

@@ -18,8 +18,6 @@ from mynode.values.types import BOOLEAN
 
 def in_parts(top: plan.QueryNode, optimized: Rule) -> plan.QueryNode:
     """The whole plan, after `optimized` has been applied to the query of each `With`, and to the rest."""
-    if not any(isinstance(node, plan.With) for node in nodes(top)):
-        return optimized(top)
     queries: dict[int, plan.With] = {}
     scans: dict[int, plan.WithScan] = {}
     above: list[plan.With | plan.InitPlan] = []
