@@ -119,6 +119,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     conjuncts,
     is_volatile,
+    outer_columns_of,
     walk,
 )
 from mynode.sql.plan.parts import (
@@ -987,8 +988,8 @@ def _has_short_keys(node: plan.Join) -> bool:
 
 
 def _stays_the_same(node: plan.Join) -> bool:
-    """Whether a join runs for each outer row, but always with the same rows on its right side."""
-    if node.kind is plan.JoinKind.FULL or not outer_columns(node):
+    """Whether a join runs for each outer row, but always with the same rows and keys on its right side."""
+    if node.kind is plan.JoinKind.FULL or not outer_columns(node) or outer_columns_of(key for _, key in node.keys):
         return False
     return not outer_columns(node.right) and not is_volatile_plan(node.right)
 
