@@ -30,6 +30,7 @@ STEPS = (
 )
 ENDS = (
     "{steps} TABLE {a}",
+    "{steps} SELECT * FROM {a} WHERE id = 12",
     "{steps} SELECT count(*) FROM {a}, {b} AS b",
     "{steps} SELECT a.s, b.k FROM {a} a JOIN {b} b ON b.id = a.k",
     "SELECT id, ({steps} SELECT max(s) FROM {a} WHERE k = t.k) FROM t",
@@ -45,7 +46,7 @@ def test_a_pipeline_returns_what_its_stored_steps_do(seed):
     database.execute("CREATE TABLE t (id INT PRIMARY KEY, k INT, s TEXT)")
     database.execute("INSERT INTO t SELECT n, nullif(n % 7, 4), nullif(n * 7 % 31, 2) FROM generate_series(1, 40) AS n")
     stored, names, steps = twin(database), ["t"], []
-    for number in range(random.randint(7, 11)):
+    for number in range(random.randint(4, 11)):
         query = random.choice(STEPS).format(a=names[-1], b=random.choice(names[-2:]))
         names.append(f"step{number}")
         steps.append(f"{names[-1]} (id, k, s) AS ({query})")

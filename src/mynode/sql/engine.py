@@ -32,7 +32,7 @@ from copy import copy
 from dataclasses import replace
 from functools import cache, partial
 from itertools import chain
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from mynode.base.errors import InvariantViolation
 from mynode.base.frozen import Frozen
@@ -88,6 +88,7 @@ from mynode.sql.execution.variants import by_answers, by_lengths, by_values, hed
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
+from mynode.sql.optimizer.late import with_queries
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths, with_given_values
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
 from mynode.sql.optimizer.rewriting import Rule, change_top
@@ -550,6 +551,18 @@ def _plan_for_values(value_types: ValueTypes, plan_with: Callable[[DeclaredTypes
     return plan_with(declared) if declared else planned
 
 
+class _Candidate(NamedTuple):
+    """A statement's plan before the optimizer (`bound`) and after it (`node`). See also `routines.inline`."""
+
+    tables: TableNames
+    bound: plan.Plan
+    inlined: tuple[Routine, ...]
+    gone: frozenset[int]
+    knowledge: Knowledge
+    node: plan.Plan
+    could_copy_all: bool
+
+
 def _plan(
     parsed: ParsedStatement,
     catalog: Catalog,
@@ -559,23 +572,32 @@ def _plan(
     *,
     counts_rows: bool = True,
 ) -> _Planned:
-    tables = TableNames(catalog)
-    tables.may_name_ctid = "ctid" in parsed.text.lower() and not isinstance(parsed.ast, ast.CreateView)
     calls: list[tuple[Routine, ast.FunctionCall]] = []
     searched: set[RelationKey] = set()
-    token, searching = CALLED.set(calls), SEARCHED.set(searched)
-    try:
-        planner = Planner(tables, parameters)
+
+    def candidate(*, copies_all: bool) -> _Candidate:
+        tables = TableNames(catalog)
+        tables.may_name_ctid = "ctid" in parsed.text.lower() and not isinstance(parsed.ast, ast.CreateView)
+        planner = Planner(tables, parameters, copies_all=copies_all)
         bound, inlined, gone = planner.statement(parsed.ast), tuple[Routine, ...](), frozenset[int]()
         if planner.uses.planned_once:
             bound = change_top(bound, planner.uses.with_plans)
         if any(routine.language == "sql" for routine, _ in calls):
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
-        text = " ".join((parsed.text, *(routine.body for routine in inlined)))  # for a quick look at its words
         bound = with_given_values(with_computed_paths(bound))
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
         knowledge.can_restart = bool(knowledge.statistics) and _can_restart(bound, tables)
         node = _optimized(bound, tables, knowledge, without_rule)
+        return _Candidate(tables, bound, inlined, gone, knowledge, node, planner.uses.could_copy_all)
+
+    token, searching = CALLED.set(calls), SEARCHED.set(searched)
+    try:
+        chosen = candidate(copies_all=False)
+        if chosen.could_copy_all and with_queries.has_narrow_use(chosen.node):
+            copied = candidate(copies_all=True)
+            chosen = chosen if with_queries.sharing_pays(chosen.node, copied.node) else copied
+        tables, bound, inlined, gone, knowledge, node, _ = chosen
+        text = " ".join((parsed.text, *(routine.body for routine in inlined)))  # for a quick look at its words
         new_builder = partial(
             Builder,
             [rows_in(catalog, table) for table in tables.used.values()],

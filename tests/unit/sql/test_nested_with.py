@@ -56,7 +56,7 @@ def test_a_chain_can_be_in_a_view_a_function_and_a_merge() -> None:
     database.execute(
         f"CREATE FUNCTION f(INT) RETURNS SETOF INT STABLE LANGUAGE sql AS '{doubling('SELECT $1')} TABLE q5'"
     )
-    database.execute(f"CREATE VIEW v AS {doubling('SELECT * FROM f(7)', 4)} TABLE q4")
+    database.execute(f"CREATE VIEW v AS {doubling('SELECT 7', 4)} SELECT f AS a FROM q4, f(7)")
     actions = "WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (q3.a)"
     database.execute(f"{doubling('TABLE v', 3)} MERGE INTO t USING q3 ON t.a = q3.a {actions}")
     assert database.rows("SELECT * FROM t, f(a + 1), generate_series(1, 2) AS n, f(n) AS g") == [
@@ -115,6 +115,32 @@ def sales() -> SqlDatabase:
     database.execute("CREATE INDEX ON sale (shop)")
     database.execute("ANALYZE")
     return database
+
+
+@pytest.mark.parametrize(
+    ("use", "expected", "is_shared"),
+    [
+        ("SELECT a FROM q4 WHERE a = 7", 7, False),
+        ("SELECT a FROM q4 JOIN sale ON a = price WHERE id = 7", 7, False),
+        ("SELECT sum((SELECT count(*) FROM q4 WHERE a BETWEEN n AND n + 2)) FROM generate_series(1, 3) n", 9, False),
+        ("SELECT count(*) FROM q4", 4000, True),
+        ("SELECT count(*) FROM q4 WHERE a % 2 = 0", 2000, True),
+    ],
+)
+def test_a_short_chain_is_copied_if_its_uses_then_reach_an_index(sales, use, expected, is_shared) -> None:
+    query = f"{doubling('SELECT id FROM sale', 4)} {use}"
+    assert sales.rows(query) == [(expected,)]
+    assert ("CTE Scan" in str(sales.rows(f"EXPLAIN (COSTS OFF) {query}"))) == is_shared
+
+
+def test_a_long_chain_is_shared_even_for_one_row(sales) -> None:
+    assert sales.rows(f"{doubling('SELECT id FROM sale', 12)} SELECT a FROM q12 WHERE a = 7") == [(7,)]
+
+
+def test_a_short_chain_computes_nothing_for_the_rows_that_its_uses_reject(sales) -> None:
+    steps = "".join(f", q{n + 1} AS (TABLE q{n} UNION ALL TABLE q{n})" for n in range(4))
+    query = f"WITH q0 AS (SELECT id, price / shop AS n FROM sale){steps} SELECT sum(n) FROM q4 WHERE id = $1"
+    assert sales.rows(query, (7,)) == [(16,)]
 
 
 TOTAL = "WITH total AS (SELECT shop, sum(price) AS sales FROM sale GROUP BY shop)"

@@ -28,9 +28,9 @@ from mynode.sql.plan.parts import (
     expressions,
     filter_conditions,
     is_plain_left_join,
-    nodes,
     nodes_read_whole,
     outer_columns,
+    with_scans,
 )
 from mynode.values.types import SHORT_TYPES
 
@@ -115,7 +115,7 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
 
 def _with_query(node: plan.With, users: plan.QueryNode) -> plan.QueryNode:
     """The query keeps the columns that its users read. One that runs once may have more users in another plan."""
-    uses = [each for each in nodes(users) if isinstance(each, plan.WithScan) and each.key == node.key]
+    uses = [each for each in with_scans(users) if each.key == node.key]
     if not uses:
         return users
     picked = {id_ for each in uses for id_ in each.picked}

@@ -37,6 +37,11 @@ def new_column(name: str, type_: SqlType, *, nullable: bool) -> PlanColumn:
     return PlanColumn(next(_new_ids), name, type_, nullable)
 
 
+def new_key() -> int:
+    """A key for a `Shared` or a `With` that no other has."""
+    return next(_new_ids)
+
+
 def column_for(value: Expression) -> PlanColumn:
     """A new column for the value. If the value is itself a column, its name is reused."""
     column = new_column("?column?", value.type, nullable=is_nullable(value))
@@ -69,6 +74,18 @@ def merged_projections(outer: plan.Project) -> plan.Project | None:
 def rewrite_plan(node: plan.Plan, rule: Rule) -> plan.Plan:
     """The plan with the rule applied to every query node, from the bottom up."""
     return change_top(node, lambda top: rewrite_query(top, rule))
+
+
+def tops_of(node: plan.Plan) -> list[plan.QueryNode]:
+    """The nodes that `change_top` would change."""
+    tops: list[plan.QueryNode] = []
+
+    def note(top: plan.QueryNode) -> plan.QueryNode:
+        tops.append(top)
+        return top
+
+    change_top(node, note)
+    return tops
 
 
 def change_top(node: plan.Plan, change: Rule) -> plan.Plan:

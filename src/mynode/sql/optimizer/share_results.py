@@ -21,10 +21,9 @@ from mynode.sql import plan
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.costs import RUN, cost_of
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.rewriting import change_top, new_column, rewrite_plan
+from mynode.sql.optimizer.rewriting import new_key, rewrite_plan, tops_of
 from mynode.sql.plan.expressions import Constant, PlanColumn
 from mynode.sql.plan.parts import calls_volatile, nodes, outer_columns
-from mynode.values.types import BOOLEAN
 
 _CONDENSING: Final = (plan.Aggregation, plan.Distinct, plan.FirstOfEach, plan.Limit, plan.Recursion)
 _KEPT: Final = 4.0
@@ -34,13 +33,7 @@ _LEAST_SAVED: Final = 4 * RUN
 
 def share_results(node: plan.Plan) -> plan.Plan:
     """Takes a whole statement. One with a volatile function stays as it is, since that can change any result."""
-    tops: list[plan.QueryNode] = []
-
-    def note(top: plan.QueryNode) -> plan.QueryNode:
-        tops.append(top)
-        return top
-
-    change_top(node, note)
+    tops = tops_of(node)
     kinds = Counter(type(each) for top in tops for each in nodes(top))
     if all(kinds[kind] <= 1 for kind in _CONDENSING) or any(map(calls_volatile, tops)):
         return node
@@ -49,7 +42,7 @@ def share_results(node: plan.Plan) -> plan.Plan:
     queries: dict[Function, int] = {}
 
     def key_of(part: object) -> int:
-        return keys.setdefault(tuple(_shape(part, queries)), new_column("", BOOLEAN, nullable=False).id)
+        return keys.setdefault(tuple(_shape(part, queries)), new_key())
 
     for each in (each for top in tops for each in nodes(top) if isinstance(each, plan.InitPlan)):
         queries[each.function] = key_of((each.result, each.outer))  # It calls only those above it.

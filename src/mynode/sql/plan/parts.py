@@ -115,6 +115,11 @@ def nodes(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
         waiting.extend(inputs(node))
 
 
+def with_scans(node: plan.QueryNode) -> list[plan.WithScan]:
+    """The uses of WITH queries that are planned only once."""
+    return [each for each in nodes(node) if isinstance(each, plan.WithScan)]
+
+
 def below_filter(node: plan.QueryNode) -> plan.QueryNode:
     """The input of a filter, or any other node itself."""
     return node.input if isinstance(node, plan.Filter) else node

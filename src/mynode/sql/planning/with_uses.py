@@ -7,6 +7,8 @@ is planned once and runs once, as in PostgreSQL, and its uses only read its rows
     WITH ..., c AS (...) SELECT ... FROM c, c AS d        With(c)
                                                             Join(WithScan(c), WithScan(c))
                                                             the plan of c
+
+If a use wants only some of these rows, the engine also plans the statement with copies, and compares the costs.
 """
 
 from __future__ import annotations
@@ -14,6 +16,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import chain, repeat
 from typing import Final, TypeAlias
 
 from mynode.base.limits import MAX_WITH_USES
@@ -21,29 +24,41 @@ from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import StatementTooComplexError
 from mynode.sql import plan
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.plan.parts import nodes, outer_columns
+from mynode.sql.plan.parts import nodes, outer_columns, with_scans
 from mynode.sql.syntax import ast
 
 NewPlan: TypeAlias = Callable[[], plan.QueryNode]
 
 _MOST_COPIES: Final = 6
 """A query with more copies in its plan is not copied itself."""
+_MOST_SPARED: Final = 64
+"""So many further uses take about a second to plan."""
 
 
 class WithUses:
     """The uses of WITH queries and views in one statement.
 
+    Args:
+        copies_all: give each use a plan of its own, however many there are.
+
     Attributes:
         planned_once: the queries that are not copied, each after those that it uses. Their `input` is not set yet.
     """
 
-    __slots__ = ("_copies", "_count", "_ids", "_names", "planned_once")
+    __slots__ = ("_copies", "_copies_all", "_count", "_ids", "_names", "_spared", "planned_once")
 
-    def __init__(self, ids: ColumnIds) -> None:
+    def __init__(self, ids: ColumnIds, *, copies_all: bool = False) -> None:
         self._ids = ids
-        self._count = self._copies = 0
+        self._copies_all = copies_all
+        self._count = self._copies = self._spared = 0
+        """`_spared` is how much higher `_count` would be with `copies_all`."""
         self._names: tuple[ast.Statement, Counter[str]] | None = None
         self.planned_once: list[plan.With] = []
+
+    @property
+    def could_copy_all(self) -> bool:
+        """Whether some uses share a plan, although copies for all of them would not take long."""
+        return 0 < self._spared <= min(_MOST_SPARED, MAX_WITH_USES - self._count)
 
     def count(self, position: int) -> None:
         """Count one more use. Raises `StatementTooComplexError` if there are too many."""
@@ -61,11 +76,11 @@ class WithUses:
         The query is planned at once, so that its errors are found even if nobody uses it.
         """
         self.count(table.position)
-        before = self._copies
+        before, uses_before = self._copies, self._count + self._spared
         ready = [new_plan()]
         copies, self._copies = self._copies - before, before  # They count where the plan is used.
         if copies > _MOST_COPIES and self._may_share(table, statement) and not outer_columns(ready[0]):
-            return self._shared(table.name, ready[0])
+            return self._shared(table.name, ready[0], self._count + self._spared - uses_before)
 
         def use() -> plan.QueryNode:
             self._copies += copies if ready else 1
@@ -74,18 +89,25 @@ class WithUses:
         return use
 
     def _may_share(self, table: ast.CommonTable, statement: ast.Statement) -> bool:
-        """Whether the table's name occurs twice outside its own query, and it is not NOT MATERIALIZED."""
+        """Whether the table's name occurs twice outside its own query, and nobody asks for copies."""
+        if self._copies_all or table.materialized is False:
+            return False
         if self._names is None or self._names[0] is not statement:
             self._names = statement, _names_in(statement)
-        return table.materialized is not False and self._names[1][table.name] - _names_in(table)[table.name] > 1
+        return self._names[1][table.name] - _names_in(table)[table.name] > 1
 
-    def _shared(self, name: str, query: plan.QueryNode) -> NewPlan:
+    def _shared(self, name: str, query: plan.QueryNode, inner_uses: int) -> NewPlan:
         key, rows = self._ids.id(), query.input if isinstance(query, plan.Shared) else query
         self.planned_once.append(plan.With(rows, name, key, rows, runs_once=rows is not query))
         picked = tuple(column.id for column in rows.columns)
-        return lambda: plan.WithScan(
-            name, key, tuple(replace(column, id=self._ids.id()) for column in rows.columns), picked
-        )
+        spared = chain((0,), repeat(inner_uses))
+
+        def use() -> plan.QueryNode:
+            self._spared += next(spared)
+            columns = tuple(replace(column, id=self._ids.id()) for column in rows.columns)
+            return plan.WithScan(name, key, columns, picked)
+
+        return use
 
     def with_plans(self, node: plan.QueryNode, first: int = 0) -> plan.QueryNode:
         """The node below a `With` for each query in `planned_once[first:]` that it needs.
@@ -110,5 +132,5 @@ def _names_in(tree: object) -> Counter[str]:
 
 def _needed(top: plan.QueryNode) -> set[int]:
     """The keys of the `WithScan`s that have no `With` yet."""
-    used = {node.key for node in nodes(top) if isinstance(node, plan.WithScan)}
+    used = {node.key for node in with_scans(top)}
     return used - {node.key for node in nodes(top) if isinstance(node, plan.With)}

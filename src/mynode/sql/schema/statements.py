@@ -55,11 +55,12 @@ class Planner:
 
     __slots__ = ("_parameters", "_tables", "ids", "uses")
 
-    def __init__(self, tables: TableNames, parameters: ParameterTypes) -> None:
+    def __init__(self, tables: TableNames, parameters: ParameterTypes, *, copies_all: bool = False) -> None:
+        """For `copies_all`, see `WithUses`."""
         self._tables = tables
         self._parameters = parameters
         self.ids = ColumnIds()
-        self.uses = WithUses(self.ids)
+        self.uses = WithUses(self.ids, copies_all=copies_all)
 
     def statement(self, statement: ast.Statement) -> plan.Plan:
         """The plan of a statement. Raises `SqlError`."""
