@@ -17,7 +17,8 @@ from typing import Final
 from mynode.relation.paths import AccessPath
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, has_statistics, keys_in
-from mynode.sql.optimizer.rewriting import change_top
+from mynode.sql.optimizer.memo import memo, memoized
+from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, walk
@@ -63,6 +64,7 @@ _MOST_ROWS: Final = 0.2
 _SMALL_TABLE: Final = 1_000
 
 
+@memoized
 def cost_of(node: plan.QueryNode) -> float:
     """The cost of running a node and everything below it once."""
     match node:
@@ -210,15 +212,11 @@ def matching_cost(left_rows: float, right_rows: float, *, hashed: bool) -> float
 def estimates_of(statement: plan.Explain) -> dict[int, explain.Estimate]:
     """The estimates that EXPLAIN shows, by the `id()` of each query node."""
     found: dict[int, explain.Estimate] = {}
-
-    def note(top: plan.QueryNode) -> plan.QueryNode:
-        for node in nodes(top):
-            total = cost_of(node)
-            found[id(node)] = explain.Estimate.of(
-                _cost_of_first_row(node, total), total, estimated_rows(node), node.columns
-            )
-        return top
-
-    if not statement.options.without_costs:
-        change_top(statement, note)
+    with memo():
+        for top in () if statement.options.without_costs else tops_of(statement):
+            for node in nodes(top):
+                total = cost_of(node)
+                found[id(node)] = explain.Estimate.of(
+                    _cost_of_first_row(node, total), total, estimated_rows(node), node.columns
+                )
     return found

@@ -24,6 +24,7 @@ from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import equated
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import implied
+from mynode.sql.optimizer.memo import memoized
 from mynode.sql.optimizer.selectivity import (
     FILTERED,
     RANGE,
@@ -77,6 +78,7 @@ _FEWEST_VALUES: Final = 1 / _EQUAL
 """The number of distinct values in a non-unique column of a small table."""
 
 
+@memoized
 def estimated_rows(node: plan.QueryNode) -> float:
     """About how many rows one run of the node returns."""
     match node:

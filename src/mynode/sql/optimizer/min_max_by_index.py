@@ -30,7 +30,7 @@ from mynode.sql.optimizer.bets import bet, rows_worth
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.late import key_grids
-from mynode.sql.optimizer.rewriting import replaced
+from mynode.sql.optimizer.rewriting import replaced, would_swell
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import uses, without_index
 from mynode.sql.plan.expressions import (
@@ -70,6 +70,8 @@ def _candidates(node: plan.QueryNode, call: AggregateCall) -> plan.QueryNode | N
 
     match node:
         case plan.Project() if not any(map(is_volatile, node.values)):
+            if call.argument and would_swell(call.argument, node.columns, node.values):
+                return None
             first = below(node.input, node.values)
             return first and replace(node, input=first)
         case plan.SetOperation(plan.SetOperator.UNION):

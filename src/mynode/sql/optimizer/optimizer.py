@@ -24,6 +24,7 @@ from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
 from mynode.sql.optimizer.late import given_values, with_queries
+from mynode.sql.optimizer.memo import memo
 from mynode.sql.optimizer.min_max_by_index import min_max_by_index
 from mynode.sql.optimizer.or_to_in import or_to_in
 from mynode.sql.optimizer.order_joins import order_joins
@@ -124,4 +125,5 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
         top = with_queries.in_parts(top, after_rules) if has_with else after_rules(top)
         return top if without is prune_columns else prune_columns(top)
 
-    return share_results(change_top(node, optimized))
+    with memo():
+        return share_results(change_top(node, optimized))

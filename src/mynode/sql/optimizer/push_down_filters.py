@@ -38,7 +38,7 @@ from mynode.sql.optimizer.comparisons import comparison, comparisons, equated, e
 from mynode.sql.optimizer.costs import routine_calls
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.implied_conditions import compared, factored, implied, is_plain, is_widening
-from mynode.sql.optimizer.rewriting import replaced
+from mynode.sql.optimizer.rewriting import replaced, would_swell
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import (
     Call,
@@ -141,7 +141,8 @@ def _filtered_below(
 
     below: list[Expression] = []
     for part in moving:
-        changed = substitute(part, value_of) if columns_in(part) <= values.keys() else None
+        may_move = columns_in(part) <= values.keys() and not would_swell(part, values, values.values())
+        changed = substitute(part, value_of) if may_move else None
         if changed is None or is_volatile(changed):
             staying.append(part)
         else:

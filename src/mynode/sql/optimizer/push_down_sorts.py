@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from mynode.sql import plan
-from mynode.sql.optimizer.rewriting import merged_projections, replaced
+from mynode.sql.optimizer.rewriting import merged_projections, replaced, would_swell
 from mynode.sql.plan.expressions import ColumnValue, Expression, columns_of, is_volatile
 from mynode.sql.plan.parts import below_filter, is_plain_left_join
 
@@ -52,6 +52,6 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
 
 def _is_indexed(value: Expression, node: plan.QueryNode) -> bool:
     """Whether an index has this expression. Any other would only be computed twice."""
-    if isinstance(node := below_filter(node), plan.Project):
+    if isinstance(node := below_filter(node), plan.Project) and not would_swell(value, node.columns, node.values):
         return _is_indexed(replaced(value, node.columns, node.values), node.input)
     return isinstance(node, plan.Scan) and any(value in path.keys for path in node.computed)

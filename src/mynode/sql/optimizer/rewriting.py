@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from itertools import count
-from typing import TypeAlias, TypeVar, assert_never
+from typing import Final, TypeAlias, TypeVar, assert_never
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
@@ -19,6 +20,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_volatile,
     substitute,
+    walk,
     with_children,
 )
 from mynode.sql.plan.parts import nodes
@@ -28,6 +30,7 @@ Rule: TypeAlias = Callable[[plan.QueryNode], plan.QueryNode]
 """Returns a better node for a node whose inputs are already rewritten, or the same node."""
 _Call = TypeVar("_Call", AggregateCall, WindowCall)
 
+_MOST_REPEATED: Final = 500
 _new_ids = count(-10_000_000, -1)
 """The operators on vectors use the negative ids above these for their own columns."""
 
@@ -58,6 +61,15 @@ def replaced(value: Expression, columns: Sequence[PlanColumn], by: Iterable[Expr
     """The value with an expression in place of each of these columns."""
     new_values = dict(zip(columns, by, strict=True))
     return substitute(value, lambda part: new_values.get(part.column) if isinstance(part, ColumnValue) else None)
+
+
+def would_swell(value: Expression, columns: Iterable[PlanColumn], by: Iterable[Expression]) -> bool:
+    """Whether `replaced` would repeat long computations. A value can double with each projection that it passes."""
+    uses = Counter([part.column.id for part in walk(value) if isinstance(part, ColumnValue)])
+    if len(uses) == uses.total():
+        return False
+    repeated = ((uses[column.id] - 1, new) for column, new in zip(columns, by, strict=True) if uses[column.id] > 1)
+    return sum(times * (len(list(walk(new))) - 1) for times, new in repeated) > _MOST_REPEATED
 
 
 def merged_projections(outer: plan.Project) -> plan.Project | None:
