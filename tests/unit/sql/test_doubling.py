@@ -2,6 +2,7 @@
 
 import pytest
 
+from mynode.base.sql_errors import StatementTooComplexError
 from tests.support.sql_database import SqlDatabase
 
 LEVELS = 32
@@ -36,3 +37,25 @@ def test_each_node_is_estimated_once(database, step):
 @pytest.mark.parametrize("end", ["a FROM q WHERE a < 2", "a FROM q ORDER BY a LIMIT 1", "min(a) FROM q"])
 def test_a_value_does_not_double_with_each_projection_that_it_passes(database, end):
     assert database.rows(f"{pipeline('SELECT CASE WHEN a > 0 THEN a END AS a FROM {}')} SELECT {end}") == [(1,)]
+
+
+def nested(test, levels):
+    return f"({test.format(nested(test, levels - 1))})::int" if levels else "a"
+
+
+@pytest.mark.parametrize(
+    "test", ["{} BETWEEN 1 AND 2", "1 BETWEEN SYMMETRIC {} AND 0", "({}, 0) < (2, 1)", "({}, 0) IN ((1, 0), (2, 0))"]
+)
+def test_operands_cannot_be_repeated_without_end(database, test):
+    assert database.rows(f"SELECT {nested(test, 3)} FROM t") == [(1,), (1,)]
+    for sql in ("SELECT generate_series(1, {}) FROM t", "CREATE INDEX ON t (({}))"):
+        with pytest.raises(StatementTooComplexError, match="repeats its operands"):
+            database.execute(sql.format(nested(test, LEVELS)))
+
+
+def test_the_limit_is_for_the_whole_statement_and_spares_short_operands(database, monkeypatch):
+    monkeypatch.setattr("mynode.sql.binding.repetitions.MAX_REPEATED_PARTS", 6)
+    test = "a + a + a + a BETWEEN 1 AND 4"
+    assert database.rows(f"SELECT {test} FROM t WHERE (id, a + 0) IN ((1, 1), (3, 3), (4, 4))") == [(True,)]
+    with pytest.raises(StatementTooComplexError):
+        database.rows(f"SELECT {test}, (SELECT {test}) FROM t")

@@ -189,8 +189,9 @@ class Binder:
     def bind(self, node: ast.Expression) -> Expression:
         """The bound expression. Its type can still be UNKNOWN, for a literal like 'a', a parameter or NULL."""
         pause_if_due()
-        notes = current_notes()
-        return self._bound(node) if notes is None else notes.add(node, self._bound(node))
+        notes, bound = current_notes(), self._bound(node)
+        self._ids.repetitions.count(bound, node.position)
+        return bound if notes is None else notes.add(node, bound)
 
     def _bound(self, node: ast.Expression) -> Expression:
         match node:

@@ -16,17 +16,19 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import AmbiguousAliasError, AmbiguousColumnError, UndefinedColumnError, UndefinedTableError
 from mynode.relation.names import RelationKey, name_of
 from mynode.relation.schema import Table
+from mynode.sql.binding.repetitions import Repetitions
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.syntax import ast
 from mynode.values.types import SqlType
 
 
 class ColumnIds:
-    """Creates the columns of one plan, each with its own id."""
+    """Creates the columns of one plan, each with its own id. All binders of the plan also share its `repetitions`."""
 
-    __slots__ = ("_next", "_subqueries")
+    __slots__ = ("_next", "_subqueries", "repetitions")
 
     def __init__(self) -> None:
+        self.repetitions = Repetitions()
         self._next = count(1)
         self._subqueries = count(1)
 
