@@ -122,6 +122,21 @@ def prepare(database: SessionDatabase, sql: str) -> None:
     database.engine.prepare(database.engine.parse(sql), database.machine.view())
 
 
+@pytest.mark.parametrize(
+    ("form", "item", "separator"),
+    [
+        ("SELECT 1 FROM t GROUP BY GROUPING SETS (({}), ())", "a + {}", ", "),
+        ("SELECT 1 FROM t WHERE EXISTS (SELECT) AND {}", "b > {}", " AND "),
+        ("SELECT ARRAY[{}] FROM t", "generate_series(a, {})", ", "),
+    ],
+)
+def test_comparing_many_expressions_with_each_other_can_pause(database, form, item, separator) -> None:
+    prepare(database, form.format(item.format(1)))  # It may import modules.
+    with calls_between_pauses() as counts:
+        prepare(database, form.format(separator.join(map(item.format, range(150)))))
+    assert max(counts) <= MOST_CALLS
+
+
 def begin(session: LocalSession, name: str) -> None:
     if name != "index":
         session.execute("BEGIN")

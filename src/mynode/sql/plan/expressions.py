@@ -53,49 +53,66 @@ class PlanColumn:
         return self.declared if self.declared is not None and self.declared.base is self.type else self.type
 
 
-class Constant(Frozen):
+class _Leaf(Frozen):
+    """An expression without parts. Hashing and comparing it can pause, and so can any search among expressions."""
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+
+class Constant(_Leaf):
     """A value that is known when the statement is planned. `1 month` and `30 days` are different constants."""
 
     value: Value
     type: SqlType
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Constant) and self.type == other.type and exact(self.value) == exact(other.value)
-
-    def __ne__(self, other: object) -> bool:
-        return not self == other
+        pause_if_due()
+        return type(other) is Constant and self.type == other.type and exact(self.value) == exact(other.value)
 
     def __hash__(self) -> int:
+        pause_if_due()
         return hash(exact(self.value))
 
 
-class ColumnValue(Frozen):
+class _OfColumn(_Leaf):
+    column: PlanColumn
+
+    def __eq__(self, other: object) -> bool:
+        pause_if_due()
+        return type(other) is type(self) and self.column.id == other.column.id
+
+    def __hash__(self) -> int:
+        pause_if_due()
+        return self.column.id
+
+    @property
+    def type(self) -> SqlType:
+        """The column's type."""
+        return self.column.type
+
+
+class ColumnValue(_OfColumn):
     """The value of a column of the input row."""
 
-    column: PlanColumn
 
-    @property
-    def type(self) -> SqlType:
-        """The column's type."""
-        return self.column.type
-
-
-class OuterValue(Frozen):
+class OuterValue(_OfColumn):
     """The value of a column of the outer row, the row for which a sub-query or look-up is running."""
 
-    column: PlanColumn
 
-    @property
-    def type(self) -> SqlType:
-        """The column's type."""
-        return self.column.type
-
-
-class ParameterValue(Frozen):
+class ParameterValue(_Leaf):
     """The value of parameter `number` (from 1), converted to `type` before execution."""
 
     number: int
     type: SqlType
+
+    def __eq__(self, other: object) -> bool:
+        pause_if_due()
+        return type(other) is ParameterValue and self.number == other.number and self.type == other.type
+
+    def __hash__(self) -> int:
+        pause_if_due()
+        return self.number
 
 
 class Call(Frozen):
