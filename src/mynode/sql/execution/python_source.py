@@ -14,10 +14,12 @@ for at most a few milliseconds at a time, and other statements can run in betwee
 
 from __future__ import annotations
 
+import marshal
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import lru_cache
 from itertools import count
 from types import CodeType
 from typing import Any, Final, assert_never
@@ -489,11 +491,21 @@ class PythonSource:
         if len(source) > MAX_COMPILED_CHARS:
             raise StatementTooComplexError("an expression of the statement is too large")
         pause_if_due()
-        code = compile(source, "<compiled SQL>", "exec")
+        code = marshal.loads(_kept_code(source)) if len(source) <= _SHORT_CHARS else _code(source)
         own = {used: self._globals[used] for used in _names_in(code) if used in self._globals}
         exec(code, own)
         compiled: Callable[..., Any] = own.pop(name)
         return compiled
+
+
+def _code(source: str) -> CodeType:
+    return compile(source, "<compiled SQL>", "exec")
+
+
+@lru_cache(512)
+def _kept_code(source: str) -> bytes:
+    """Many plans need the same short functions. Each gets a copy, because Python adapts code to its globals."""
+    return marshal.dumps(_code(source))
 
 
 def _names_in(code: CodeType) -> Iterator[str]:

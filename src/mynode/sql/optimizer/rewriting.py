@@ -6,7 +6,10 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from itertools import count
+from operator import is_
 from typing import Final, TypeAlias, TypeVar, assert_never
+
+from msgspec import structs
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
@@ -178,7 +181,10 @@ def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
     """The node with `change` applied to each of its inputs."""
     pause_if_due()
     match node:
-        case plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.Scan() | plan.WithScan():
+        case plan.Project() | plan.Filter() | plan.Sort() | plan.Limit() | plan.TiedLimit() | plan.Aggregation():
+            changed = change(node.input)
+            return node if changed is node.input else structs.replace(node, input=changed)  # the quicker `replace`
+        case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.WithScan():
             return node
         case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion():
             left, right = change(node.left), change(node.right)
@@ -195,9 +201,6 @@ def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
             changed, query = change(node.input), change(node.query)
             is_same = changed is node.input and query is node.query
             return node if is_same else replace(node, input=changed, query=query)
-        case plan.Filter() | plan.Project() | plan.Sort() | plan.Limit() | plan.TiedLimit() | plan.Aggregation():
-            changed = change(node.input)
-            return node if changed is node.input else replace(node, input=changed)
         case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.Barrier() | plan.FirstOfEach():
             changed = change(node.input)
             return node if changed is node.input else replace(node, input=changed)
@@ -210,9 +213,11 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
         case plan.ValueRows():
             return replace(node, rows=tuple(tuple(map(change, row)) for row in node.rows))
         case plan.Filter():
-            return replace(node, condition=change(node.condition))
+            condition = change(node.condition)
+            return node if condition is node.condition else replace(node, condition=condition)
         case plan.Project():
-            return replace(node, values=tuple(map(change, node.values)))
+            values = tuple(map(change, node.values))
+            return node if all(map(is_, values, node.values)) else replace(node, values=values)
         case plan.Sort():
             return replace(node, keys=tuple(replace(key, value=change(key.value)) for key in node.keys))
         case plan.Limit():

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, field, replace
+from operator import is_
 from typing import ClassVar, Final, TypeAlias, assert_never
 
 from mynode.base.frozen import Frozen
@@ -340,13 +341,15 @@ Expression: TypeAlias = (
 def children(expression: Expression) -> tuple[Expression, ...]:
     """The direct parts of an expression."""
     pause_if_due()  # here because every walk through a long expression calls this function
+    if isinstance(expression, Call):  # A `match` takes several times as long for the most frequent kinds.
+        return expression.arguments
+    if isinstance(expression, _Leaf):
+        return ()
     match expression:
-        case Constant() | ColumnValue() | OuterValue() | ParameterValue() | CaseValue() | PreviousValue():
+        case CaseValue() | PreviousValue():
             return ()
         case Chain():
             return expression.parts
-        case Call():
-            return expression.arguments
         case And() | Or() | Coalesce():
             return expression.operands
         case Not() | IsNull() | IsTruth():
@@ -372,12 +375,12 @@ def children(expression: Expression) -> tuple[Expression, ...]:
 def with_children(expression: Expression, parts: Sequence[Expression]) -> Expression:
     """A copy of the expression with new children, given in the order of `children`."""
     match expression:
-        case Constant() | ColumnValue() | OuterValue() | ParameterValue() | CaseValue() | PreviousValue():
+        case Call():
+            return Call(expression.function, tuple(parts))
+        case _Leaf() | CaseValue() | PreviousValue():
             return expression
         case Chain():
             return replace(expression, parts=tuple(parts))
-        case Call():
-            return replace(expression, arguments=tuple(parts))
         case And() | Or() | Coalesce():
             return replace(expression, operands=tuple(parts))
         case Not() | IsNull() | IsTruth():
@@ -417,7 +420,7 @@ def rewrite(expression: Expression, change: Callable[[Expression], Expression | 
     parts = children(expression)
     if parts:
         new_parts = [rewrite(part, change) for part in parts]
-        if any(new is not old for new, old in zip(new_parts, parts, strict=True)):
+        if not all(map(is_, new_parts, parts)):
             expression = with_children(expression, new_parts)
     return change(expression) or expression
 
@@ -429,9 +432,10 @@ def substitute(expression: Expression, change: Callable[[Expression], Expression
     changed = change(expression)
     if changed is not None:
         return changed
-    parts = children(expression)
+    if not (parts := children(expression)):
+        return expression
     new_parts = [substitute(part, change) for part in parts]
-    if all(new is old for new, old in zip(new_parts, parts, strict=True)):
+    if all(map(is_, new_parts, parts)):
         return expression
     return with_children(expression, new_parts)
 

@@ -114,15 +114,14 @@ _COMMENT_KIND: Final = kinds.Comment
 
 _PATTERNS: Final = [
     (r"[ \t\n\r\f\v]++", _SPACE_KIND),
-    (r"[,()]", _PUNCTUATION_KIND),
+    (r"[,()]|\.(?![.0-9])", _PUNCTUATION_KIND),
+    (rf"(?![bBeExX]'|[uU]&['\"]){_WORD}", _WORD_KIND),
+    (r"[0-9]++(?!\w|\.(?!\.))", _INTEGER_KIND),
+    (rf'{_QUOTED_NAME}"', _QUOTED_NAME_KIND),
     (rf"{_ESCAPE_STRING}'", _ESCAPE_STRING_KIND),
     (r"[xXbB]'[^']*+'", _BYTES_KIND),
-    (r"[bBeExX]'", kinds.Error),
     (rf"[uU]&{_PLAIN_STRING}'{_UNICODE_TAIL}", _UNICODE_STRING_KIND),
     (rf'[uU]&{_QUOTED_NAME}"{_UNICODE_TAIL}', _UNICODE_NAME_KIND),
-    (r"[uU]&['\"]", kinds.Error),
-    (_WORD, _WORD_KIND),
-    (r"[0-9]++(?!\w|\.(?!\.))", _INTEGER_KIND),
     (rf"{_PLAIN_STRING}(?>(?:{_CONTINUATION}(?:[^']++|'')*+)*)'", _PLAIN_STRING_KIND),
     (r"0[xXoObB]\w*+|(?:[0-9]\w*+(?:\.\w*+)?|\.[0-9]\w*+)(?:(?<=[eE])[+-]\w++)?", _OTHER_NUMBER_KIND),
     (_LINE_COMMENT, _COMMENT_KIND),
@@ -132,7 +131,6 @@ _PATTERNS: Final = [
     ),
     (_OPERATOR, _OPERATOR_KIND),
     (r"\?|\$[0-9]\w*+", _PARAMETER_KIND),
-    (rf'{_QUOTED_NAME}"', _QUOTED_NAME_KIND),
     (rf"{_DOLLAR_STRING}(?-i:(?P=tag))", _DOLLAR_STRING_KIND),
 ]
 """Frequent patterns come first where the order does not change the meaning. If no pattern matches, sqlparse yields one
