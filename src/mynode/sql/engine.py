@@ -86,9 +86,8 @@ from mynode.sql.execution.prepared import called_with, declared_types, discreetl
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.execution.variants import by_answers, by_lengths, by_values, hedged
 from mynode.sql.functions.sequences import calls_sequence
-from mynode.sql.optimizer import array_parameters, index_constants
+from mynode.sql.optimizer import array_parameters, index_constants, with_queries
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
-from mynode.sql.optimizer.late import with_queries
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths, with_given_values
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
 from mynode.sql.optimizer.rewriting import Rule, change_top

@@ -4,13 +4,12 @@ from typing import TYPE_CHECKING
 
 from mynode.base.process.imports import LateModule
 
-__all__ = ["fetch_late", "given_values", "key_grids", "label_order", "with_queries"]
+__all__ = ["fetch_late", "given_values", "key_grids", "label_order"]
 
 if TYPE_CHECKING:
-    from mynode.sql.optimizer import fetch_late, given_values, key_grids, label_order, with_queries
+    from mynode.sql.optimizer import fetch_late, given_values, key_grids, label_order
 else:
     fetch_late = LateModule("mynode.sql.optimizer.fetch_late", "large sorts")
     given_values = LateModule("mynode.sql.optimizer.given_values", "joins with values")
     key_grids = LateModule("mynode.sql.optimizer.key_grids", "scans of several columns of an index")
     label_order = LateModule("mynode.sql.optimizer.label_order", "sorts by enumerated types")
-    with_queries = LateModule("mynode.sql.optimizer.with_queries", "long pipelines of WITH queries")

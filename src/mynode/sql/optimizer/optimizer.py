@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer import with_queries
 from mynode.sql.optimizer.assumptions import note_knowledge
 from mynode.sql.optimizer.barriers import with_guards
 from mynode.sql.optimizer.choose_joins import choose_joins
@@ -23,7 +24,7 @@ from mynode.sql.optimizer.join_in_order import join_in_order
 from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
-from mynode.sql.optimizer.late import given_values, with_queries
+from mynode.sql.optimizer.late import given_values
 from mynode.sql.optimizer.memo import memo
 from mynode.sql.optimizer.min_max_by_index import min_max_by_index
 from mynode.sql.optimizer.or_to_in import or_to_in

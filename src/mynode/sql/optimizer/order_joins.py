@@ -35,7 +35,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
-from mynode.sql.optimizer.join_graph import JoinCondition, JoinGraph, equal_columns
+from mynode.sql.optimizer import join_graph
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.plan.expressions import Expression, PlanColumn, conjunction, conjuncts
 
@@ -72,7 +72,7 @@ def _ordered(node: plan.QueryNode) -> plan.QueryNode:
     inputs, conditions = collect_inner_joins(node)
     if len(inputs) < 3:
         return node
-    graph = JoinGraph(inputs, conditions)
+    graph = join_graph.JoinGraph(inputs, conditions)
     sets = range(1, 1 << min(len(inputs), _MOST_CONNECTED))
     if len(inputs) <= MOST_EXACT:
         tree = _cheapest(graph, sets)
@@ -91,7 +91,7 @@ def collect_inner_joins(node: plan.QueryNode) -> tuple[list[plan.QueryNode], lis
     return left + right, [*of_left, *of_right, *(() if node.condition is None else conjuncts(node.condition))]
 
 
-def _cheapest(graph: JoinGraph, sets: Iterable[int]) -> _Tree:
+def _cheapest(graph: join_graph.JoinGraph, sets: Iterable[int]) -> _Tree:
     """The cheapest tree that joins only these sets of inputs. They are bit masks that ascend, so subsets come first."""
     best: dict[int, tuple[float, _Tree]] = {1 << number: (cost, number) for number, cost in enumerate(graph.costs)}
     rows = {joined: max(1, graph.rows_of(joined)) for joined in sets}
@@ -121,7 +121,7 @@ def _left_sides(joined: int) -> list[int]:
 
 
 def _joined(
-    graph: JoinGraph, best: dict[int, tuple[float, _Tree]], rows: dict[int, float], left: int, right: int
+    graph: join_graph.JoinGraph, best: dict[int, tuple[float, _Tree]], rows: dict[int, float], left: int, right: int
 ) -> tuple[float, _Tree]:
     """The cost of joining two sets of inputs by their cheapest trees, and the new tree."""
     (left_cost, left_tree), (right_cost, right_tree) = best[left], best[right]
@@ -132,7 +132,7 @@ def _joined(
     return left_cost + cost, (left_tree, right_tree)
 
 
-def _greedy(graph: JoinGraph) -> _Tree:
+def _greedy(graph: join_graph.JoinGraph) -> _Tree:
     waiting = list(range(len(graph.rows)))
     first = min(waiting, key=lambda number: (graph.rows[number], number))
     waiting.remove(first)
@@ -150,7 +150,11 @@ def _greedy(graph: JoinGraph) -> _Tree:
 
 
 def _built(
-    tree: _Tree, inputs: list[plan.QueryNode], waiting: list[JoinCondition], graph: JoinGraph, equal: _Equal
+    tree: _Tree,
+    inputs: list[plan.QueryNode],
+    waiting: list[join_graph.JoinCondition],
+    graph: join_graph.JoinGraph,
+    equal: _Equal,
 ) -> tuple[plan.QueryNode, int]:
     """The joins of a tree, and the set of inputs that they join.
 
@@ -169,7 +173,7 @@ def _built(
 def _needed(conditions: Iterable[Expression], equal: _Equal) -> Iterator[Expression]:
     """The conditions, without the equalities that follow from earlier ones."""
     for condition in conditions:
-        pair = equal_columns(condition)
+        pair = join_graph.equal_columns(condition)
         if pair is not None:
             left, right = (equal.get(column, frozenset((column,))) for column in pair)
             if left == right:
