@@ -24,9 +24,11 @@ from typing import Any, Final
 import psycopg
 
 from mynode.base.errors import InvariantViolation, MyNodeError
+from mynode.base.limits import WORK_BYTES
 from mynode.values.types import Row
 from tests.support.postgres_queries import PostgresQueryGenerator
 from tests.support.random_cases import Mismatch, Tally, bag, command
+from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_queries import TABLE, TEXTS, Columns
 
@@ -78,7 +80,8 @@ class Comparison:
         found: list[Row] = []
         error = ""
         try:
-            found = database.rows(query)
+            with spilling(WORK_BYTES):
+                found = database.rows(query)
         except InvariantViolation:
             raise
         except MyNodeError as raised:
