@@ -157,7 +157,7 @@ async def test_another_error_does_not_hide_the_loss(nursery, autojump_clock, tim
         await b(f"SET statement_timeout = {timeout_ms}", "SELECT pg_advisory_lock(1)")
         cluster.network.partition([b.node], [a.node, c.node])
         assert await c("SELECT pg_advisory_lock(1)") == [""]
-        assert await b("UPDATE t SET n = 1") == first_error
+        assert await b("UPDATE t SET n = 1", within_s=30) == first_error
         cluster.network.heal()
         await b("SET statement_timeout = 0")
         assert await b("UPDATE t SET n = 2") == LOST

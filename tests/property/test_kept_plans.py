@@ -5,6 +5,7 @@ from random import Random
 import pytest
 
 from mynode.base.errors import MyNodeError
+from tests.support.examples import seeds
 from tests.support.sql_sessions import SessionDatabase
 
 CHANGES = """
@@ -56,7 +57,7 @@ def answer(session, sql, *parameters):
         return error.sqlstate
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_random_changes(seed) -> None:
     random, databases = Random(seed), (SessionDatabase(), SessionDatabase())
     owners, guests = ([each.session() for each in databases] for _ in range(2))

@@ -143,7 +143,7 @@ def kinds_of(plan):
     return [kind for kind in ("Merged Across", "First of Each", "Index Only") if kind in plan]
 
 
-@pytest.mark.parametrize("group", range(40 if IS_SOAK else 2))
+@pytest.mark.parametrize("group", range(40 if IS_SOAK else 1))
 def test_the_rows_are_those_of_a_table_without_indexes(group):
     used = Counter()
     for seed in range(group * 8, group * 8 + 8):

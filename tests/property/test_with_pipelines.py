@@ -40,7 +40,7 @@ ENDS = (
 )
 
 
-@pytest.mark.parametrize("seed", range(700 if IS_SOAK else 14))
+@pytest.mark.parametrize("seed", range(700 if IS_SOAK else len(ENDS)))
 def test_a_pipeline_returns_what_its_stored_steps_do(seed):
     random, database = Random(seed), SqlDatabase()
     database.execute("CREATE TABLE t (id INT PRIMARY KEY, k INT, s TEXT)")

@@ -17,11 +17,11 @@ class User:
     def __init__(self, session, node, nursery):
         self.session, self.node, self._nursery = session, node, nursery
 
-    async def __call__(self, *statements):
+    async def __call__(self, *statements, within_s=600):
         """The rows of the last statement, or the SQLSTATE of the first that fails."""
         try:
             for sql in statements:
-                rows = (await self.session.execute(sql, timeout=600)).rows
+                rows = (await self.session.execute(sql, timeout=within_s)).rows
         except MyNodeError as error:
             return error.sqlstate
         return [row[0] if len(row) == 1 else row for row in rows]

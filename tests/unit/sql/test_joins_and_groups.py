@@ -82,3 +82,8 @@ def test_few_and_many_groups(groups: int) -> None:
             (lambda some: sum(some) if some else None)([n for n, _, p in rows_of if p and n is not None]),
             max(p for _, _, p in rows_of),
         ]
+
+
+def test_a_hash_table_is_built_again_if_its_keys_use_the_outer_row() -> None:
+    joined = "SELECT l.a FROM (VALUES (o * 1), (o * 2)) AS l (a) JOIN (VALUES (0), (9)) AS r (b) ON l.a = r.b + o"
+    assert SqlDatabase().rows(f"SELECT ({joined}) FROM generate_series(1, 3) AS o") == [(1,), (2,), (3,)]

@@ -5,6 +5,7 @@ from random import Random
 import pytest
 
 from mynode.sql.execution.vectors import expressions
+from tests.support.examples import seeds
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
 from tests.support.vectors import answer, twin, vectors_everywhere
@@ -110,7 +111,7 @@ def check(seed, count):
             assert all(each == expected or type(each) is type(expected) is str for each in found), sql
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_random_expressions(seed, monkeypatch):
     for name in ("scan._RUN", "scan._DECODED_ROWS", "scan.BATCH_ROWS"):
         monkeypatch.setattr(f"mynode.sql.execution.vectors.{name}", 20)

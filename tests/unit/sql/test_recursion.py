@@ -67,8 +67,3 @@ def test_a_round_whose_condition_fails_for_all_rows_looks_nothing_up() -> None:
     assert database.rows(search) == [(111,)]
     (scan,) = (line for line in lines if " on link" in line)
     assert scan.endswith("rows=110 loops=11)")
-
-
-def test_a_hash_table_is_built_again_if_its_keys_use_the_outer_row() -> None:
-    joined = "SELECT l.a FROM (VALUES (o * 1), (o * 2)) AS l (a) JOIN (VALUES (0), (9)) AS r (b) ON l.a = r.b + o"
-    assert SqlDatabase().rows(f"SELECT ({joined}) FROM generate_series(1, 3) AS o") == [(1,), (2,), (3,)]

@@ -71,6 +71,7 @@ def test_little_is_compiled_at_a_time(database: SqlDatabase, monkeypatch: pytest
         return compile(source, filename, mode)
 
     monkeypatch.setattr(python_source, "compile", compiled, raising=False)
+    python_source._kept_code.cache_clear()
     test_lists(database)
     assert sum(lengths) > 50 * AT_ONCE
     assert max(lengths) < 5 * AT_ONCE
