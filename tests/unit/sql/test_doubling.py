@@ -39,6 +39,19 @@ def test_a_value_does_not_double_with_each_projection_that_it_passes(database, e
     assert database.rows(f"{pipeline('SELECT CASE WHEN a > 0 THEN a END AS a FROM {}')} SELECT {end}") == [(1,)]
 
 
+@pytest.mark.parametrize(
+    "view",
+    [
+        "SELECT {} AS k, 5 / (a - 1) AS r FROM t",
+        "SELECT {} AS k, sum(5 / (a - 1)) AS r FROM t GROUP BY 1",
+        "SELECT {} AS k, r FROM (SELECT a * 1 + 0 AS a, 5 / (a - 1) AS r FROM t) AS w",
+    ],
+)
+def test_a_condition_that_repeats_a_long_column_still_guards_the_others(database, view):
+    long = f"CASE {' '.join(f'WHEN a = {n} THEN {n}' for n in range(150))} END"
+    assert database.rows(f"SELECT r FROM ({view.format(long)}) AS v WHERE k = 2 OR k > 7") == [(5,)]
+
+
 def nested(test, levels):
     return f"({test.format(nested(test, levels - 1))})::int" if levels else "a"
 

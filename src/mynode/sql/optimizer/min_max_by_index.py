@@ -70,7 +70,7 @@ def _candidates(node: plan.QueryNode, call: AggregateCall) -> plan.QueryNode | N
 
     match node:
         case plan.Project() if not any(map(is_volatile, node.values)):
-            if call.argument and would_swell(call.argument, node.columns, node.values):
+            if call.argument and would_swell(call.argument, node):
                 return None
             first = below(node.input, node.values)
             return first and replace(node, input=first)

@@ -141,7 +141,7 @@ def _filtered_below(
 
     below: list[Expression] = []
     for part in moving:
-        may_move = columns_in(part) <= values.keys() and not would_swell(part, values, values.values())
+        may_move = columns_in(part) <= values.keys() and not would_swell(part, node)
         changed = substitute(part, value_of) if may_move else None
         if changed is None or is_volatile(changed):
             staying.append(part)

@@ -52,6 +52,6 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
 
 def _is_indexed(value: Expression, node: plan.QueryNode) -> bool:
     """Whether an index has this expression. Any other would only be computed twice."""
-    if isinstance(node := below_filter(node), plan.Project) and not would_swell(value, node.columns, node.values):
+    if isinstance(node := below_filter(node), plan.Project) and not would_swell(value, node):
         return _is_indexed(replaced(value, node.columns, node.values), node.input)
     return isinstance(node, plan.Scan) and any(value in path.keys for path in node.computed)

@@ -33,7 +33,7 @@ Rule: TypeAlias = Callable[[plan.QueryNode], plan.QueryNode]
 """Returns a better node for a node whose inputs are already rewritten, or the same node."""
 _Call = TypeVar("_Call", AggregateCall, WindowCall)
 
-_MOST_REPEATED: Final = 500
+_MOST_REPEATED: Final = 50_000
 _new_ids = count(-10_000_000, -1)
 """The operators on vectors use the negative ids above these for their own columns."""
 
@@ -66,13 +66,31 @@ def replaced(value: Expression, columns: Sequence[PlanColumn], by: Iterable[Expr
     return substitute(value, lambda part: new_values.get(part.column) if isinstance(part, ColumnValue) else None)
 
 
-def would_swell(value: Expression, columns: Iterable[PlanColumn], by: Iterable[Expression]) -> bool:
-    """Whether `replaced` would repeat long computations. A value can double with each projection that it passes."""
+def would_swell(value: Expression, node: plan.QueryNode) -> bool:
+    """Whether a value over the node's columns would grow huge on its way down. It can double with each projection.
+
+    The bound is high, because a condition that stays above no longer keeps its rejected rows from failing below.
+    """
     uses = Counter([part.column.id for part in walk(value) if isinstance(part, ColumnValue)])
-    if len(uses) == uses.total():
+    if len(uses) == uses.total() or not any(uses[column.id] > 1 and children(new) for column, new in _values(node)):
         return False
-    repeated = ((uses[column.id] - 1, new) for column, new in zip(columns, by, strict=True) if uses[column.id] > 1)
-    return sum(times * (len(list(walk(new))) - 1) for times, new in repeated) > _MOST_REPEATED
+    sizes: dict[int, int] = {}
+
+    def size(of: Expression) -> int:
+        return sum(sizes.get(part.column.id, 1) if isinstance(part, ColumnValue) else 1 for part in walk(of))
+
+    for below in reversed(list(nodes(node))):
+        sizes |= {column.id: size(new) for column, new in _values(below)}
+        if isinstance(below, plan.SetOperation):
+            for column, *sides in zip(below.columns, below.left.columns, below.right.columns, strict=True):
+                sizes[column.id] = max(sizes.get(side.id, 1) for side in sides)
+    return sum((times - 1) * (sizes.get(id_, 1) - 1) for id_, times in uses.items()) > _MOST_REPEATED
+
+
+def _values(node: plan.QueryNode) -> Iterable[tuple[PlanColumn, Expression]]:
+    if isinstance(node, plan.Aggregation):
+        return zip(node.columns, node.keys, strict=False)
+    return zip(node.columns, node.values, strict=True) if isinstance(node, plan.Project) else ()
 
 
 def merged_projections(outer: plan.Project) -> plan.Project | None:
