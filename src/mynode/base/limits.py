@@ -114,7 +114,7 @@ KEPT_DIGESTS_BYTES: Final = 32 * MIB
 """How many results of a correlated sub-query an execution caches, by the values of the outer row, and their approximate
 size."""
 MAX_REPEATED_PARTS: Final = 500_000
-"""Values and operators that a statement gains by repeated operands."""
+"""Values and operators that a statement gains by nested repetitions of operands."""
 MAX_WITH_USES: Final = 1_000
 """How often one statement can use WITH queries. Each copy of a query counts the uses in it again."""
 KEPT_CATALOGS: Final = 16

@@ -27,7 +27,7 @@ This file has the same order: first the engine that drives the steps, then each 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from copy import copy
 from dataclasses import replace
 from functools import cache, partial
@@ -577,7 +577,7 @@ def _plan(
     def candidate(*, copies_all: bool) -> _Candidate:
         tables = TableNames(catalog)
         tables.may_name_ctid = "ctid" in parsed.text.lower() and not isinstance(parsed.ast, ast.CreateView)
-        planner = Planner(tables, parameters, copies_all=copies_all)
+        planner = Planner(tables, parameters.unbound() if copies_all else parameters, copies_all=copies_all)
         bound, inlined, gone = planner.statement(parsed.ast), tuple[Routine, ...](), frozenset[int]()
         if planner.uses.planned_once:
             bound = change_top(bound, planner.uses.with_plans)
@@ -593,8 +593,9 @@ def _plan(
     try:
         chosen = candidate(copies_all=False)
         if chosen.could_copy_all and with_queries.has_narrow_use(chosen.node):
-            copied = candidate(copies_all=True)
-            chosen = chosen if with_queries.sharing_pays(chosen.node, copied.node) else copied
+            with suppress(StatementTooComplexError, RecursionError):  # The copies can exceed a limit.
+                copied = candidate(copies_all=True)
+                chosen = chosen if with_queries.sharing_pays(chosen.node, copied.node) else copied
         tables, bound, inlined, gone, knowledge, node, _ = chosen
         text = " ".join((parsed.text, *(routine.body for routine in inlined)))  # for a quick look at its words
         new_builder = partial(

@@ -47,7 +47,8 @@ def test_a_value_does_not_double_with_each_projection_that_it_passes(database, e
         "SELECT {} AS k, r FROM (SELECT a * 1 + 0 AS a, 5 / (a - 1) AS r FROM t) AS w",
     ],
 )
-def test_a_condition_that_repeats_a_long_column_still_guards_the_others(database, view):
+def test_a_condition_that_repeats_a_long_column_still_guards_the_others(database, view, monkeypatch):
+    monkeypatch.setattr("mynode.sql.optimizer.rewriting._MOST_REPEATED", 0)
     long = f"CASE {' '.join(f'WHEN a = {n} THEN {n}' for n in range(150))} END"
     assert database.rows(f"SELECT r FROM ({view.format(long)}) AS v WHERE k = 2 OR k > 7") == [(5,)]
 
@@ -66,9 +67,24 @@ def test_operands_cannot_be_repeated_without_end(database, test):
             database.execute(sql.format(nested(test, LEVELS)))
 
 
-def test_the_limit_is_for_the_whole_statement_and_spares_short_operands(database, monkeypatch):
+def test_the_limit_is_for_the_whole_statement_and_spares_what_is_not_nested(database, monkeypatch):
     monkeypatch.setattr("mynode.sql.binding.repetitions.MAX_REPEATED_PARTS", 6)
-    test = "a + a + a + a BETWEEN 1 AND 4"
-    assert database.rows(f"SELECT {test} FROM t WHERE (id, a + 0) IN ((1, 1), (3, 3), (4, 4))") == [(True,)]
+    test = "(a + a + a + a BETWEEN 1 AND 4)::int BETWEEN 1 AND 2"
+    assert database.rows(f"SELECT {test} FROM t WHERE (id, a + 0 + 0 + 0) IN ((1, 1), (3, 3), (4, 4))") == [(True,)]
     with pytest.raises(StatementTooComplexError):
         database.rows(f"SELECT {test}, (SELECT {test}) FROM t")
+
+
+def joined_with_itself(value):
+    steps = "".join(f", q{n + 1} AS (SELECT id, x.v FROM q{n} AS x JOIN q{n} AS y USING (id))" for n in range(5))
+    return f"WITH q0 AS (SELECT id, {value} AS v FROM t){steps} SELECT v FROM q5 WHERE id = $1"
+
+
+def test_a_pipeline_stays_shared_if_its_copies_exceed_a_limit(database, monkeypatch):
+    monkeypatch.setattr("mynode.sql.binding.repetitions.MAX_REPEATED_PARTS", 100)
+    assert database.rows(joined_with_itself("(a + a + a + a BETWEEN 1 AND 4)::int BETWEEN 1 AND 2"), (1,)) == [(True,)]
+
+
+def test_both_plans_of_a_pipeline_infer_the_same_types(database):
+    plain = "SELECT v FROM (SELECT id, pg_typeof($1)::text AS v FROM t) AS q WHERE id = $1"
+    assert database.rows(joined_with_itself("pg_typeof($1)::text"), ("1",)) == database.rows(plain, ("1",))

@@ -55,13 +55,14 @@ class ParameterTypes:
         values: in the body of an inlined function, its arguments.
     """
 
-    __slots__ = ("_types", "_values", "casts", "count", "needs_literals", "variables")
+    __slots__ = ("_declared", "_types", "_values", "casts", "count", "needs_literals", "variables")
 
     def __init__(
         self, declared: Mapping[int, SqlType], variables: Variables | None = None, values: Sequence[Expression] = ()
     ) -> None:
         self.variables = variables
         self._values = values
+        self._declared = declared
         self._types = dict(declared)
         self.count = 0
         """The highest parameter number used so far."""
@@ -69,6 +70,12 @@ class ParameterTypes:
         """Whether a quoted constant in place of a parameter would be read in another way."""
         self.casts: list[Call] = []
         """The casts that may have a parameter as their operand; see `execution.literal_casts`."""
+
+    def unbound(self) -> ParameterTypes:
+        """The types as they were declared, to bind the same statement again. Its casts are noted here too."""
+        again = ParameterTypes(self._declared, self.variables, self._values)
+        again.casts = self.casts
+        return again
 
     def use(self, number: int) -> SqlType:
         """Note that the parameter is used. Returns its type so far."""

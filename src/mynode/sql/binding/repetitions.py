@@ -1,7 +1,8 @@
 """Bounds how much a statement grows because the binder repeats operands.
 
 `x BETWEEN 1 AND 2` becomes `x >= 1 AND x <= 2`, with the same object for both `x`. If `x` has a BETWEEN too, and so on,
-thirty levels are quickly bound, but have a billion parts for whoever visits or copies them.
+thirty levels are quickly bound, but have a billion parts for whoever visits or copies them. So only repetitions
+of repetitions count: a long operand can still be compared with any number of rows.
 """
 
 from __future__ import annotations
@@ -23,8 +24,8 @@ class Repetitions:
 
     def __init__(self) -> None:
         self._repeated = 0
-        self._sizes: dict[int, tuple[int, Expression]] = {}
-        """By `id()`, how many parts are below a larger expression, which stays alive here."""
+        self._sizes: dict[int, tuple[int, int, Expression]] = {}
+        """By `id()`, the `_size` of each larger expression, which stays alive here."""
 
     def count(self, expression: Expression, position: int) -> None:
         """Add what a new expression repeats, after its operands. Raises `StatementTooComplexError`."""
@@ -36,17 +37,20 @@ class Repetitions:
                 position=position,
             )
 
-    def _size(self, expression: Expression, seen: set[int]) -> int:
+    def _size(self, expression: Expression, seen: set[int]) -> tuple[int, int]:
+        """How many parts are below the expression, and how many of them are repetitions."""
         key = id(expression)
         if key not in self._sizes:
-            size = 0
+            size = repeated = 0
             for part in children(expression):
-                size += 1 + self._size(part, seen)
+                below, again = self._size(part, seen)
+                size, repeated = size + 1 + below, repeated + again
             if size <= _FEW_PARTS:
-                return size
-            self._sizes[key] = size, expression
-        size = self._sizes[key][0]
+                return size, 0
+            self._sizes[key] = size, repeated, expression
+        size, repeated, _ = self._sizes[key]
         if key in seen:
-            self._repeated += size
+            self._repeated += repeated
+            return size, size
         seen.add(key)
-        return size
+        return size, repeated

@@ -34,6 +34,7 @@ Rule: TypeAlias = Callable[[plan.QueryNode], plan.QueryNode]
 _Call = TypeVar("_Call", AggregateCall, WindowCall)
 
 _MOST_REPEATED: Final = 50_000
+_MOST_GROWTH: Final = 100
 _new_ids = count(-10_000_000, -1)
 """The operators on vectors use the negative ids above these for their own columns."""
 
@@ -69,22 +70,29 @@ def replaced(value: Expression, columns: Sequence[PlanColumn], by: Iterable[Expr
 def would_swell(value: Expression, node: plan.QueryNode) -> bool:
     """Whether a value over the node's columns would grow huge on its way down. It can double with each projection.
 
-    The bound is high, because a condition that stays above no longer keeps its rejected rows from failing below.
+    The bounds are high, because a condition that stays above cannot keep its rejected rows from failing below.
     """
     uses = Counter([part.column.id for part in walk(value) if isinstance(part, ColumnValue)])
     if len(uses) == uses.total() or not any(uses[column.id] > 1 and children(new) for column, new in _values(node)):
         return False
+    sizes, written = _sizes_below(node)
+    repeated = sum((times - 1) * sizes.get(id_, 1) for id_, times in uses.items())
+    return repeated > max(_MOST_REPEATED, _MOST_GROWTH * written * uses.total())
+
+
+def _sizes_below(node: plan.QueryNode) -> tuple[dict[int, int], int]:
+    """How many parts each column has if it is computed straight from the tables, and how many all have in the plan."""
     sizes: dict[int, int] = {}
-
-    def size(of: Expression) -> int:
-        return sum(sizes.get(part.column.id, 1) if isinstance(part, ColumnValue) else 1 for part in walk(of))
-
+    written = 0
     for below in reversed(list(nodes(node))):
-        sizes |= {column.id: size(new) for column, new in _values(below)}
+        for column, new in _values(below):
+            parts = [sizes.get(part.column.id, 1) if isinstance(part, ColumnValue) else 1 for part in walk(new)]
+            sizes[column.id] = sum(parts)
+            written += len(parts) - 1
         if isinstance(below, plan.SetOperation):
             for column, *sides in zip(below.columns, below.left.columns, below.right.columns, strict=True):
                 sizes[column.id] = max(sizes.get(side.id, 1) for side in sides)
-    return sum((times - 1) * (sizes.get(id_, 1) - 1) for id_, times in uses.items()) > _MOST_REPEATED
+    return sizes, written
 
 
 def _values(node: plan.QueryNode) -> Iterable[tuple[PlanColumn, Expression]]:
