@@ -30,7 +30,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.values.citext import Citext
 from mynode.values.documents import Json
-from mynode.values.portions import joined
+from mynode.values.portions import contains, in_quotes, joined
 from mynode.values.records import Record
 from mynode.values.types import Value
 
@@ -203,10 +203,8 @@ def may_need_quotes(texts: Sequence[str]) -> bool:
 
 
 def _quoted(text: str) -> str:
-    if text and text.upper() != "NULL" and not _NOT_PLAIN.search(text):
-        return text
-    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
-    return f'"{escaped}"'
+    is_null = len(text) == 4 and text.upper() == "NULL"
+    return in_quotes(text) if is_null or not text or contains(text, _NOT_PLAIN) else text
 
 
 def simple_texts(text: str) -> Sequence[str | None] | None:

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import dropwhile
+from re import Pattern
 from typing import AnyStr, Final, NoReturn, TypeVar
 
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
@@ -71,6 +72,20 @@ def change(value: Source, work: Callable[[Source], Target], nothing: Target) -> 
         nothing: "" or b"", of the type that `work` returns.
     """
     return work(value) if len(value) <= PORTION else joined(map(work, portions(value)), nothing)
+
+
+def in_quotes(text: str, for_quote: str = '\\"') -> str:
+    """The text in double quotes, with its backslashes doubled and its own quotes replaced."""
+    if len(text) > PORTION:
+        inner = joined((in_quotes(part, for_quote)[1:-1] for part in portions(text)), "")
+    else:
+        inner = text.replace("\\", "\\\\").replace('"', for_quote)
+    return f'"{inner}"'
+
+
+def contains(text: str, character: Pattern[str]) -> bool:
+    """Whether a pattern for one character matches anywhere."""
+    return bool(character.search(text)) if len(text) <= PORTION else any(map(character.search, portions(text)))
 
 
 def find(value: AnyStr, part: AnyStr, start: int = 0) -> int:

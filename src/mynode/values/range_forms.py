@@ -14,7 +14,7 @@ from mynode.base.sql_errors import DataExceptionError, NumericOutOfRangeError
 from mynode.values.datetimes import date_plus_days
 from mynode.values.infinite_times import Infinite
 from mynode.values.key_codec import encode_value
-from mynode.values.portions import strip
+from mynode.values.portions import in_quotes, strip
 from mynode.values.ranges import ABOVE_ALL, AFTER, BEFORE, BELOW_ALL, EMPTY, Multirange, Range, united
 from mynode.values.types import DATERANGE, INT4RANGE, INT8RANGE, MAX_BIGINT, MAX_INTEGER, SqlType, Value
 
@@ -79,7 +79,7 @@ def format_range(value: Range | Multirange, format_bound: Callable[[Value], str]
 def _quoted(text: str) -> str:
     if text and not _NEEDS_QUOTES.search(text):
         return text
-    return '"' + text.replace("\\", "\\\\").replace('"', '""') + '"'
+    return in_quotes(text, '""')
 
 
 def parse_range(text: str, type_: SqlType, parse_bound: Callable[[str, SqlType], Value]) -> Range | Multirange | None:

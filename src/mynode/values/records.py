@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidTextRepresentationError
-from mynode.values.portions import joined
+from mynode.values.portions import contains, in_quotes, joined
 
 _NOT_PLAIN: Final = re.compile(r'[\s,()"\\]')
 
@@ -49,10 +49,7 @@ def format_record(record: Record, format_value: Callable[[Any], str]) -> str:
         if isinstance(value, bool):
             return "t" if value else "f"
         text = format_value(value)
-        if text and not _NOT_PLAIN.search(text):
-            return text
-        escaped = text.replace("\\", "\\\\").replace('"', '""')
-        return f'"{escaped}"'
+        return in_quotes(text, '""') if not text or contains(text, _NOT_PLAIN) else text
 
     return f"({joined(map(shown, with_pauses(record.values)), ',')})"
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from unicodedata import normalize
 
@@ -36,6 +37,12 @@ def short_portions() -> Iterator[None]:
 def test_find_and_split(text: str, part: str) -> None:
     assert portions.find(text, part) == text.find(part)
     assert [one for parts in portions.split(text, part) for one in parts] == text.split(part)
+
+
+@given(st.text('a"\\', max_size=20), st.sampled_from(['""', '\\"']))
+def test_quoting(text: str, for_quote: str) -> None:
+    assert portions.in_quotes(text, for_quote) == '"' + text.replace("\\", "\\\\").replace('"', for_quote) + '"'
+    assert portions.contains(f"aaaaa{text}", re.compile('"')) == ('"' in text)
 
 
 @given(TEXTS, SHORT, TEXTS)

@@ -11,7 +11,7 @@ from mynode.base.sql_errors import ArraySubscriptError, NullValueNotAllowedError
 from mynode.values.arrays import dimensions
 from mynode.values.json_texts import key_order, quoted
 from mynode.values.late.reader import Reader
-from mynode.values.portions import joined, unescape
+from mynode.values.portions import in_quotes, joined, unescape
 from mynode.values.text import shortened
 
 Pairs: TypeAlias = Mapping[str, str | None]
@@ -44,7 +44,7 @@ def _unquoted(token: str) -> str:
 
 
 def _quoted(text: str | None) -> str:
-    return "NULL" if text is None else '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
+    return "NULL" if text is None else in_quotes(text)
 
 
 def written(pairs: Pairs) -> str:
