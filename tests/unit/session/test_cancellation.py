@@ -137,6 +137,24 @@ def test_comparing_many_expressions_with_each_other_can_pause(database, form, it
     assert max(counts) <= MOST_CALLS
 
 
+@pytest.mark.parametrize(
+    ("sql", "sqlstate"),
+    [
+        ("SELECT substring('a' SIMILAR 'a' ESCAPE repeat('a b', 9000))", "22025"),
+        ("SELECT repeat('1', 5000)::regclass", "22003"),
+        (f"CREATE FUNCTION f({', '.join(f'a{n} int' for n in range(300))}) RETURNS int RETURN 1", "54011"),
+    ],
+    ids=["escape", "oid", "parameters"],
+)
+def test_a_long_mistake_is_refused_without_a_long_step(database, sql, sqlstate) -> None:
+    session = database.session()
+    session.answer(sql.replace("000", ""))  # It may import modules.
+    with calls_between_pauses() as counts:
+        answer = session.answer(sql)
+    assert answer.error.sqlstate == sqlstate
+    assert max(counts) <= MOST_CALLS
+
+
 def begin(session: LocalSession, name: str) -> None:
     if name != "index":
         session.execute("BEGIN")

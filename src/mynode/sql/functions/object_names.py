@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from functools import cache, partial
-from typing import Final, Protocol
+from typing import Final, Protocol, cast
 
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
@@ -20,7 +20,9 @@ from mynode.base.sql_errors import (
     UndefinedTypeError,
 )
 from mynode.sql.functions.function import Function, Implementation
+from mynode.values.text import parse_text
 from mynode.values.types import (
+    OID,
     REGCLASS,
     REGISTERED,
     REGNAMESPACE,
@@ -104,7 +106,7 @@ def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
     if text == _NONE:
         return ObjectId(0, _NONE)
     if text.isascii() and text.isdigit():
-        return named_object(context, kind, int(text))
+        return named_object(context, kind, cast("int", parse_text(text, OID)))
     if len(text) > _LONGEST_NAME:
         raise InvalidNameError("invalid name syntax")
     if kind is REGTYPE:

@@ -307,7 +307,7 @@ def _span(matches: Iterator[Match], number: int, group: int) -> tuple[int, int] 
 
 def _similar_part(text: str, pattern: str, escape: str) -> str | None:
     """`substring(text SIMILAR pattern ESCAPE escape)`: the part between two escaped double quotes."""
-    pairs = re.finditer(f"{re.escape(escape)}.", pattern, re.DOTALL) if escape else ()
+    pairs = re.finditer(f"{re.escape(escape)}.", pattern, re.DOTALL) if len(escape) == 1 else ()
     cuts = [at for pair in with_pauses(pairs) if pair[0].endswith('"') for at in pair.span()]
     parts = [pattern[start:end] for start, end in zip([0, *cuts[1::2]], [*cuts[::2], None], strict=True)]
     if len(parts) > 3:

@@ -44,7 +44,7 @@ def evaluated(written: ast.PartitionBound, parent: Node, context: ExecutionConte
         )
         return Partition(key, low_kinds + high_kinds, encode_record(low + high))
     if strategy == "list":
-        given = [_value(node, parent, 0, context) for node in with_pauses(written.values)]
+        given = (_value(node, parent, 0, context) for node in with_pauses(written.values))
         values = tuple({parent.encoded((value,)): value for value in given}.values())
         return Partition(key, Partition.VALUE * len(values), encode_record(values))
     if written.modulus <= 0:
@@ -104,7 +104,7 @@ def check_free(new: Node, parent: Node, position: int) -> None:
     elif new.spans[0][0] >= new.spans[0][1]:
         raise InvalidObjectDefinitionError(f'empty range bound specified for partition "{name}"', position=position)
     else:
-        other = next((child for span in new.spans for _, _, child in parent.overlapping(span)), None)
+        other = next((child for span in with_pauses(new.spans) for _, _, child in parent.overlapping(span)), None)
     if other is not None:
         message = f'partition "{name}" would overlap partition "{other.table.name}"'
         raise InvalidObjectDefinitionError(message, position=position)

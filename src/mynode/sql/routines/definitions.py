@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     AmbiguousFunctionError,
     DependentObjectsError,
@@ -211,6 +212,7 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
 def _parameters(statement: syntax.CreateRoutine, catalog: Catalog) -> tuple[Parameter, ...]:
     found: list[Parameter] = []
     for written in statement.signature.parameters or ():
+        pause_if_due()
         new = Parameter(written.name, reference_to(written.type, catalog), written.mode, written.default)
         is_passed = new.is_input or statement.kind == "procedure"
         if new.name and any(
@@ -231,8 +233,8 @@ def _parameters(statement: syntax.CreateRoutine, catalog: Catalog) -> tuple[Para
                 "input parameters after one with a default value must also have defaults"
             )
         found.append(new)
-    if len(found) > _MOST_PARAMETERS and sum(each.is_input for each in found) > _MOST_PARAMETERS:
-        raise TooManyColumnsError(f"functions cannot have more than {_MOST_PARAMETERS} arguments")
+        if new.is_input and sum(each.is_input for each in found) > _MOST_PARAMETERS:
+            raise TooManyColumnsError(f"functions cannot have more than {_MOST_PARAMETERS} arguments")
     return tuple(found)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -30,11 +31,11 @@ def attribute(name: str, written: ast.TypeName) -> ViewColumn:
 
 def with_attributes(old: UserType, attributes: Sequence[ViewColumn]) -> UserType:
     """The composite type with these attributes. Raises `SqlError`."""
-    names = [each.name for each in attributes]
+    names = Counter(each.name for each in attributes)
     if not names:
         raise FeatureNotSupportedError("composite types without attributes are not supported")
     for each in attributes:
-        if names.count(each.name) > 1:
+        if names[each.name] > 1:
             raise DuplicateColumnError(f'column "{each.name}" of relation "{old.name}" already exists')
         if any(part.oid == old.type.oid for part in each.type.parts()):
             raise InvalidTableDefinitionError(f"composite type {old.name} cannot be made a member of itself")

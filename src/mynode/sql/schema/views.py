@@ -13,6 +13,7 @@ names. For example:
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
@@ -151,8 +152,8 @@ def _column_names(statement: ast.CreateView, columns: Sequence[PlanColumn]) -> t
             "CREATE VIEW specifies more column names than columns", position=statement.columns[len(columns)].position
         )
     names = (*given, *(column.name for column in columns[len(given) :]))
-    for name in names:
-        if names.count(name) > 1:
+    for name, times in Counter(names).items():
+        if times > 1:
             raise DuplicateColumnError(f'column "{name}" specified more than once', position=statement.position)
     return names
 
