@@ -155,6 +155,14 @@ def test_a_long_mistake_is_refused_without_a_long_step(database, sql, sqlstate) 
     assert max(counts) <= MOST_CALLS
 
 
+def test_planning_a_long_definition_can_pause(database) -> None:
+    form = "ALTER TABLE t ADD CHECK (a IN ({}))"
+    prepare(database, form.format("1, 2"))  # It may import modules.
+    with calls_between_pauses() as counts:
+        prepare(database, form.format(", ".join(map(str, range(1_500)))))
+    assert max(counts) <= MOST_CALLS
+
+
 def begin(session: LocalSession, name: str) -> None:
     if name != "index":
         session.execute("BEGIN")

@@ -18,6 +18,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import TypeAlias
 
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import still_needed
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
@@ -70,8 +71,8 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
     if not isinstance(node, plan.SchemaPlan | plan.ChangeAccess) or isinstance(node, plan.CreateTableAs):
         return execute
     parts = list(ast.walk(statement))
-    cascade = any(getattr(part, "cascade", False) for part in parts)
-    has_moments = any(isinstance(part, ast.StringLiteral) and names_now(part.value) for part in parts)
+    cascade = any(getattr(part, "cascade", False) for part in with_pauses(parts))
+    has_moments = any(isinstance(part, ast.StringLiteral) and names_now(part.value) for part in with_pauses(parts))
     only_adds = isinstance(node, plan.CreateTable | plan.CreateView | plan.CreateIndex | plan.CreateSequence)
     named = set() if only_adds else named_objects(before)
     if not named and not has_moments:

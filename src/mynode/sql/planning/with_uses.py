@@ -20,7 +20,6 @@ from itertools import chain, repeat
 from typing import Final, TypeAlias
 
 from mynode.base.limits import MAX_WITH_USES
-from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import StatementTooComplexError
 from mynode.sql import plan
 from mynode.sql.binding.scope import ColumnIds
@@ -126,7 +125,7 @@ class WithUses:
 
 def _names_in(tree: object) -> Counter[str]:
     """How often each table is named without a schema."""
-    names = (part.table for part in with_pauses(ast.walk(tree)) if isinstance(part, ast.NamedTable))
+    names = (part.table for part in ast.walk(tree) if isinstance(part, ast.NamedTable))
     return Counter(name.name for name in names if name.schema is None)
 
 

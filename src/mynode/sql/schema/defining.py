@@ -17,6 +17,7 @@ from collections.abc import Callable, Container, Iterator
 from dataclasses import replace
 from typing import Final
 
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidNameError, UndefinedTableError
 from mynode.relation.names import RelationKey, real_schema, relation_key, search_path
 from mynode.relation.schema import Column
@@ -72,9 +73,9 @@ def bound_as_stored(text: str, bind: Callable[[ast.Expression], Expression]) -> 
 def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) -> Iterator[tuple[int, str]]:
     """The positions of the tokens whose meaning depends on the session, with the texts that replace them."""
     nodes = list(ast.walk(tree))
-    typed = {id(node.operand) for node in nodes if isinstance(node, ast.Cast)}
-    relations = {id(relation_argument(node)) for node in nodes if isinstance(node, ast.FunctionCall)}
-    for node in nodes:
+    typed = {id(node.operand) for node in with_pauses(nodes) if isinstance(node, ast.Cast)}
+    relations = {id(relation_argument(node)) for node in with_pauses(nodes) if isinstance(node, ast.FunctionCall)}
+    for node in with_pauses(nodes):
         if isinstance(node, ast.TypeName) and (schema := schema_of_type(node)) is not None:
             yield node.position, str(Name(Kind.TYPE, schema, node.identifier))
         elif isinstance(node, ast.TypeName) and can_be_hidden(node):

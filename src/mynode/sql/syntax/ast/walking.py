@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from mynode.base.pausing import pause_if_due
+
 
 def parts(node: object) -> Sequence[object]:
     """The attributes of a node, or the items of a tuple; nothing for other values, such as texts."""
+    pause_if_due()  # here because every walk through a long statement calls this function
     if isinstance(node, tuple):
         return node
     return [getattr(node, name) for name in getattr(type(node), "__match_args__", ())]
