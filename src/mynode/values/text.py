@@ -378,7 +378,7 @@ def _parse_integer(text: str, target: SqlType, least: int, most: int) -> int | N
     raise NumericOutOfRangeError(f'value "{shortened(text)}" is out of range for type {target}')
 
 
-def _parse_oid(text: str) -> int | None:
+def parse_oid(text: str) -> int | None:
     """A negative number stands for the oid with the same bits."""
     value = _parse_integer(text, OID, -MAX_INTEGER - 1, MAX_OID)
     return None if value is None else value % (MAX_OID + 1)
@@ -438,7 +438,7 @@ _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
             (BIGINT, -MAX_BIGINT - 1, MAX_BIGINT),
         )
     },
-    OID: _parse_oid,
+    OID: parse_oid,
     NUMERIC: parse_numeric,
     REAL: _parse_real,
     FLOAT: _parse_float,

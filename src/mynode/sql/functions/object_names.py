@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import re
 from functools import cache, partial
-from typing import Final, Protocol, cast
+from typing import Final, Protocol
 
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidNameError,
     InvalidSchemaNameError,
+    NumericOutOfRangeError,
     SqlError,
     UndefinedFunctionError,
     UndefinedObjectError,
@@ -20,9 +21,8 @@ from mynode.base.sql_errors import (
     UndefinedTypeError,
 )
 from mynode.sql.functions.function import Function, Implementation
-from mynode.values.text import parse_text
+from mynode.values.text import parse_oid
 from mynode.values.types import (
-    OID,
     REGCLASS,
     REGISTERED,
     REGNAMESPACE,
@@ -102,11 +102,11 @@ def read_name(text: str) -> tuple[str | None, str] | None:
 
 
 def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
-    """The object with this name or number; None if there is none. Raises `InvalidNameError`."""
+    """The object with this name or number; None if there is none. Raises `SqlError`."""
     if text == _NONE:
         return ObjectId(0, _NONE)
-    if text.isascii() and text.isdigit():
-        return named_object(context, kind, cast("int", parse_text(text, OID)))
+    if text.isascii() and text.isdigit() and (number := parse_oid(text)) is not None:
+        return named_object(context, kind, number)
     if len(text) > _LONGEST_NAME:
         raise InvalidNameError("invalid name syntax")
     if kind is REGTYPE:
@@ -184,7 +184,13 @@ def _existing(kind: SqlType, context: _Context, text: str) -> ObjectId:
 
 
 def _finder(kind: SqlType) -> Implementation:
-    return lambda context, text: find_object(context, kind, text)
+    def find(context: _Context, text: str) -> ObjectId | None:
+        try:
+            return find_object(context, kind, text)
+        except NumericOutOfRangeError:  # No object has such a number.
+            return None
+
+    return find
 
 
 OBJECT_NAMES: Final = tuple(
