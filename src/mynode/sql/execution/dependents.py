@@ -16,9 +16,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 from typing import TypeAlias
 
-from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import still_needed
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
@@ -48,7 +48,7 @@ from mynode.sql.binding.dependencies import (
 )
 from mynode.sql.binding.late import held_queries
 from mynode.sql.binding.names import cascade_notices, resolve_type, shown
-from mynode.sql.execution import older_nodes
+from mynode.sql.execution import cascade, older_nodes
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.functions.conversions import reads_times
 from mynode.sql.schema.defining import stored_form
@@ -70,9 +70,7 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         node = node.plan
     if not isinstance(node, plan.SchemaPlan | plan.ChangeAccess) or isinstance(node, plan.CreateTableAs):
         return execute
-    parts = list(ast.walk(statement))
-    cascade = any(getattr(part, "cascade", False) for part in with_pauses(parts))
-    has_moments = any(isinstance(part, ast.StringLiteral) and names_now(part.value) for part in with_pauses(parts))
+    has_moments = any(isinstance(part, ast.StringLiteral) and names_now(part.value) for part in ast.walk(statement))
     only_adds = isinstance(node, plan.CreateTable | plan.CreateView | plan.CreateIndex | plan.CreateSequence)
     named = set() if only_adds else named_objects(before)
     if not named and not has_moments:
@@ -90,7 +88,8 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         if any(map(new_name, named)):
             change_definitions(transaction, lambda each: renamed(each.text, new_name))
         kept = {name for name in named if new_name(name) is None and exists(name, before)}
-        dropped = list(_drop_dependents(transaction, before, kept, cascade=cascade))
+        check = partial(cascade.check_cascade, statement, node, before)
+        dropped = list(_drop_dependents(transaction, before, kept, check))
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
 
     return run
@@ -134,7 +133,9 @@ def _fixed(definition: Definition, now: datetime) -> str:
     return edited(definition.text, edits)
 
 
-def _drop_dependents(transaction: Transaction, before: Catalog, named: set[Name], *, cascade: bool) -> Iterator[str]:
+def _drop_dependents(
+    transaction: Transaction, before: Catalog, named: set[Name], check: cascade.CheckCascade
+) -> Iterator[str]:
     """Drop the definitions that name an object that is gone, and then their dependents. Yields their descriptions."""
     while named:
         catalog = Catalog.load(transaction, like=before)
@@ -144,8 +145,7 @@ def _drop_dependents(transaction: Transaction, before: Catalog, named: set[Name]
         if not broken:
             return
         details = list(dict.fromkeys(f"{each} depends on {described(name, before)}" for each, name in broken))
-        if not cascade:
-            raise still_needed(described(broken[0][1], before), details)
+        check([(str(each), described(name, before)) for each, name in broken])
         yield from drop_definitions(transaction, [each for each, _ in broken], described(broken[0][1], before), details)
 
 
@@ -168,7 +168,7 @@ def drop_definitions(transaction: Transaction, broken: list[Definition], what: s
             drop_relation(transaction, relation.key)
     dropped = {(str(each), each.text) for each in broken}
     change_definitions(transaction, lambda each: None if (str(each), each.text) in dropped else each.text)
-    more = held_queries.drop_broken(transaction, before, cascade=True) if before.holds_queries else []
+    more = held_queries.drop_broken(transaction, before) if before.holds_queries else []
     return list(dict.fromkeys((*map(str, broken), *(f"view {shown(view.key)}" for view in views), *more)))
 
 

@@ -21,6 +21,7 @@ from mynode.sql.binding.index_expressions import bound_index, column_types
 from mynode.sql.binding.names import TableNames, cascade_notices, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.index_methods import inverted_classes
+from mynode.sql.execution.cascade import check_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.plan.expressions import Call, Constant, Expression, walk
@@ -260,7 +261,6 @@ def _renamed(text: str, names: Mapping[tuple[bool, str], str], collations: Mappi
 
 def with_dependents(execute: Execute, node: plan.SchemaPlan, tree: ast.Statement) -> Execute:
     """Wrap a change of the schema. The objects in a schema follow it, are dropped with it, or make DROP SCHEMA fail."""
-    cascade = any(getattr(part, "cascade", False) for part in ast.walk(tree))
 
     def run(context: ExecutionContext) -> Execution:
         context.transaction.get(additions_key(context.transaction.database))  # What it uses may be dropped meanwhile.
@@ -273,9 +273,7 @@ def with_dependents(execute: Execute, node: plan.SchemaPlan, tree: ast.Statement
         if isinstance(node, plan.RenameSchema):
             replace_objects({each.id: replace(each, schema=node.new_name) for each in lost}, context)
             return completion
-        if lost and not cascade:
-            details = [f"{described(each)} depends on schema {each.schema}" for each in lost]
-            raise still_needed(f"schema {lost[0].schema}", details)
+        check_cascade(tree, node, catalog, [(described(each), f"schema {each.schema}") for each in lost])
         drop(lost, tables, context, cascade=True)
         return replace(
             completion, notices=(*completion.notices, *cascade_notices(list(map(described, lost))), *tables.notices)

@@ -7,15 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError, still_needed
+from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import Definition, Name, described
 from mynode.sql.binding.names import TableNames, cascade_notices, shown, use_types
+from mynode.sql.execution.cascade import CheckCascade, check_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import drop_definitions
 from mynode.sql.planning.views import bind_view
@@ -33,11 +35,11 @@ def watched(execute: Execute, node: plan.Plan, statement: ast.Statement, tables:
         return _refusing(empty[0]) if empty else execute
     if not isinstance(node, _DROPPING):
         return execute
-    cascade, before = any(getattr(part, "cascade", False) for part in ast.walk(statement)), tables.catalog
+    before = tables.catalog
 
     def run(context: ExecutionContext) -> Execution:
         completion = yield from execute(context)
-        dropped = drop_broken(context.transaction, before, cascade=cascade)
+        dropped = drop_broken(context.transaction, before, partial(check_cascade, statement, node, before))
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
 
     return run
@@ -53,10 +55,10 @@ def _refusing(table: Table) -> Execute:
     return run
 
 
-def drop_broken(transaction: Transaction, before: Catalog, *, cascade: bool) -> list[str]:
+def drop_broken(transaction: Transaction, before: Catalog, check: CheckCascade | None = None) -> list[str]:
     """Drop what has lost something since `before`, and its dependents. Returns their descriptions.
 
-    Raises `DependentObjectsError` without `cascade`, and `FeatureNotSupportedError` if a used column has another type.
+    Raises the errors of `check`, and `FeatureNotSupportedError` if a used column has another type.
     """
     now = Catalog.load(transaction, like=before)
     broken = [
@@ -70,8 +72,8 @@ def drop_broken(transaction: Transaction, before: Catalog, *, cascade: bool) -> 
     if not broken:
         return []
     details = list(dict.fromkeys(f"{definition} depends on {what}" for definition, what in broken))
-    if not cascade:
-        raise still_needed(broken[0][1], details)
+    if check is not None:
+        check([(str(definition), what) for definition, what in broken])
     return drop_definitions(transaction, list(dict.fromkeys(each for each, _ in broken)), broken[0][1], details)
 
 

@@ -25,6 +25,7 @@ from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, shown, use_types
 from mynode.sql.catalog.definitions import columns_of, stored_text
 from mynode.sql.engine import ParsedStatement
+from mynode.sql.execution.cascade import has_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.partitions.definitions import attach, check_referenced, column_definition, detach, referring, touch
 from mynode.sql.partitions.inheritance import (
@@ -54,7 +55,6 @@ def with_partitions_altered(execute: Execute, node: plan.Plan, parsed: ParsedSta
         node, statement = node.plan, statement.statement
     if not isinstance(node, plan.SchemaPlan | plan.ChangeAccess):
         return execute
-    cascade = any(getattr(part, "cascade", False) for part in ast.walk(statement))
 
     def run(context: ExecutionContext) -> Execution:
         if INHERITING not in context.kept:
@@ -80,7 +80,7 @@ def with_partitions_altered(execute: Execute, node: plan.Plan, parsed: ParsedSta
             case plan.ChangeTypes(), ast.AlterType(action=ast.RenameLabel() as renamed):
                 _rename_label(renamed, catalog, context)
             case plan.DropTable() | plan.DropSchema() | plan.ChangeAccess(), _:
-                _after_drop(catalog, context, cascade=cascade)
+                _after_drop(catalog, context, cascade=has_cascade(statement))
         return completion
 
     return run

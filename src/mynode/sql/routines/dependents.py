@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 
 from mynode.base.sql_errors import FeatureNotSupportedError, still_needed
 from mynode.relation.catalog import Catalog, drop_routine, put_object
@@ -22,6 +23,7 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.catalog.bound_views import bound_view
+from mynode.sql.execution.cascade import CheckCascade, check_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.routines.conditions import bind_condition
@@ -149,7 +151,6 @@ def with_dependents(execute: Execute, node: plan.SchemaPlan, tree: ast.Statement
     """Wrap a change of the schema: afterwards, routines and triggers follow it, are dropped, or make it fail."""
     if not isinstance(node, _AFFECTING):
         return execute
-    cascade = any(getattr(part, "cascade", False) for part in ast.walk(tree))
 
     def run(context: ExecutionContext) -> Execution:
         before = context.unrecorded_catalog()
@@ -158,9 +159,10 @@ def with_dependents(execute: Execute, node: plan.SchemaPlan, tree: ast.Statement
             _follow(node, before, context)
             return completion
         tables = TableNames(context.unrecorded_catalog())
-        _check_columns(before, tables, context, cascade=cascade)
+        check = partial(check_cascade, tree, node, before)
+        _check_columns(before, tables, context, check)
         tables.catalog = context.unrecorded_catalog()
-        _check_routines(before, tables, context, cascade=cascade)
+        _check_routines(before, tables, context, check)
         return replace(completion, notices=(*completion.notices, *tables.notices))
 
     return run
@@ -194,7 +196,7 @@ def _follow(node: plan.Move | plan.RenameSchema, catalog: Catalog, context: Exec
             put_object(context.transaction, new)
 
 
-def _check_routines(before: Catalog, tables: TableNames, context: ExecutionContext, *, cascade: bool) -> None:
+def _check_routines(before: Catalog, tables: TableNames, context: ExecutionContext, check: CheckCascade) -> None:
     catalog = tables.catalog
     lost: list[tuple[Routine, str]] = []
     for routine in catalog.routines.values():
@@ -206,8 +208,7 @@ def _check_routines(before: Catalog, tables: TableNames, context: ExecutionConte
         if routine.id not in causes and (part := next((each for each in routine.parts if each in causes), None)):
             lost.append((routine, causes[part]))
     named = [(described(routine, before), what) for routine, what in lost if not routine.is_constructor]
-    if named and not cascade:
-        raise still_needed(named[0][1], [f"{each} depends on {what}" for each, what in named])
+    check(named)
     if lost:
         tables.cascade([each for each, _ in named])
         _drop_triggers(
@@ -218,25 +219,24 @@ def _check_routines(before: Catalog, tables: TableNames, context: ExecutionConte
             drop_routine(context.transaction, routine)
 
 
-def _check_columns(before: Catalog, tables: TableNames, context: ExecutionContext, *, cascade: bool) -> None:
+def _check_columns(before: Catalog, tables: TableNames, context: ExecutionContext, check: CheckCascade) -> None:
     lost: list[tuple[Table | View, Trigger]] = []
     for table, trigger in all_triggers(tables.catalog):
         old = before.tables.get(table.key)
         if old is None or not isinstance(table, Table):
             continue
-        used = {*trigger.columns, *(slot for _, slot in trigger.condition_columns)}
+        slots = {*trigger.columns, *(slot for _, slot in trigger.condition_columns)}
+        used = {f"column {each.name} of table {shown(table.key)}": each for each in old.columns if each.slot in slots}
         types = {column.slot: column.type for column in table.columns}
-        for column in (column for column in old.columns if column.slot in used):
-            what = f"column {column.name} of table {shown(table.key)}"
-            detail = f"{_trigger(table, trigger)} depends on {what}"
-            if column.slot not in types:
-                if not cascade:
-                    raise still_needed(what, [detail])
-                lost.append((table, trigger))
-                break
+        if losses := [(_trigger(table, trigger), what) for what, column in used.items() if column.slot not in types]:
+            check(losses)
+            lost.append((table, trigger))
+            continue
+        for what, column in used.items():
             if types[column.slot].oid != column.type.oid:
                 raise FeatureNotSupportedError(
-                    "cannot alter type of a column used in a trigger definition", detail=detail
+                    "cannot alter type of a column used in a trigger definition",
+                    detail=f"{_trigger(table, trigger)} depends on {what}",
                 )
     tables.cascade([_trigger(*each) for each in lost])
     _drop_triggers(lost, context)

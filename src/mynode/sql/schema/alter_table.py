@@ -736,9 +736,8 @@ class _Alteration:
     def _drop_views(self, depends: Callable[[View], bool], what: str, *, cascade: bool) -> None:
         """Drop the views that use a dropped part of the table. Raises `DependentObjectsError` without `cascade`."""
         catalog = self._tables.catalog
-        using = [
-            view for _, view in sorted(catalog.views.items()) if view.uses_any((self._before.key,)) and depends(view)
-        ]
+        left = (view for key, view in sorted(catalog.views.items()) if key not in self._dropped_views)
+        using = [view for view in left if view.uses_any((self._before.key,)) and depends(view)]
         if using and not cascade:
             raise still_needed(what, [f"view {shown(view.key)} depends on {what}" for view in using])
         dropped = (*using, *catalog.views_on([view.key for view in using]))
