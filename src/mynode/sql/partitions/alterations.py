@@ -14,6 +14,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateObjectError,
+    FeatureNotSupportedError,
     InvalidTableDefinitionError,
     WrongObjectTypeError,
     still_needed,
@@ -36,6 +37,7 @@ from mynode.sql.partitions.inheritance import (
     indexes_of,
     inherit,
     inherited_from,
+    is_complete,
     links,
     name_of_table,
     run_inherited,
@@ -72,9 +74,9 @@ def with_partitions_altered(execute: Execute, node: plan.Plan, parsed: ParsedSta
                 detach(tables.find(name), context)
             case plan.AlterTable(Table() as table), ast.AlterTable():
                 _alter_partitions(node_of(table, catalog), statement, parsed.text, context)
-                _pass_on_new_parts(table, statement.table, context, statement.alterations)
+                _pass_on_new_parts(node_of(table, catalog), statement.table, context, statement.alterations)
             case plan.CreateIndex(table), ast.CreateIndex():
-                _pass_on_new_parts(table, statement.table, context)
+                _pass_on_new_parts(node_of(table, catalog), statement.table, context)
             case plan.DropIndex(), ast.DropIndex():
                 _drop_indexes(node, statement, catalog, context)
             case plan.ChangeTypes(), ast.AlterType(action=ast.RenameLabel() as renamed):
@@ -183,6 +185,9 @@ def _is_check(name: ast.Identifier, table: Table) -> bool:
 def _alter_partitions(before: Node, statement: ast.AlterTable, text: str, context: ExecutionContext) -> None:
     """Repeat the actions that change or remove something."""
     after = current(before.table, context).table
+    new_defaults = {
+        each.column.name for each in statement.alterations if isinstance(each, ast.SetDefault) and each.default
+    }
     for child in before.children:
         actions: list[ast.TableAlteration] = []
         for action in statement.alterations:
@@ -191,6 +196,8 @@ def _alter_partitions(before: Node, statement: ast.AlterTable, text: str, contex
                     actions.append(
                         replace(action, constraint=replace(name, name=links(child)[name.name]), if_exists=True)
                     )
+                case ast.AlterConstraint(name) if name.name in links(child):
+                    actions.append(replace(action, constraint=replace(name, name=links(child)[name.name])))
                 case _ if statement.table.only:
                     pass
                 case ast.AddColumn(definition) if (ordinal := after.ordinal_of(definition.name)) is not None:
@@ -198,6 +205,8 @@ def _alter_partitions(before: Node, statement: ast.AlterTable, text: str, contex
                         message = "cannot recursively add identity column to table that has child tables"
                         raise InvalidTableDefinitionError(message)
                     column = column_definition(after.columns[ordinal], 0)
+                    if definition.name in new_defaults:  # Existing rows get the first one.
+                        column = replace(column, default=definition.default)
                     actions.append(replace(action, column=column, constraints=()))
                 case ast.RenameConstraint(name) | ast.ValidateConstraint(name) if _is_check(name, before.table):
                     actions.append(action)
@@ -209,10 +218,13 @@ def _alter_partitions(before: Node, statement: ast.AlterTable, text: str, contex
 
 
 def _pass_on_new_parts(
-    before: Table, name: ast.TableName, context: ExecutionContext, actions: Sequence[ast.TableAlteration] = ()
+    before: Node, name: ast.TableName, context: ExecutionContext, actions: Sequence[ast.TableAlteration] = ()
 ) -> None:
-    node = current(before, context)
-    table, new = node.table, _check_new_parts(before, before, context)
+    node = current(before.table, context)
+    table, new = node.table, _check_new_parts(before.table, before.table, context)
+    if any(isinstance(action, ast.DropConstraint | ast.DropColumn) for action in actions):
+        # A new constraint can have the name of a dropped one.
+        new |= {name for name in table.constraint_names() if is_complete(name, before) and not is_complete(name, node)}
     new |= {action.constraint.name or "" for action in actions if isinstance(action, ast.AddConstraint)}
     new |= {index.name for index in indexes_of(table) if index.is_primary and any(map(_drops_constraint, actions))}
     for child in node.children if new and not name.only else ():
@@ -270,7 +282,12 @@ def _drop_indexes(node: plan.DropIndex, statement: ast.DropIndex, before: Catalo
 def _rename_label(action: ast.RenameLabel, before: Catalog, context: ExecutionContext) -> None:
     for node in forest(before).values():
         now = current(node.table, context)
-        if node.parent and now.parent and now.table.partition and node.parent.partitioning.strategy != "hash":
+        if node.children and node.partitioning.strategy == "hash" and node.key_types != now.key_types:
+            raise FeatureNotSupportedError(
+                f'cannot rename a label by whose hash table "{node.table.name}" is partitioned',
+                hint="Add the new label with ADD VALUE, and update the rows.",
+            )
+        if node.parent and now.parent and now.table.partition:
             changed = [old != new for old, new in zip(node.parent.key_types, now.parent.key_types, strict=True)]
             values = tuple(
                 action.new if value == action.old and changed[ordinal % len(changed)] else value

@@ -183,7 +183,8 @@ def inherit(table: Table, names: Container[str] | None, context: ExecutionContex
         referenced = tuple(ast.Identifier(column, 0) for column in key.referenced)
         target = ast.TableName(schema_of(key.table), name_of(key.table), 0)
         rules = key.on_delete, key.on_update, key.match_full, 0, key.deferrable, key.deferred
-        constraints.append(ast.ForeignKey(own_name, named(key.columns), target, referenced, *rules))
+        to_set = named(key.columns[at] for at in key.set_on_delete)
+        constraints.append(ast.ForeignKey(own_name, named(key.columns), target, referenced, *rules, set_columns=to_set))
     alter(table, [ast.AddConstraint(constraint, 0) for constraint in constraints], context)
 
 
@@ -269,6 +270,7 @@ def copy_triggers(before: Sequence[Trigger], parent: Table, below: Iterable[Node
                 id=copy.id if copy else new_id(context.transaction),
                 columns=tuple(slots[slot] for slot in trigger.columns),
                 condition_columns=tuple((name, slots[slot]) for name, slot in trigger.condition_columns),
+                enabled=copy.enabled if copy and old[trigger.id].enabled == trigger.enabled else trigger.enabled,
                 comment=copy.comment if copy else None,
             )
         put_table(context.transaction, replace(table, triggers=tuple(own[name] for name in sorted(own))))
