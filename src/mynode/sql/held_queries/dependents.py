@@ -90,7 +90,7 @@ def _lost(definition: Definition, query: View, before: Catalog, now: Catalog) ->
 def _lost_parts(definition: Definition, query: View, old: Table, new: Table, before: Catalog) -> Iterator[str]:
     types = {column.slot: column.type for column in new.columns}
     changed = [column for column in old.columns if types.get(column.slot) != column.type]
-    lost_key = old.primary_key if new.primary_key is None else None
+    lost_key = old.primary_key if _key_slots(old) != _key_slots(new) else None
     if not changed and lost_key is None:
         return
     bound = bind_view(query, before)
@@ -104,6 +104,10 @@ def _lost_parts(definition: Definition, query: View, old: Table, new: Table, bef
             )
     if lost_key is not None and FIRST_OID + old.id in bound.notes.keys:
         yield f"constraint {lost_key.name} on table {shown(old.key)}"
+
+
+def _key_slots(table: Table) -> set[int]:
+    return {table.columns[ordinal].slot for ordinal in table.primary_key.columns} if table.primary_key else set()
 
 
 def _is_same_type(old: int, new: int) -> bool:

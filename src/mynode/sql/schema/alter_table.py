@@ -16,6 +16,7 @@ from mynode.base.sql_errors import (
     InvalidTableDefinitionError,
     PrerequisiteStateError,
     ProgramLimitExceededError,
+    SqlError,
     SqlSyntaxError,
     UndefinedColumnError,
     UndefinedObjectError,
@@ -106,10 +107,24 @@ def plan_alter_table(
                 what = f'column "{column.name}" of relation "{table.name}"'
                 raise PrerequisiteStateError(f"{what} is not an identity column", position=change.column.position)
             return changed_sequence(tables.catalog.sequences[column.sequence.key], options, tables, "ALTER TABLE")
-    planner = _Alteration(table, tables, ids)
-    for alteration in statement.alterations:
-        planner.apply(alteration)
-    return planner.planned(statement.alterations)
+    in_passes, notices = tuple(sorted(statement.alterations, key=_pass_of)), len(tables.notices)
+    try:
+        return _Alteration(table, tables, ids).planned(in_passes)
+    except SqlError:
+        if in_passes == statement.alterations or table.partitioning is not None:
+            raise
+    del tables.notices[notices:]  # Programs for d7b95e6 rely on the written order, as in `ADD a INT, DROP a`.
+    return _Alteration(table, tables, ids).planned(statement.alterations)
+
+
+def _pass_of(action: ast.TableAlteration) -> int:
+    """As in PostgreSQL, drops come first, then changes of types, then new columns, and then the rest."""
+    match action:
+        case ast.DropColumn() | ast.DropConstraint() | ast.DropExpression():
+            return 0
+        case ast.SetDefault(default=None) | ast.SetNotNull(not_null=False) | ast.SetIdentity(identity=None):
+            return 0
+    return 1 if isinstance(action, ast.SetType) else 2 if isinstance(action, ast.AddColumn) else 3
 
 
 class _Alteration:
@@ -138,11 +153,15 @@ class _Alteration:
         self._new_parents: list[RelationKey] = []
         self._indexes: list[Index] = []
         self._columns_before = ids.of_table(table, table.name)
-        self._dropped_sequences: list[Sequence] = []
+        self._dropped_sequences: list[tuple[Sequence, bool]] = []
+        """Each with whether its action has CASCADE."""
         self._values: dict[int, Expression] = {}
         self._rewrites = False
 
     def planned(self, actions: tuple[ast.TableAlteration, ...]) -> plan.AlterTable:
+        for action in actions:
+            self._apply(action)
+        self._drop_defaults()
         table = self._table
         rules = row_rules(table, self._ids)
         rewrite = self._rewrite() if self._rewrites else None
@@ -162,7 +181,7 @@ class _Alteration:
                 tuple(key for key in table.foreign_keys if key.name in self._foreign_keys),
                 tuple(self._indexes),
                 tuple(self._changed_sequences()),
-                tuple(self._dropped_sequences),
+                tuple(sequence for sequence, _ in self._dropped_sequences),
                 rewrite,
                 len(actions) == 1,
                 tuple(self._new_parents),
@@ -200,13 +219,13 @@ class _Alteration:
             {column.sequence.id: column.sequence for column in table.columns if column.sequence}
             for table in (self._before, self._table)
         )
-        dropped = {sequence.id for sequence in self._dropped_sequences}
+        dropped = {sequence.id for sequence, _ in self._dropped_sequences}
         for number, sequence in (before | after).items():
             if number not in dropped and number != NO_ID and before.get(number) != after.get(number):
                 known = self._tables.catalog.sequences.get(sequence.key, sequence)
                 yield replace(sequence, comment=known.comment, owner=known.owner, grants=known.grants)
 
-    def apply(self, action: ast.TableAlteration) -> None:
+    def _apply(self, action: ast.TableAlteration) -> None:
         if self._table.partitioning is not None and isinstance(action, ast.DropColumn | ast.SetType):
             partitions.check_not_in_key(self._table, action)
         match action:
@@ -295,16 +314,20 @@ class _Alteration:
             f"column {name} of table {shown(table.key)}",
             cascade=action.cascade,
         )
-        self._drop_references(
-            lambda key: name in key.referenced, f"column {name} of table {shown(table.key)}", cascade=action.cascade
-        )
         slot = table.columns[dropped].slot
         sequences = self._tables.catalog.owned_by((table.key,))
         owned = [sequence for sequence in sequences if sequence.belongs_to == (table.key, slot)]
-        self._dropped_sequences += owned
-        for altered in without_defaults(owned, (table.key,), self._tables, cascade=action.cascade):
-            self._others[altered.key] = altered
+        self._dropped_sequences += [(sequence, action.cascade) for sequence in owned]
         self._remove_column(dropped)
+        self._drop_references(f"column {name} of table {shown(table.key)}", cascade=action.cascade)
+
+    def _drop_defaults(self) -> None:
+        """Drop the defaults that still use a dropped sequence. Raises `DependentObjectsError` without CASCADE."""
+        changed = {**self._others, self._table.key: self._table}
+        for sequence, cascade in self._dropped_sequences:
+            altered = without_defaults((sequence,), (), self._tables, cascade=cascade, changed=changed)
+            changed.update((table.key, table) for table in altered)
+        self._table, self._others = changed.pop(self._table.key), changed
 
     def _remove_column(self, dropped: int) -> None:
         """Remove a column with its constraints and indexes, and renumber the columns after it."""
@@ -398,7 +421,7 @@ class _Alteration:
         elif action.options is not None:
             raise FeatureNotSupportedError("identity options cannot be changed together with other ALTER TABLE actions")
         elif action.identity is None:
-            self._dropped_sequences += [] if column.sequence is None else [column.sequence]
+            self._dropped_sequences += [] if column.sequence is None else [(column.sequence, False)]
             self._change_column(ordinal, replace(column, identity=None, sequence=None))
         else:
             self._change_column(ordinal, replace(column, identity=action.identity))
@@ -516,12 +539,7 @@ class _Alteration:
                     self._prepare_primary_key(constraint)
                 self._indexes.append(unique_index(constraint, table, self._is_taken))
             case ast.Exclude():
-                is_new = {index.name for index in self._indexes}.__contains__
-                self._indexes.append(
-                    ranges.exclusion_index(
-                        constraint, table, self._tables, lambda name: is_new(name) or self._is_taken(name)
-                    )
-                )
+                self._indexes.append(ranges.exclusion_index(constraint, table, self._tables, self._is_taken))
             case ast.PrimaryKey():
                 self._add_primary_key(constraint)
             case _:
@@ -546,6 +564,9 @@ class _Alteration:
             columns = tuple(ast.Identifier(table.columns[key.ordinal].name, position) for key in index.columns)
             unique = ast.Unique(name, columns, position, True, action.deferred, is_primary=action.is_primary)
             self._add_constraint(unique if action.deferrable else ast.PrimaryKey(name, columns, position))
+            self._drop_references(
+                f"index {index.name}", cascade=False, hint="Foreign keys cannot use a deferrable key."
+            )
             return
         if name in table.constraint_names() or (name != index.name and self._is_taken(name)):
             raise DuplicateTableError(f'relation "{name}" already exists', position=action.position)
@@ -587,6 +608,8 @@ class _Alteration:
         """Whether the name is unavailable for a new index or key. It is free if an earlier action dropped it, or if it
         belongs to an unfinished build of the same index.
         """
+        if any(new.name == name for new in self._indexes):
+            return True
         index, key = self._before.index(name), self._before.primary_key
         if index is not None:
             return index.is_ready and self._table.index(name) is not None
@@ -629,20 +652,14 @@ class _Alteration:
         index = table.index(name)
         is_key = table.primary_key is not None and table.primary_key.name == name
         if is_key or (index is not None and index.is_constraint):
-
-            def without(table: Table) -> Table:
-                if is_key:
-                    return replace(table, primary_key=None)
-                return replace(table, indexes=tuple(index for index in table.indexes if index.name != name))
-
-            left = [{table.columns[ordinal].name for ordinal in key} for key in unique_ordinals(without(table))]
+            indexes = tuple(each for each in table.indexes if each is not index)
+            self._table = replace(table, primary_key=None) if is_key else replace(table, indexes=indexes)
             what = f"constraint {name} on table {shown(table.key)}"
-            self._drop_references(lambda key: set(key.referenced) not in left, what, cascade=action.cascade)
+            self._drop_references(what, cascade=action.cascade)
             if is_key:
                 self._drop_views(
                     lambda view: needs_key(view, self._before, self._tables.catalog), what, cascade=action.cascade
                 )
-            self._table = without(self._table)
             self._rewrites |= is_key
             return
         checks = tuple(check for check in table.checks if check.name != name)
@@ -715,22 +732,21 @@ class _Alteration:
             elif changed != child.foreign_keys:
                 self._others[referring] = replace(child, foreign_keys=changed)
 
-    def _drop_references(self, is_meant: Callable[[ForeignKey], bool], what: str, *, cascade: bool) -> None:
-        """Drop the foreign keys that depend on a dropped object. Raises `DependentObjectsError` without `cascade`."""
+    def _drop_references(self, what: str, *, cascade: bool, hint: str = "") -> None:
+        """Drop the foreign keys that have lost their unique key. Raises `DependentObjectsError` without `cascade`."""
         own = self._table.key
+        left = [{self._table.columns[ordinal].name for ordinal in key} for key in unique_ordinals(self._table)]
         constraints: list[str] = []
 
         def change(key: ForeignKey, child: Table) -> ForeignKey | None:
-            if key.table != own or not is_meant(key):
+            if key.table != own or set(key.referenced) in left:
                 return key
             constraints.append(f"constraint {key.name} on table {shown(child.key)}")
             return None
 
-        before = self._table, dict(self._others)
         self._change_references(change)
         if constraints and not cascade:
-            self._table, self._others = before
-            raise still_needed(what, [f"{constraint} depends on {what}" for constraint in constraints])
+            raise still_needed(what, [f"{constraint} depends on {what}" for constraint in constraints], hint)
         self._tables.cascade(constraints)
 
     def _drop_views(self, depends: Callable[[View], bool], what: str, *, cascade: bool) -> None:

@@ -154,7 +154,7 @@ def converted(
 def refuse_viewed(column: Column, table: Table, catalog: Catalog, position: int) -> None:
     """Raises `FeatureNotSupportedError` if a view uses the column."""
     for key, view in sorted(catalog.views.items()):
-        if column in table.columns and view.uses_any((table.key,)) and uses_column(view, table, column, catalog):
+        if view.uses_any((table.key,)) and uses_column(view, table, column, catalog):
             raise FeatureNotSupportedError(
                 "cannot alter type of a column used by a view or rule",
                 detail=f'view {shown(key)} depends on column "{column.name}"',

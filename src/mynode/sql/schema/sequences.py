@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from mynode.base.sql_errors import (
@@ -241,15 +241,21 @@ def drop_sequence(statement: ast.DropSequence, tables: TableNames) -> plan.DropS
 
 
 def without_defaults(
-    dropped: Iterable[relation.Sequence], apart_from: Collection[RelationKey], tables: TableNames, *, cascade: bool
+    dropped: Iterable[relation.Sequence],
+    apart_from: Collection[RelationKey],
+    tables: TableNames,
+    *,
+    cascade: bool,
+    changed: Mapping[RelationKey, Table] | None = None,
 ) -> tuple[Table, ...]:
     """The other tables whose columns take numbers from the dropped sequences, without these defaults.
 
-    Raises `DependentObjectsError` without `cascade`.
+    `changed` has the tables that the statement has changed so far. Raises `DependentObjectsError` without `cascade`.
     """
     altered: dict[RelationKey, Table] = {}
     for sequence in dropped:
-        users = [table for table in tables.catalog.users(sequence) if table.key not in apart_from]
+        current = {table.key: table for table in tables.catalog.users(sequence)} | dict(changed or {})
+        users = [table for table in current.values() if table.key not in apart_from]
         defaults = [
             f"default value for column {column.name} of table {shown(table.key)}"
             for table in users
