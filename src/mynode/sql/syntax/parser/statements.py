@@ -8,14 +8,13 @@ from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import alter, copying, cursors, explain_options, merge, roles
+from mynode.sql.syntax.parser import alter, copying, cursors, explain_options, maintenance, merge, roles
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.ddl import parse_create, parse_drop, parse_truncate
 from mynode.sql.syntax.parser.discard import parse_discard
 from mynode.sql.syntax.parser.dml import parse_delete, parse_insert, parse_update
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.locking import parse_lock
-from mynode.sql.syntax.parser.maintenance import parse_comment, parse_maintenance, parse_reindex
 from mynode.sql.syntax.parser.names import parse_type
 from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_with_changes
@@ -144,6 +143,18 @@ def _parse_merge(cursor: Cursor) -> ast.DataStatement:
     return merge.parse_merge(cursor)  # A table that named this function would load its module.
 
 
+def _parse_maintenance(cursor: Cursor) -> ast.Statement:
+    return maintenance.parse_maintenance(cursor)
+
+
+def _parse_comment(cursor: Cursor) -> ast.Statement:
+    return maintenance.parse_comment(cursor)
+
+
+def _parse_reindex(cursor: Cursor) -> ast.Statement:
+    return maintenance.parse_reindex(cursor)
+
+
 def _parse_cursor_statement(cursor: Cursor) -> ast.Statement:
     if cursor.token.value == "declare":
         return cursors.parse_declare(cursor)
@@ -258,8 +269,8 @@ _STATEMENTS: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "SAVEPOINT": _parse_savepoint,
     "RELEASE": _parse_release,
     "EXPLAIN": _parse_explain,
-    "ANALYSE": parse_maintenance,
-    "ANALYZE": parse_maintenance,
+    "ANALYSE": _parse_maintenance,
+    "ANALYZE": _parse_maintenance,
     "GRANT": _parse_privileges,
 }
 _STATEMENTS_BY_NAME: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
@@ -271,12 +282,12 @@ _STATEMENTS_BY_NAME: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "listen": parse_listen,
     "unlisten": parse_unlisten,
     "notify": parse_notify,
-    "comment": parse_comment,
-    "reindex": parse_reindex,
+    "comment": _parse_comment,
+    "reindex": _parse_reindex,
     "reassign": _parse_privileges,
     "revoke": _parse_privileges,
     "lock": parse_lock,
-    "vacuum": parse_maintenance,
+    "vacuum": _parse_maintenance,
 }
 """Statements whose first word is not a keyword."""
 _SHOWN: Final = (
