@@ -27,9 +27,9 @@ class CountingDisk(MemoryDisk):
 
 
 @contextmanager
-def spilling(work_bytes, file_bytes=None):
+def spilling(work_bytes, file_bytes=None, disk=None):
     """Yields the disk. With 0 bytes, every operator spills its first row."""
-    before, disk = allowance(), CountingDisk()
+    before, disk = allowance(), disk or CountingDisk()
     use_allowance(Allowance(TemporaryFiles(disk), work_bytes=work_bytes, file_bytes=file_bytes))
     try:
         yield disk

@@ -140,7 +140,7 @@ class Cursor:
                 self._position = self._passed + len(self._kept) + 1
                 return
             first = self._position - self._passed
-            rows = self._kept[first : first + int(min(wanted, ROWS_PER_BATCH))]
+            rows = self._kept.portion(first, int(min(wanted, ROWS_PER_BATCH)))
             self._position += len(rows)
             wanted -= len(rows)
             self._forget()

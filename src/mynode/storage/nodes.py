@@ -29,6 +29,7 @@ from typing import Final, Protocol, TypeAlias, final
 
 import msgspec
 
+from mynode.base import intake
 from mynode.base.errors import InvariantViolation
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
@@ -121,6 +122,7 @@ class LongValue:
     def read(self) -> bytes:
         """The value. Raises `DiskError` and `CorruptionError` if it has to be read from the page file."""
         data, origin = self._data, self._origin
+        intake.read_bytes += self.length
         if data is not None:
             return data
         if origin is not None:

@@ -23,16 +23,24 @@ _OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Citext, Json, Jsonb, Recor
 
 
 def estimated_bytes(rows: Sequence[Row]) -> int:
-    """The approximate size of the rows in memory, estimated from every sixteenth row."""
+    """The approximate size of the rows in memory, estimated from every sixteenth row.
+
+    The last row counts by itself, because a long row ends its batch.
+    """
     if not rows:
         return 0
-    sample = rows[::_SAMPLED]
     more = 0
-    for row in sample:
-        for value in row:
-            if type(value) in _OF_ANY_SIZE:
-                more += value.__sizeof__() if type(value) is str else value_bytes(value)
-    return len(rows) * (_ROW_BYTES + _VALUE_BYTES * len(rows[0])) + more * len(rows) // len(sample)
+    if others := len(rows) - 1:
+        sample = rows[:others:_SAMPLED]
+        for row in sample:
+            for value in row:
+                if type(value) in _OF_ANY_SIZE:
+                    more += value.__sizeof__() if type(value) is str else value_bytes(value)
+        more = more * others // len(sample)
+    for value in rows[others]:
+        if type(value) in _OF_ANY_SIZE:
+            more += value.__sizeof__() if type(value) is str else value_bytes(value)
+    return len(rows) * (_ROW_BYTES + _VALUE_BYTES * len(rows[0])) + more
 
 
 def value_bytes(value: Any) -> int:

@@ -16,6 +16,7 @@ from typing import Final
 
 import google_crc32c
 
+from mynode.base import intake
 from mynode.base.disk import Disk, File
 from mynode.base.errors import DiskError, DiskFullError, TemporaryFileLimitError
 from mynode.base.frozen import Frozen
@@ -89,6 +90,7 @@ class BlockFile:
 
     def read(self, block: Block) -> bytes:
         """The bytes of a block that was not freed."""
+        intake.read_bytes += block.length
         with _explained():
             data = self._opened().read(block.offset, block.length)
             if google_crc32c.value(data) != block.checksum:

@@ -21,9 +21,10 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from itertools import chain, islice
 from typing import Final, TypeAlias
 
+from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.limits import MAX_ROW_LOCKS, ROWS_PER_BATCH
+from mynode.base.limits import MAX_ROW_LOCKS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ForeignKeyViolationError
 from mynode.mvcc.locks import FOR_SHARE
@@ -276,7 +277,7 @@ class Consequences:
         )
         if table.rows.table.partition is not None:
             staying = Backlog(self._context.memory)
-            while portion := list(islice(changes, _PORTION // 16)):
+            for portion in intake.batches(changes, _PORTION // 16):
                 for key, old, new in partitions.move_cascaded(self._context, reference, portion):
                     staying.append((*old, *new, key))
             changes = ((_key(each), each[:width], each[width:-1]) for each in staying.drain())
@@ -317,7 +318,7 @@ class Consequences:
         rows, transaction, width = table.rows, self._transaction, len(table.rows.table.columns)
         has_key = rows.table.primary_key is not None
         moved, added = Backlog(self._context.memory), {index: Backlog(self._context.memory) for index in rows.indexes}
-        while batch := list(islice(changes, ROWS_PER_BATCH)):
+        for batch in intake.batches(changes):
             for (key, old, _), new in zip(batch, table.check([new for _, _, new in batch], self._context), strict=True):
                 pause_if_due()
                 if has_key and rows.key_of(new) != key:

@@ -17,6 +17,7 @@ from contextlib import closing
 from itertools import compress, islice
 from typing import Any, Final, TypeAlias
 
+from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, pause_to_clean_up, with_pauses
@@ -163,7 +164,7 @@ class _Groups:
             self._check_room(0)
 
     def _hold_new(self, known: int) -> None:
-        self._hold(list(islice(reversed(self.by_key), len(self.by_key) - known)) * (1 + len(self._steps)))
+        self._hold(list(islice(reversed(self.by_key), len(self.by_key) - known))[::-1] * (1 + len(self._steps)))
 
     def _check_room(self, more_bytes: int) -> None:
         memory = self._context.memory
@@ -306,11 +307,12 @@ def grouped(
 def _larger(batches: Iterator[list[Row]]) -> Iterator[list[Row]]:
     """The same rows in larger batches, so that each group gets more rows at a time."""
     waiting: list[Row] = []
+    limit = intake.batch_limit()
     for batch in batches:
         waiting += batch
-        if len(waiting) >= _GROUPED_AT_ONCE:
+        if len(waiting) >= _GROUPED_AT_ONCE or intake.read_bytes > limit:
             yield waiting
-            waiting = []
+            waiting, limit = [], intake.batch_limit()
     yield waiting
 
 

@@ -18,6 +18,7 @@ from itertools import chain, islice
 from sys import maxsize
 from typing import Any, Final, TypeAlias
 
+from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
@@ -160,8 +161,10 @@ class _ManyPartners(Frozen):
 
     def __iter__(self) -> Iterator[Row]:
         for place in self.places:
-            for start in range(place.start, place.stop, ROWS_PER_BATCH):
-                yield from self.spool[start : min(start + ROWS_PER_BATCH, place.stop)]
+            start = place.start
+            while start < place.stop:
+                yield from (rows := self.spool.portion(start, min(ROWS_PER_BATCH, place.stop - start)))
+                start += len(rows)
 
 
 def _spilled_partners(
@@ -174,7 +177,7 @@ def _spilled_partners(
     def answers(entries: Spool[Entry], keys: Spool[Any]) -> Iterator[list[Row] | tuple[range, ...] | None]:
         by_key: dict[Any, list[Row]] = {}
         places: dict[Any, tuple[range, ...]] = {}
-        at_once = max(ROWS_PER_BATCH, len(entries) * memory.work_bytes // (entries.size_bytes + 1))
+        at_once = max(_MOST_COPIED + 1, len(entries) * memory.work_bytes // (entries.size_bytes + 1))
         waiting = iter(entries)
         for _ in range(0, len(entries), at_once):
             for key, row in islice(waiting, at_once):
@@ -258,6 +261,7 @@ def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, test: RowsFunct
             yield [row + other for row, partners in found for other in partners or (nulls,)]
             return
         joined: list[Row] = []
+        limit = intake.batch_limit()
         for row, partners in found:
             has_match = False
             for matches in _matches(row, partners, test, context) if partners else ():
@@ -268,9 +272,9 @@ def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, test: RowsFunct
                         joined.append(tuple(pair))
                 else:
                     joined += matches
-                if len(joined) >= ROWS_PER_BATCH:
+                if len(joined) >= ROWS_PER_BATCH or intake.read_bytes > limit:
                     yield joined
-                    joined = []
+                    joined, limit = [], intake.batch_limit()
             if not has_match:
                 joined.append(row + nulls)
         yield joined
@@ -295,10 +299,9 @@ def _unmatched(numbered: Spool[Row], matched: bytearray, left_width: int) -> Ite
 
 
 def _portions(partners: Iterable[Row]) -> Iterable[list[Row]]:
-    if type(partners) is list and len(partners) <= ROWS_PER_BATCH:
-        return (partners,)
-    rest = iter(partners)
-    return iter(lambda: list(islice(rest, ROWS_PER_BATCH)), [])
+    if type(partners) is not list:
+        return intake.batches(partners)
+    return (partners,) if len(partners) <= ROWS_PER_BATCH else in_batches(partners)
 
 
 def _matches(
@@ -323,13 +326,13 @@ def inner_joined(left: JoinSide, right: JoinSide, make: PairsFunction) -> Batche
 def _many(found: Iterable[tuple[Row, Partners]], make: PairsFunction, context: ExecutionContext) -> Iterator[list[Row]]:
     """The result for a batch that can have very many pairs, computed in parts."""
     waiting: list[tuple[Row, list[Row]]] = []
-    pairs = 0
+    pairs, limit = 0, intake.batch_limit()
     for row, partners in found:
         for part in _portions(partners) if partners else ():
-            if pairs + len(part) > ROWS_PER_BATCH:
+            if pairs + len(part) > ROWS_PER_BATCH or intake.read_bytes > limit:
                 pause_if_due()
                 yield make(waiting, context)
-                waiting, pairs = [], 0
+                waiting, pairs, limit = [], 0, intake.batch_limit()
             waiting.append((row, part))
             pairs += len(part)
     yield make(waiting, context)
@@ -356,6 +359,7 @@ def lookup_joined(right: Batches, bindings: Sequence[tuple[int, int]], right_wid
 
         for batch in left:
             joined: list[Row] = []
+            limit = intake.batch_limit()
             for row in batch:
                 bind(row)
                 has_match = False
@@ -366,9 +370,9 @@ def lookup_joined(right: Batches, bindings: Sequence[tuple[int, int]], right_wid
                             break
                         continue
                     joined += [row + other for other in others]
-                    if len(joined) >= ROWS_PER_BATCH:
+                    if len(joined) >= ROWS_PER_BATCH or intake.read_bytes > limit:
                         yield joined
-                        joined = []
+                        joined, limit = [], intake.batch_limit()
                         bind(row)  # the consumer may have changed these outer values for a sub-query
                 if kind in ONE_SIDED:
                     if has_match is (kind is JoinKind.SEMI):

@@ -18,6 +18,7 @@ from contextlib import ExitStack
 from itertools import islice, repeat
 from typing import Any, Final, Self, TypeAlias
 
+from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import with_pauses
@@ -63,6 +64,7 @@ class Partitions:
         self._spools: list[Spool[Any]] = [Spool(memory, spills=True) for _ in range(count or fan_out(memory))]
         self._waiting: list[list[Any]] = [[] for _ in self._spools]
         self._waiting_bytes = 0
+        self._limit = intake.batch_limit()
 
     def __enter__(self) -> Self:
         return self
@@ -94,7 +96,7 @@ class Partitions:
             waiting[number].append(item)
         self._memory.take(size_bytes)
         self._waiting_bytes += size_bytes
-        if self._waiting_bytes > len(waiting) * self._memory.block_bytes:
+        if self._waiting_bytes > len(waiting) * self._memory.block_bytes or intake.read_bytes > self._limit:
             self._write()
 
     def spools(self) -> list[Spool[Any]]:
@@ -105,7 +107,7 @@ class Partitions:
     def _write(self) -> None:
         size_bytes, count = self._waiting_bytes, sum(map(len, self._waiting))
         self._memory.release(size_bytes)
-        self._waiting_bytes = 0
+        self._waiting_bytes, self._limit = 0, intake.batch_limit()
         for spool, items in zip(self._spools, self._waiting, strict=True):
             if items:
                 spool.add(items, size_bytes * len(items) // count)
@@ -158,8 +160,8 @@ class SpilledTable(Partitions):
 
         with rows, ExitStack() as stack:
             answers = self._answers(keys(), answering, stack)
-            for batch in rows.batches():
-                yield batch, list(islice(answers, len(batch)))
+            for batch in intake.batches(zip(rows, answers, strict=True)):
+                yield [row for row, _ in batch], [answer for _, answer in batch]
 
     def _answers(self, keys: Iterable[list[Any]], answering: Answering, stack: ExitStack) -> Iterator[Any]:
         """The answer for each key. The spools with the answers are closed with the stack."""
@@ -182,7 +184,7 @@ class SpilledTable(Partitions):
                         found = self._spread_again(number)._answers(questions.drain(), answering, inner)
                     else:
                         found = iter(answering.answers(entries, questions))
-                    while batch := list(islice(found, ROWS_PER_BATCH)):
+                    for batch in intake.batches(found):
                         spool.add(batch)
                 spool.spill()
                 answers.append(iter(spool))

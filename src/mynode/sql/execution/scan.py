@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from operator import length_hint
 from typing import Final, TypeAlias
 
+from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
@@ -344,13 +346,13 @@ def _key_at(rows: TableRows, address: Sequence[Value]) -> bytes:
     return key if rows.low <= key < rows.high else rows.low
 
 
-def _finder(rows: TableRows, path: AccessPath, give: Given) -> Callable[[Transaction, Sequence[bytes]], list[Row]]:
+def _finder(rows: TableRows, path: AccessPath, give: Given) -> Callable[[Transaction, Iterable[bytes]], list[Row]]:
     """A function that returns the existing rows for full keys of a unique path."""
     decode, with_key, is_locked = rows.decode, give.with_key, give.is_locked
     if from_entries := give.from_entries:
         return partial(_entries_at, from_entries)
 
-    def by_primary_key(transaction: Transaction, keys: Sequence[bytes]) -> list[Row]:
+    def by_primary_key(transaction: Transaction, keys: Iterable[bytes]) -> list[Row]:
         get = transaction.for_scan(is_locked=is_locked).get
         found: list[Row] = []
         for key in keys:
@@ -360,7 +362,7 @@ def _finder(rows: TableRows, path: AccessPath, give: Given) -> Callable[[Transac
                 found.append((*row, key) if with_key else row)
         return rechecked(found, transaction) if is_locked else found
 
-    def by_index(transaction: Transaction, keys: Sequence[bytes]) -> list[Row]:
+    def by_index(transaction: Transaction, keys: Iterable[bytes]) -> list[Row]:
         search = transaction.for_scan(is_locked=is_locked)
         items = [item for key in keys if (item := path.find(search, key)) is not None]
         found = [(*decode(record), key) if with_key else decode(record) for key, record in items]
@@ -369,19 +371,19 @@ def _finder(rows: TableRows, path: AccessPath, give: Given) -> Callable[[Transac
     return by_primary_key if path.is_primary else by_index
 
 
-def _entries_at(from_entries: FromEntries, transaction: Transaction, keys: Sequence[bytes]) -> list[Row]:
+def _entries_at(from_entries: FromEntries, transaction: Transaction, keys: Iterable[bytes]) -> list[Row]:
     get = transaction.for_scan().get
     found = {key: value for key in keys if (value := get(key)) is not None}
     return from_entries(list(found), list(found.values()))
 
 
 def _single_rows(
-    find: Callable[[Transaction, Sequence[bytes]], list[Row]], wanted: Callable[[ExecutionContext], list[bytes]]
+    find: Callable[[Transaction, Iterable[bytes]], list[Row]], wanted: Callable[[ExecutionContext], list[bytes]]
 ) -> Batches:
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        keys = wanted(context)
-        for start in range(0, len(keys), ROWS_PER_BATCH):
+        keys = iter(wanted(context))
+        while left := length_hint(keys):
             pause_if_due()
-            yield find(context.transaction, keys[start : start + ROWS_PER_BATCH])
+            yield find(context.transaction, keys if left == 1 else intake.one_batch(keys))
 
     return run

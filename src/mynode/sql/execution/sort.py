@@ -22,6 +22,7 @@ from math import inf
 from sys import maxsize
 from typing import Any, Final
 
+from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
@@ -108,7 +109,7 @@ def sorted_rows(
                     empty(rows)
             pieces = _pieces(rows, passes, context) if stored is None else _stored_pieces(stored, passes, context)
             ordered = islice(chain.from_iterable(pieces), None if wanted is None else min(wanted, maxsize))
-            while batch := list(islice(ordered, ROWS_PER_BATCH)):
+            while batch := list(islice(ordered, ROWS_PER_BATCH) if stored is None else intake.one_batch(ordered)):
                 pause_if_due()
                 yield batch
         finally:

@@ -18,8 +18,9 @@ from decimal import Decimal
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, overload
 
-from msgspec import Struct
+from msgspec import Struct, field
 
+from mynode.base import intake
 from mynode.base.disk.temporary import Block
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
@@ -115,11 +116,14 @@ class Spool(Sequence[T]):
         tail, memory = self._tail, self._memory
         blocks = max(1, self._tail_bytes // memory.block_bytes)
         step = max(1, -(-len(tail) // blocks))
+        written_bytes = 0
         for start in range(0, len(tail), step):
             pause_if_due()
             items = tail[start : start + step]
             self._blocks.append(memory.file().write(pickle.dumps(items, pickle.HIGHEST_PROTOCOL)))
             self._starts.append(self._starts[-1] + len(items))
+            written_bytes += self._blocks[-1].length
+        self.size_bytes += max(0, written_bytes - self._tail_bytes)  # The estimate has missed long values.
         memory.release(self._tail_bytes)
         self._tail_bytes = 0
         empty(tail)
@@ -150,6 +154,11 @@ class Spool(Sequence[T]):
             for at in range(start - first, len(items), ROWS_PER_BATCH):
                 yield items[at : at + ROWS_PER_BATCH]
             start = first + len(items)
+
+    def portion(self, start: int, most: int) -> list[T]:
+        """Some items from this ordinal on, for which at most one block is read."""
+        items, first = self._around(start)
+        return items[start - first : start - first + most]
 
     def drain(self) -> Iterator[list[T]]:
         """Like `batches`, for the last time: the spool is closed at the end."""
@@ -204,6 +213,7 @@ class Backlog(Struct, eq=False):
     _memory: Memory
     _rows: list[Row] = []
     _spool: Spool[Row] | None = None
+    _limit: int = field(default_factory=intake.batch_limit)
 
     def __bool__(self) -> bool:
         return bool(self._rows) or self._spool is not None
@@ -211,10 +221,10 @@ class Backlog(Struct, eq=False):
     def append(self, row: Row) -> None:
         """Note a row. Raises the errors of `Spool.add`."""
         self._rows.append(row)
-        if len(self._rows) == _BACKLOG_ROWS:
+        if len(self._rows) == _BACKLOG_ROWS or intake.read_bytes > self._limit:
             self._spool = Spool(self._memory) if self._spool is None else self._spool
             self._spool.add(self._rows)
-            self._rows = []
+            self._rows, self._limit = [], intake.batch_limit()
 
     def drain(self) -> Iterator[Row]:
         """The rows so far, in their order and with pauses. It is then empty."""

@@ -17,6 +17,7 @@ from typing import Any, Final, TypeAlias
 
 from msgspec.structs import replace
 
+from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.limits import KEPT_DIGESTS, KEPT_DIGESTS_BYTES
 from mynode.base.pausing import empty, with_pauses
@@ -358,7 +359,11 @@ def with_subquery(
                 yield unasked
                 continue
             output: list[Row] = []
-            for row in batch:
+            limit, waiting = intake.batch_limit(), iter(batch)
+            for row in waiting:
+                if intake.read_bytes > limit:
+                    yield output
+                    output, limit = [], intake.batch_limit()
                 try:
                     operands = () if asking.operands is None else asking.operands([row], context)[0]
                     digest = digest_of(row, digests, context)
@@ -375,7 +380,7 @@ def with_subquery(
                     if bindings.from_row or not bindings.repeatable:
                         output += chain.from_iterable(digest.tested(asked))
                         continue
-                    rest = chain([batch[len(output) + 1 :]], batches)
+                    rest = chain([list(waiting)], batches)
                     yield output
                     yield from digest.tested(chain(asked, (with_operands(rows, context) for rows in rest)))
                     return

@@ -20,14 +20,14 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Iterator, Sequence
-from itertools import chain, compress, count, islice, pairwise
+from itertools import chain, compress, count, pairwise
 from typing import Any, Final
 
+from mynode.base import intake
 from mynode.base.frozen import Frozen
-from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, with_pauses
 from mynode.sql.execution.compiler import RowsFunction
-from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
 from mynode.sql.execution.frames import FrameStep, frame_ends, frames
 from mynode.sql.execution.partitions import small_bytes
 from mynode.sql.execution.spool import Spool
@@ -95,8 +95,7 @@ def windowed(
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         partitions = _partitions(source, partition_of, peers_of, context)
         found = with_pauses(chain.from_iterable(results(rows, peers, context) for rows, peers in partitions))
-        while batch := list(islice(found, ROWS_PER_BATCH)):
-            yield batch
+        yield from intake.batches(found)
 
     return run
 
@@ -181,9 +180,8 @@ def _aggregated(partition: _Partition, aggregate: Aggregate) -> Iterator[Value]:
     cells: Spool[Any] = Spool(context.memory, spills=isinstance(rows, Spool))
     older: Spool[Any] = Spool(context.memory, _states_bytes, spills=cells.spills)
     with cells, older:
-        for start in range(0, len(rows), _AT_ONCE):
-            pause_if_due()
-            computed = arguments(rows[start : start + _AT_ONCE], context)
+        for batch in rows.batches() if isinstance(rows, Spool) else in_batches(rows):
+            computed = arguments(batch, context)
             cells.add(_cells(aggregate, computed), estimated_bytes(computed) // 2)
         if frame.starts_first:
             yield from _running(aggregate, cells.readable(), frame_ends(frame, rows, partition.peers, context))

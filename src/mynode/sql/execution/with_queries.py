@@ -100,7 +100,7 @@ def shared(
                 pause_if_due()
                 if rows_read == len(known.rows) and not known.fetch():
                     return
-                portion = known.rows[rows_read : rows_read + at_once]
+                portion = known.rows.portion(rows_read, at_once)
                 rows_read += len(portion)
                 yield portion
         finally:

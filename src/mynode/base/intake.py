@@ -1,0 +1,40 @@
+"""Counts the bytes of the long values and temporary blocks that are read, so that a batch of long rows can end early.
+
+Measuring each row would slow down the short ones, and a sample would miss rare long ones. The count is for the whole
+process. So what others read meanwhile can end a batch too, and no result may depend on where a batch ends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import islice
+from typing import TypeVar
+
+from mynode.base.limits import MIB, ROWS_PER_BATCH
+
+T = TypeVar("T")
+
+_BATCH_BYTES = 4 * MIB
+read_bytes = 0
+"""Readers add to this."""
+
+
+def batch_limit() -> int:
+    """A batch that begins now ends when `read_bytes` exceeds this."""
+    return read_bytes + _BATCH_BYTES
+
+
+def one_batch(items: Iterator[T], most: int = ROWS_PER_BATCH) -> Iterator[T]:
+    """The next items, at least one if there is any. What the caller reads for an item counts too."""
+    limit = batch_limit()
+    for item in islice(items, most):
+        yield item
+        if read_bytes > limit:
+            return
+
+
+def batches(items: Iterable[T], most: int = ROWS_PER_BATCH) -> Iterator[list[T]]:
+    """All items, in batches."""
+    rest = iter(items)
+    while batch := list(one_batch(rest, most)):
+        yield batch
