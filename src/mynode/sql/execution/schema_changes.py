@@ -45,6 +45,7 @@ from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.result import Completion
+from mynode.sql.schema.types import steps_of_drop
 from mynode.values.types import SqlType, composite_type, enum_type, is_late_type, range_within
 
 
@@ -286,9 +287,15 @@ def change_types(node: plan.ChangeTypes) -> Execute:
             drop_relation(transaction, view.key)
         for alter in alterations:
             next(alter(context), None)  # It returns no rows, so this runs it to its end.
+        _drop_types(node.dropped_types, context)
         return Completion(node.tag, -1)
 
     return without_rows(run)
+
+
+def _drop_types(oids: tuple[int, ...], context: ExecutionContext) -> None:
+    for step in steps_of_drop(oids, context.unrecorded_catalog) if oids else ():
+        next(change_types(step)(context), None)
 
 
 def create_sequence(node: plan.CreateSequence) -> Execute:
@@ -359,6 +366,7 @@ def drop_schemas(node: plan.DropSchema) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         _drop(context.transaction, node.contents)
+        _drop_types(node.types, context)
         if context.numbers.all_upgraded():
             move_old_defaults(context.transaction)
         for name in node.names:

@@ -212,13 +212,18 @@ class DropTable(Frozen):
 
 
 class ChangeTypes(Frozen):
-    """Stores schemas whose types changed, and the affected `views` and `tables`. `tag` is the command tag."""
+    """Stores schemas whose types changed, and the affected `views` and `tables`. `tag` is the command tag.
+
+    Attributes:
+        dropped_types: the oids of the types to drop, with their dependents.
+    """
 
     tag: str
     schemas: tuple[Schema, ...]
     views: tuple[View, ...] = ()
     tables: tuple[AlterTable, ...] = ()
     dropped_views: tuple[View, ...] = ()
+    dropped_types: tuple[int, ...] = ()
 
 
 class CreateSequence(Frozen):
@@ -421,10 +426,11 @@ class RenameSchema(Frozen):
 
 
 class DropSchema(Frozen):
-    """Drops schemas and everything in them."""
+    """Drops schemas and everything in them. `types` has the oids of their types."""
 
     names: tuple[str, ...]
     contents: DropTable
+    types: tuple[int, ...]
 
 
 class ShowTables(Frozen):

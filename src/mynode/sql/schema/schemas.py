@@ -17,10 +17,12 @@ from mynode.relation.names import relation_key
 from mynode.relation.roles import CREATE, OWNERSHIP
 from mynode.relation.schema import NO_ID, Schema
 from mynode.sql import plan
+from mynode.sql.binding.dependencies import names_in
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, shown
 from mynode.sql.binding.privileges import current_role, is_member, role_named
 from mynode.sql.schema.moving import moved
 from mynode.sql.schema.sequences import without_defaults
+from mynode.sql.schema.types import dependents_of_types
 from mynode.sql.schema.views import views_to_drop
 from mynode.sql.syntax import ast
 
@@ -74,12 +76,19 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
             raise _missing(name)
     dropped = {key: table for key, table in sorted(catalog.tables.items()) if table.schema in names}
     views = {key: view for key, view in sorted(catalog.views.items()) if view.schema in names}
+    if statement.cascade:  # Dropping a column binds the views on its table, so none may name a dropped object.
+        views |= {
+            key: view
+            for key, view in catalog.views.items()
+            if any(each.schema in names for each in names_in(view.query))
+        }
     views |= {view.key: view for view in views_to_drop(catalog, (*dropped, *views), cascade=True)}
     sequences = {sequence.key: sequence for sequence in catalog.owned_by(dropped)}
     sequences |= {key: sequence for key, sequence in sorted(catalog.sequences.items()) if sequence.schema in names}
     altered = without_defaults(sequences.values(), dropped, tables, cascade=True)
     contents = plan.DropTable(tuple(dropped.values()), (), tuple(views.values()), tuple(sequences.values()), altered)
     dependent = list(_dependent(names, contents, catalog))
+    types = tuple(each.oid for name in names for each in catalog.schemas[name].types)
     if dependent and not statement.cascade:
         what = f"schema {names[0]}" if len(names) == 1 else "desired object(s)"
         raise DependentObjectsError(
@@ -87,8 +96,9 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
             detail="\n".join(f"{name} depends on {needed}" for name, needed in dependent),
             hint="Use DROP ... CASCADE to drop the dependent objects too.",
         )
-    tables.cascade([name for name, _ in dependent])
-    return plan.DropSchema(tuple(names), contents)
+    outside = dependents_of_types(types, catalog, {*dropped, *views}) if types else ()
+    tables.cascade([*(name for name, _ in dependent), *outside])
+    return plan.DropSchema(tuple(names), contents, types)
 
 
 def _dependent(schemas: Sequence[str], dropped: plan.DropTable, catalog: Catalog) -> Iterator[tuple[str, str]]:

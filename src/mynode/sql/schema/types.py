@@ -6,12 +6,13 @@ all copies change in the same transaction, and concurrent writers conflict with 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Container, Iterable, Iterator
 from dataclasses import replace
 from functools import partial
 from itertools import count
 from typing import Final
 
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateObjectError,
@@ -25,11 +26,12 @@ from mynode.base.sql_errors import (
     still_needed,
 )
 from mynode.relation.catalog import Catalog
+from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP, USAGE
-from mynode.relation.schema import Check, Column, Schema, Table, UserType, View
+from mynode.relation.schema import Check, Column, Schema, Table, UserType, View, ViewColumn
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
-from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, renamed
+from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, names_in, renamed
 from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, shown, user_type_with_schema
 from mynode.sql.binding.scope import ColumnIds
@@ -167,8 +169,12 @@ def _type_name(name: ast.TableName) -> ast.TypeName:
 
 def alter_type(statement: ast.AlterType, tables: TableNames) -> plan.ChangeTypes:
     """The plan of ALTER TYPE or ALTER DOMAIN. New constraints check all rows; renaming a label rewrites them."""
-    action, catalog = statement.action, tables.catalog
     schema, old = find_type(statement.name, tables, only_domain=statement.kind == "domain")
+    return _alter(f"ALTER {statement.kind.upper()}", schema, old, statement.action, tables)
+
+
+def _alter(tag: str, schema: Schema, old: UserType, action: ast.TypeAlteration, tables: TableNames) -> plan.ChangeTypes:
+    catalog = tables.catalog
     _refuse_multirange(old)
     if isinstance(action, ast.RenameTable):
         _check_free(action.new_name.name, schema, action.position)
@@ -185,7 +191,7 @@ def alter_type(statement: ast.AlterType, tables: TableNames) -> plan.ChangeTypes
     if isinstance(action, ast.RenameLabel):
         _refuse_label_in_texts(action.old, _Change.finding(schema.name, old), catalog)
     return plan.ChangeTypes(
-        f"ALTER {statement.kind.upper()}",
+        tag,
         tuple(each for each in schemas if each != catalog.schemas[each.name]),
         views,
         tuple(
@@ -443,53 +449,93 @@ def _dependent_types(finding: _Change, catalog: Catalog) -> Iterator[tuple[str, 
 
 
 def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
-    """The plan of DROP TYPE or DROP DOMAIN. CASCADE drops columns, views and domains that use the type."""
+    """The plan of DROP TYPE or DROP DOMAIN. CASCADE drops the `dependents_of_types`."""
     catalog, named = tables.catalog, []
     for name in statement.names:
         if statement.if_exists and user_type_with_schema(_type_name(name)) is None:
             tables.skip(f'type "{name}" does not exist')
         else:
-            schema, found = find_type(name, tables, only_domain=statement.kind == "domain")
+            _, found = find_type(name, tables, only_domain=statement.kind == "domain")
             _refuse_multirange(found)
-            named.append((schema.name, found))
-    dropped = dict.fromkeys(pair for each in named for pair in _dependent_types(_Change.finding(*each), catalog))
-    findings = [_Change.finding(*pair) for pair in dropped]
-    views = {key: view for key, view in catalog.views.items() if any(each.view(view) != view for each in findings)}
-    views |= {view.key: view for view in catalog.views_on(list(views))}
-    columns = {
-        key: [column.name for column in table.columns if any(each.column(column) != column for each in findings)]
-        for key, table in catalog.tables.items()
-        if any(each.column(column) != column for each in findings for column in table.columns)
-    }
-    dependent = [
-        *(f"type {pair[1].name}" for pair in dropped if pair not in named and not _is_multirange(pair[1])),
-        *(f"column {name} of table {shown(key)}" for key, names in columns.items() for name in names),
-        *(f"view {shown(key)}" for key in views),
-    ]
-    what = f"type {statement.names[0].name}"
+            named.append(found.oid)
+    dependent, what = list(dependents_of_types(named, catalog)), f"type {statement.names[0].name}"
     if dependent and not statement.cascade:
         raise still_needed(what, [f"{each} depends on {what}" for each in dependent])
     tables.cascade(dependent)
-    altered = tuple(
-        _without_columns(catalog.tables[key], names, tables)
-        for key, names in columns.items()
-        if catalog.tables[key].query is None  # A materialized view is dropped with what it selects.
-    )
-    for after in (each.alteration for each in altered if each.alteration):
-        if any(other.key in columns for other in after.others):
-            detail = f"a foreign key of table {shown(after.table.key)} depends on {what}"
-            raise still_needed(what, [detail], "Drop that first.")
-    schemas = tuple(
-        replace(schema, types=tuple(type_ for type_ in schema.types if (schema.name, type_) not in dropped))
-        for schema in map(catalog.schemas.__getitem__, dict(dropped.keys()))
-    )
-    return plan.ChangeTypes(f"DROP {statement.kind.upper()}", schemas, (), altered, tuple(views.values()))
+    return plan.ChangeTypes(f"DROP {statement.kind.upper()}", (), dropped_types=tuple(named))
 
 
-def _without_columns(table: Table, names: list[str], tables: TableNames) -> plan.AlterTable:
-    actions = tuple(ast.DropColumn(ast.Identifier(name, 0), if_exists=True, cascade=True, position=0) for name in names)
-    planned = plan_alter_table(
-        ast.AlterTable(ast.TableName(table.schema, table.name, 0), False, actions, 0), tables, ColumnIds()
-    )
-    assert isinstance(planned, plan.AlterTable)
-    return planned
+def dependents_of_types(oids: Collection[int], catalog: Catalog, gone: Container[RelationKey] = ()) -> Iterator[str]:
+    """The domains, attributes, columns and views that are dropped with these types, outside the `gone` relations.
+
+    Other objects only lose the definitions that name the types (`execution.dependents`).
+    """
+    for type_ in (each for schema in catalog.schemas.values() for each in schema.types):
+        if not _is_lost(type_.type, type_, oids):
+            yield from (f"column {name} of composite type {type_.name}" for name in _lost(type_.attributes, oids))
+        elif type_.oid not in oids and not _is_multirange(type_):
+            yield f"type {type_.name}"
+    for key, table in catalog.tables.items():
+        yield from (f"column {name} of table {shown(key)}" for name in _lost(table.columns, oids) if key not in gone)
+    yield from (f"view {shown(view.key)}" for view in _lost_views(oids, catalog) if view.key not in gone)
+
+
+def steps_of_drop(oids: Collection[int], current: Callable[[], Catalog]) -> Iterator[plan.ChangeTypes]:
+    """The plans that drop these types and their dependents. Raises `SqlError`.
+
+    Run each plan before asking for the next: several can change the same table, so each starts from the `current`
+    catalog. As in PostgreSQL, they need no privileges on the dependents.
+    """
+    tag, before = "DROP TYPE", current()
+    yield plan.ChangeTypes(tag, (), dropped_views=_lost_views(oids, before))
+    for table in before.tables.values():
+        # A materialized view is dropped with what it selects.
+        if table.query is None and (names := _lost(table.columns, oids)):
+            statement = ast.AlterTable(ast.TableName(table.schema, table.name, 0), False, _drops(names), 0)
+            planned = plan_alter_table(statement, TableNames(current()), ColumnIds())
+            assert isinstance(planned, plan.AlterTable)
+            yield plan.ChangeTypes(tag, (), tables=(planned,))
+    for schema in before.schemas.values():
+        for ordinal, type_ in enumerate(schema.types):
+            if type_.oid not in oids and (names := _lost(type_.attributes, oids)):
+                if len(names) == len(type_.attributes):
+                    raise FeatureNotSupportedError(
+                        f"cannot drop all attributes of composite type {type_.name}", hint="Drop that type first."
+                    )
+                tables = TableNames(current())
+                now = tables.catalog.schemas[schema.name]
+                yield _alter(tag, now, now.types[ordinal], ast.ChangeAttributes(_drops(names)), tables)
+    for schema in current().schemas.values():
+        kept = tuple(each for each in schema.types if not _is_lost(each.type, each, oids))
+        if kept != schema.types:
+            yield plan.ChangeTypes(tag, (replace(schema, types=kept),))
+
+
+def _is_lost(type_: SqlType, domain: UserType | None, oids: Collection[int]) -> bool:
+    """Whether a type is one of the dropped types, or an array, a multirange or a domain of one."""
+    single = type_.element or type_
+    bases = domain.lineage() if domain else ()
+    return single.oid in oids or (single.subtype or single).oid in oids or any(each.oid in oids for each in bases)
+
+
+def _lost(columns: Iterable[Column | ViewColumn], oids: Collection[int]) -> list[str]:
+    return [each.name for each in columns if _is_lost(each.type, each.domain, oids)]
+
+
+def _lost_views(oids: Collection[int], catalog: Catalog) -> tuple[View, ...]:
+    names = {
+        Name(Kind.TYPE, schema.name, each.name)
+        for schema in catalog.schemas.values()
+        for each in schema.types
+        if _is_lost(each.type, each, oids)
+    }
+    views = {
+        key: view
+        for key, view in with_pauses(catalog.views.items())
+        if _lost(view.columns, oids) or not names.isdisjoint(names_in(view.query))
+    }
+    return tuple((views | {view.key: view for view in catalog.views_on(views)}).values())
+
+
+def _drops(names: Iterable[str]) -> tuple[ast.DropColumn, ...]:
+    return tuple(ast.DropColumn(ast.Identifier(name, 0), if_exists=True, cascade=True, position=0) for name in names)
