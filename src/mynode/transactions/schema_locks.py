@@ -241,6 +241,7 @@ class _Reader:
 
     def routine(self, routine: Routine) -> None:
         self._in_schema(routine)
+        self._texts(each.text for each in definitions_in(routine))
         facts = (routine.id, routine.parameters, routine.result, routine.returns_set, routine.volatility)
         for name in (self._named("function", routine.schema, routine.name), _object("routine", routine.id)):
             self.provides[name] = {facts}

@@ -1,7 +1,7 @@
 """The definitions in a catalog, and the objects that they name.
 
 A definition is SQL text that the catalog stores: a default, a generated column, a CHECK, the expressions of an index,
-the rules of a domain, or the query of a view. Its names have their schemas (`schema.defining`):
+the rules of a domain, the WHEN of a trigger, or the query of a view. Its names have their schemas (`schema.defining`):
 
     'INV-' || nextval('public.counter'::regclass)        depends on the relation public.counter
     state <> 'lost'::shop.state                          depends on the type shop.state
@@ -24,7 +24,7 @@ from mynode.base.limits import KEPT_RELATIONS
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
-from mynode.relation.routines import Routine
+from mynode.relation.routines import Parameter, Routine, Trigger
 from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Sequence, Table, UserType, View
 from mynode.sql.binding.names import shown
 from mynode.sql.functions.object_names import read_name
@@ -131,13 +131,15 @@ class Definition(Frozen):
         part: None for the query of a view or a materialized view, and for the default of a domain.
     """
 
-    owner: Table | View | UserType
-    part: Column | Check | Index | Partitioning | Policy | None
+    owner: Table | View | UserType | Routine
+    part: Column | Check | Index | Partitioning | Policy | Trigger | Parameter | None
     text: str
 
     def __str__(self) -> str:
         """The object that has the text, as messages name it."""
         owner = self.owner
+        if isinstance(owner, Routine):
+            return f"{owner.kind} {shown(relation_key(owner.schema, owner.name))}"
         if isinstance(owner, UserType):
             of = f"type {quoted(owner.name)}"
         else:
@@ -147,6 +149,8 @@ class Definition(Frozen):
                 return of
             case Policy(name=name):
                 return f"policy {name} on {of}"
+            case Trigger(name=name):
+                return f"trigger {name} on {of}"
             case Column(name=name, generated=generated):
                 return f"{'' if generated else 'default value for '}column {name} of {of}"
             case Check(name=name):
@@ -168,25 +172,28 @@ class Definition(Frozen):
         return [*names_in(self.text), *(Name.of(use.table) for use in uses if use.table in catalog.sequences)]
 
 
+_Record: TypeAlias = Schema | Table | View | Sequence | Routine
 Change: TypeAlias = Callable[[Definition], str | None]
-"""Returns the new text of a definition; None removes the default, the constraint or the index."""
+"""Returns the new text of a definition; None removes the default, the constraint, the index or the trigger."""
 
 
 def definitions(catalog: Catalog) -> list[Definition]:
     """All definitions. Those of a domain appear once, although its columns have copies."""
     found: list[Definition] | None = catalog.derived.get(Definition)
     if found is None:
-        found = catalog.derived[Definition] = list(chain.from_iterable(map(definitions_in, catalog.records().values())))
+        owners: list[_Record] = [*catalog.records().values(), *catalog.routines.values()]
+        found = catalog.derived[Definition] = list(chain.from_iterable(map(definitions_in, owners)))
     return found
 
 
 def named_objects(catalog: Catalog) -> set[Name]:
     """The `Definition.names` of all definitions."""
     sequences = map(Name.of, catalog.used_by_views() & catalog.sequences.keys())
-    return {*catalog.memory.by_term(catalog.records(), _named_by), *sequences}
+    by_routines = chain.from_iterable(map(_named_by, catalog.routines.values()))
+    return {*catalog.memory.by_term(catalog.records(), _named_by), *by_routines, *sequences}
 
 
-def definitions_in(owner: Schema | Table | View | Sequence) -> Iterator[Definition]:
+def definitions_in(owner: _Record) -> Iterator[Definition]:
     """The definitions in one record of the catalog."""
     pause_if_due()
     if isinstance(owner, Schema):
@@ -203,19 +210,38 @@ def definitions_in(owner: Schema | Table | View | Sequence) -> Iterator[Definiti
         if owner.partitioning is not None:
             yield from (Definition(owner, owner.partitioning, text) for text in owner.partitioning.keys)
         yield from (Definition(owner, policy, query.query) for policy, query in owner.held_queries())
+    elif isinstance(owner, Routine):
+        yield from (Definition(owner, each, each.default) for each in owner.parameters if each.default)
+    if isinstance(owner, Table | View):
+        yield from (Definition(owner, each, each.condition) for each in owner.triggers if each.condition)
 
 
-def _named_by(owner: Schema | Table | View | Sequence) -> list[Name]:
+def _named_by(owner: _Record) -> list[Name]:
     return [name for each in definitions_in(owner) for name in names_in(each.text)]
 
 
 def changed_view(view: View, change: Change) -> View:
-    """The view with a changed query and changed defaults."""
+    """The view with changed definitions."""
     columns = tuple(
         replace(own, default=each.default and change(Definition(view, each, each.default)))
         for own, each in zip(view.columns, view.as_table.columns, strict=True)
     )
-    return replace(view, columns=columns, query=change(Definition(view, None, view.query)) or view.query)
+    query = change(Definition(view, None, view.query)) or view.query
+    return replace(view, columns=columns, query=query, triggers=_changed_triggers(view, change))
+
+
+def changed_routine(routine: Routine, change: Change) -> Routine:
+    """The routine with changed defaults."""
+    parameters = tuple(
+        replace(each, default=each.default and change(Definition(routine, each, each.default)))
+        for each in routine.parameters
+    )
+    return replace(routine, parameters=parameters)
+
+
+def _changed_triggers(owner: Table | View, change: Change) -> tuple[Trigger, ...]:
+    texts = [(each, each.condition and change(Definition(owner, each, each.condition))) for each in owner.triggers]
+    return tuple(replace(each, condition=text) for each, text in texts if text or not each.condition)
 
 
 def _changed_queries(table: Table, change: Change) -> Table:
@@ -258,6 +284,7 @@ def changed_table(table: Table, change: Change) -> Table:
         columns=tuple(map(column, table.columns)),
         checks=_changed_checks(table, change),
         indexes=tuple(filter(None, map(index, table.indexes))),
+        triggers=_changed_triggers(table, change),
     )
 
 

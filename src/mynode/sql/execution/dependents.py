@@ -26,10 +26,13 @@ from mynode.relation.catalog import (
     change_view,
     discard,
     drop_relation,
+    drop_routine,
     drop_table,
+    put_object,
     put_schema,
     put_table,
 )
+from mynode.relation.routines import Routine
 from mynode.relation.schema import Column, Partitioning, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import (
@@ -37,6 +40,7 @@ from mynode.sql.binding.dependencies import (
     Definition,
     Kind,
     Name,
+    changed_routine,
     changed_schema,
     changed_table,
     changed_view,
@@ -152,13 +156,19 @@ def _drop_dependents(
 def drop_definitions(transaction: Transaction, broken: list[Definition], what: str, details: list[str]) -> list[str]:
     """Drop these definitions, and the views that use such a view. Returns their descriptions.
 
-    `what` and `details` are for the `DependentObjectsError` about a generated column, which is never dropped.
+    `what` and `details` are for the `DependentObjectsError` about what is never dropped: a generated column, a
+    partition key, or a function that loses a default and has dependents itself.
     """
     if any(isinstance(each.part, Column) and each.part.generated for each in broken):
         raise still_needed(what, details, "Drop the generated column first.")
     if any(isinstance(each.part, Partitioning) for each in broken):
         raise still_needed(what, details, "Drop the partitioned table first.")
     before = Catalog.load(transaction)
+    for routine in [each.owner for each in broken if isinstance(each.owner, Routine)]:
+        is_part = any(routine.id in each.parts for each in before.routines.values())
+        if is_part or Name(Kind.FUNCTION, routine.schema, routine.name) in named_objects(before):
+            raise still_needed(what, details, f"Drop the function {routine.name} first.")
+        drop_routine(transaction, routine)
     owners = [each.owner for each in broken if each.is_query and isinstance(each.owner, Table | View)]
     views = before.views_on(owner.key for owner in owners)
     for relation in (*owners, *views):
@@ -185,3 +195,6 @@ def change_definitions(transaction: Transaction, change: Change) -> None:
     for view in catalog.views.values():
         if (new_view := changed_view(view, change)) != view:
             change_view(transaction, new_view)
+    for routine in catalog.routines.values():
+        if (new_routine := changed_routine(routine, change)) != routine:
+            put_object(transaction, new_routine)

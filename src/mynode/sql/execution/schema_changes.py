@@ -283,6 +283,8 @@ def change_types(node: plan.ChangeTypes) -> Execute:
             put_schema(transaction, replace(schema, types=types))
         for view in node.views:
             put_object(transaction, view)
+        for routine in node.routines:
+            put_object(transaction, routine)
         for view in node.dropped_views:
             drop_relation(transaction, view.key)
         for alter in alterations:

@@ -8,6 +8,7 @@ from typing import Any, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.relation.names import RelationKey
+from mynode.relation.routines import Routine
 from mynode.relation.schema import ForeignKey, Index, Schema, Sequence, Table, View
 from mynode.sql.plan.expressions import Expression, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.queries import QueryNode
@@ -212,7 +213,7 @@ class DropTable(Frozen):
 
 
 class ChangeTypes(Frozen):
-    """Stores schemas whose types changed, and the affected `views` and `tables`. `tag` is the command tag.
+    """Stores schemas whose types changed, and the affected `views`, `tables` and `routines`. `tag` is the command tag.
 
     Attributes:
         dropped_types: the oids of the types to drop, with their dependents.
@@ -224,6 +225,7 @@ class ChangeTypes(Frozen):
     tables: tuple[AlterTable, ...] = ()
     dropped_views: tuple[View, ...] = ()
     dropped_types: tuple[int, ...] = ()
+    routines: tuple[Routine, ...] = ()
 
 
 class CreateSequence(Frozen):

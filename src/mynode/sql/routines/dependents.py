@@ -58,8 +58,10 @@ def drop_routines(routines: Sequence[Routine], tables: TableNames, context: Exec
             dropped += [described(each, catalog) for each in users if each not in routines]
             drop_routines(users, tables, context, cascade=cascade)
             now = context.unrecorded_catalog()
-        triggers = [each for each in all_triggers(now) if routine.id in _called_by_trigger(*each, now)]
-        callers = [each for each, called in _callers(routine, now) if routine.id in called]
+        triggers = [each for each in all_triggers(now) if each[1].function == routine.id]
+        callers = [
+            each for each, called in _callers(routine, now) if routine.id in called and each.owner not in routines
+        ]
         details = [f"{each} depends on {what}" for each in (*(_trigger(*each) for each in triggers), *callers)]
         if details and not cascade:
             raise still_needed(what, details)
@@ -74,7 +76,6 @@ def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> 
     """Give a function its new name or schema in the definitions that call it."""
     catalog, callers = context.unrecorded_catalog(), list(_callers(old, context.unrecorded_catalog()))
     mixed = [str(each) for each, called in callers if old.id in called and len(called) > 1]
-    mixed += [_trigger(*each) for each in all_triggers(catalog) if _name(old) in names_in(each[1].condition or "")]
     if mixed:
         what = described(old, catalog)
         raise FeatureNotSupportedError(
@@ -89,15 +90,6 @@ def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> 
 
 def _name(routine: Routine) -> Name:
     return Name(Kind.FUNCTION, routine.schema, routine.name)
-
-
-def _called_by_trigger(relation: Table | View, trigger: Trigger, catalog: Catalog) -> set[int]:
-    if all(name.kind is not Kind.FUNCTION for name in names_in(trigger.condition or "")):
-        return {trigger.function}
-    use_types(catalog)
-    with taking_notes() as notes:
-        bind_condition(trigger, relation)
-    return {trigger.function, *(each.id for each in notes.routines.values())}
 
 
 def _callers(routine: Routine, catalog: Catalog) -> Iterator[tuple[Definition, set[int]]]:
@@ -117,23 +109,32 @@ def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
 
 def notes_of(definition: Definition, catalog: Catalog) -> Notes | None:
     """What the parts of a definition mean; None for a view that has no meaning in this session."""
+    meaning = meaning_of(definition, catalog)
+    return None if meaning is None else meaning[1]
+
+
+def meaning_of(definition: Definition, catalog: Catalog) -> tuple[ast.Expression | ast.Query, Notes] | None:
+    """Like `notes_of`, with the syntax tree that the notes refer to."""
     owner, ids = definition.owner, ColumnIds()
     queries = [owner] if isinstance(owner, View) else []
     queries += [query for _, query in owner.held_queries()] if isinstance(owner, Table) else []
     if (view := next((each for each in queries if each.query == definition.text), None)) is not None:
         bound = bound_view(view, catalog)
-        return None if bound is None else bound.notes
+        return None if bound is None else (bound.tree, bound.notes)
     if isinstance(owner, View):
         owner = owner.as_table
     if isinstance(owner, Table):
         columns = ids.of_table(owner, owner.name)
     else:
-        columns = (ids.column("value", owner.type.base, nullable=True),)
+        columns = () if isinstance(owner, Routine) else (ids.column("value", owner.type.base, nullable=True),)
     use_types(catalog)
+    tree = parse_stored_expression(definition.text)
     with as_stored(), taking_notes() as notes:
-        binder = Binder(Scope((Source(owner.name, columns),)), ParameterTypes({}), ids, "stored expressions")
-        binder.bind(parse_stored_expression(definition.text))
-    return notes
+        if isinstance(definition.part, Trigger) and isinstance(owner, Table):
+            bind_condition(definition.part, owner, tree)
+        else:
+            Binder(Scope((Source(owner.name, columns),)), ParameterTypes({}), ids, "stored expressions").bind(tree)
+    return tree, notes
 
 
 def _drop_triggers(triggers: Sequence[tuple[Table | View, Trigger]], context: ExecutionContext) -> None:

@@ -28,11 +28,23 @@ from mynode.base.sql_errors import (
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP, USAGE
+from mynode.relation.routines import Parameter, Trigger
 from mynode.relation.schema import Check, Column, Schema, Table, UserType, View, ViewColumn
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
-from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, names_in, renamed
+from mynode.sql.binding.dependencies import (
+    Definition,
+    Kind,
+    Name,
+    changed_routine,
+    changed_table,
+    changed_view,
+    definitions,
+    names_in,
+    renamed,
+)
 from mynode.sql.binding.domains import domain_scope
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, shown, user_type_with_schema
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_default, domain_rules
@@ -186,8 +198,17 @@ def _alter(tag: str, schema: Schema, old: UserType, action: ast.TypeAlteration, 
             _check_free(old.name, home, action.position)
     change = _Change(schema.name, old, _altered(old, action, tables), home.name)
     _refuse_in_use(old, action, _Change.finding(schema.name, old), catalog)
+
+    def follow(definition: Definition) -> str:
+        """The new text of a trigger's condition or a parameter's default. `change` takes care of the others."""
+        if not isinstance(definition.part, Trigger | Parameter):
+            return definition.text
+        if isinstance(action, ast.RenameLabel):
+            return routines.with_renamed_label(definition, old.oid, action, catalog)
+        return change.text(definition.text)
+
     schemas = [change.schema(each) for each in catalog.schemas.values()]
-    views = tuple(new for view in catalog.views.values() if (new := change.view(view)) != view)
+    views = tuple(new for view in catalog.views.values() if (new := change.view(changed_view(view, follow))) != view)
     if isinstance(action, ast.RenameLabel):
         _refuse_label_in_texts(action.old, _Change.finding(schema.name, old), catalog)
     return plan.ChangeTypes(
@@ -197,8 +218,9 @@ def _alter(tag: str, schema: Schema, old: UserType, action: ast.TypeAlteration, 
         tuple(
             _alteration(table, changed, old.oid, action)
             for table in catalog.tables.values()
-            if (changed := change.table(table)) != table
+            if (changed := change.table(changed_table(table, follow))) != table
         ),
+        routines=tuple(now for each in catalog.routines.values() if (now := changed_routine(each, follow)) != each),
     )
 
 
@@ -335,8 +357,9 @@ class _Change:
             case View() as view:
                 tables = [key for key, table in catalog.tables.items() if self.table(table) != table]
                 return self.view(view) != view or view in catalog.views_on(tables)
-            case domain:
+            case UserType() as domain:
                 return self.user_type(domain) != domain
+        return self.text(definition.text) != definition.text
 
     def user_type(self, type_: UserType) -> UserType:
         type_ = replace(self._new, is_array=type_.is_array) if type_.oid == self._old.oid else type_
