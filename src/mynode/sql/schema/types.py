@@ -39,7 +39,6 @@ from mynode.sql.binding.dependencies import (
     changed_routine,
     changed_table,
     changed_view,
-    definitions,
     names_in,
     renamed,
 )
@@ -301,17 +300,8 @@ def _refuse_in_use(old: UserType, action: ast.TypeAlteration, finding: _Change, 
                     raise FeatureNotSupportedError(
                         f'cannot alter type "{old.name}" because column "{table.name}.{column.name}" uses it'
                     )
-    names = {each.column.name for each in changes if not isinstance(each, ast.AddColumn)}
-    for definition in definitions(catalog) if names else ():
-        tokens = list(tokenize(definition.text))
-        for before, dot, name in zip(tokens, tokens[1:], tokens[2:], strict=False):
-            if (
-                (before.symbol, dot.symbol) == (")", ".")
-                and name.value in names
-                and finding.is_used_by(definition, catalog)
-            ):
-                what = f"column {name.value} of composite type {old.name}"
-                raise still_needed(what, [f"{definition} depends on {what}"], "Drop that first.")
+    if isinstance(action, ast.ChangeAttributes):
+        routines.refuse_used_attributes(old, action, catalog)
 
 
 class _Change:
@@ -348,18 +338,6 @@ class _Change:
         if self._new_schema != self._schema:
             types = [each for each in types if each != self._old] + [self._old] * (schema.name == self._new_schema)
         return replace(schema, types=tuple(map(self.user_type, types)))
-
-    def is_used_by(self, definition: Definition, catalog: Catalog) -> bool:
-        """Whether the owner of a definition has values of the type, or reads a table that has."""
-        match definition.owner:
-            case Table() as table:
-                return self.table(table) != table
-            case View() as view:
-                tables = [key for key, table in catalog.tables.items() if self.table(table) != table]
-                return self.view(view) != view or view in catalog.views_on(tables)
-            case UserType() as domain:
-                return self.user_type(domain) != domain
-        return self.text(definition.text) != definition.text
 
     def user_type(self, type_: UserType) -> UserType:
         type_ = replace(self._new, is_array=type_.is_array) if type_.oid == self._old.oid else type_
@@ -511,13 +489,6 @@ def steps_of_drop(oids: Collection[int], current: Callable[[], Catalog]) -> Iter
     """
     tag, before = "DROP TYPE", current()
     yield plan.ChangeTypes(tag, (), dropped_views=_lost_views(oids, before))
-    for table in before.tables.values():
-        # A materialized view is dropped with what it selects.
-        if table.query is None and (names := _lost(table.columns, oids)):
-            statement = ast.AlterTable(ast.TableName(table.schema, table.name, 0), False, _drops(names), 0)
-            planned = plan_alter_table(statement, TableNames(current()), ColumnIds())
-            assert isinstance(planned, plan.AlterTable)
-            yield plan.ChangeTypes(tag, (), tables=(planned,))
     for schema in before.schemas.values():
         for ordinal, type_ in enumerate(schema.types):
             if type_.oid not in oids and (names := _lost(type_.attributes, oids)):
@@ -528,6 +499,13 @@ def steps_of_drop(oids: Collection[int], current: Callable[[], Catalog]) -> Iter
                 tables = TableNames(current())
                 now = tables.catalog.schemas[schema.name]
                 yield _alter(tag, now, now.types[ordinal], ast.ChangeAttributes(_drops(names)), tables)
+    for table in before.tables.values():
+        # A materialized view is dropped with what it selects.
+        if table.query is None and (names := _lost(table.columns, oids)):
+            statement = ast.AlterTable(ast.TableName(table.schema, table.name, 0), False, _drops(names), 0)
+            planned = plan_alter_table(statement, TableNames(current()), ColumnIds())
+            assert isinstance(planned, plan.AlterTable)
+            yield plan.ChangeTypes(tag, (), tables=(planned,))
     for schema in current().schemas.values():
         kept = tuple(each for each in schema.types if not _is_lost(each.type, each, oids))
         if kept != schema.types:
