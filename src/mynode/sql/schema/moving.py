@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from functools import partial
 
 from mynode.base.sql_errors import DuplicateTableError
 from mynode.relation.catalog import Catalog
@@ -14,7 +15,8 @@ from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
 from mynode.relation.schema import Sequence, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
-from mynode.sql.schema.renaming import without_table
+from mynode.sql.schema.indexes import change_expressions
+from mynode.sql.schema.renaming import rename_table, without_table
 from mynode.sql.syntax import ast
 
 
@@ -90,6 +92,8 @@ def _moved(relation: Table | View | Sequence, keys: Mapping[RelationKey, Relatio
 
     if isinstance(relation, View):
         return replace(followed(relation), schema=schema, name=name)
+    if name != relation.name:
+        relation = change_expressions(relation, partial(rename_table, table=relation, new=name))
     checks = relation.checks
     if key != relation.key:  # old conditions can have the table's name in them
         checks = tuple(replace(check, condition=without_table(check.condition)) for check in checks)

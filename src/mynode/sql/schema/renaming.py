@@ -1,10 +1,12 @@
-"""Renames columns in expressions that the schema stores as text."""
+"""Renames columns and tables in expressions that the schema stores as text."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
+from mynode.relation.schema import Table
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.editing import edited
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.sql.syntax.tokens import tokenize
@@ -13,6 +15,18 @@ from mynode.sql.syntax.tokens import tokenize
 def rename_column(expression: str, old: str, new: str) -> str:
     """The stored expression with a column renamed."""
     return _rewritten(expression, lambda reference: new if reference.column == old else None, starts_at_table=False)
+
+
+def rename_table(expression: str, table: Table, new: str) -> str:
+    """The stored expression with the table's new name where it means the whole row."""
+    edits: dict[int, str] = {}
+    for node in ast.walk(parse_stored_expression(expression)):
+        match node:
+            case ast.WholeRow():
+                edits[node.position] = quoted(new)
+            case ast.ColumnReference(None, table.name) if table.ordinal_of(table.name) is None:
+                edits[node.position] = quoted(new) if table.ordinal_of(new) is None else f"{quoted(new)}.*"
+    return edited(expression, edits)
 
 
 def without_table(expression: str) -> str:
