@@ -45,7 +45,7 @@ from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.result import Completion
-from mynode.sql.schema.types import steps_of_drop
+from mynode.sql.plan.statements import DropTypes
 from mynode.values.types import SqlType, composite_type, enum_type, is_late_type, range_within
 
 
@@ -289,14 +289,14 @@ def change_types(node: plan.ChangeTypes) -> Execute:
             drop_relation(transaction, view.key)
         for alter in alterations:
             next(alter(context), None)  # It returns no rows, so this runs it to its end.
-        _drop_types(node.dropped_types, context)
+        _drop_types(node.drop, context)
         return Completion(node.tag, -1)
 
     return without_rows(run)
 
 
-def _drop_types(oids: tuple[int, ...], context: ExecutionContext) -> None:
-    for step in steps_of_drop(oids, context.unrecorded_catalog) if oids else ():
+def _drop_types(steps: DropTypes | None, context: ExecutionContext) -> None:
+    for step in steps(context.unrecorded_catalog) if steps else ():
         next(change_types(step)(context), None)
 
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from enum import Enum
 from typing import Any, TypeAlias
 
 from mynode.base.frozen import Frozen
+from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
 from mynode.relation.routines import Routine
 from mynode.relation.schema import ForeignKey, Index, Schema, Sequence, Table, View
@@ -212,19 +213,19 @@ class DropTable(Frozen):
     altered: tuple[Table, ...]
 
 
-class ChangeTypes(Frozen):
-    """Stores schemas whose types changed, and the affected `views`, `tables` and `routines`. `tag` is the command tag.
+DropTypes: TypeAlias = Callable[[Callable[[], Catalog]], Iterator["ChangeTypes"]]
+"""Yields the plans that drop some types and their dependents. Its argument returns the catalog after the last plan."""
 
-    Attributes:
-        dropped_types: the oids of the types to drop, with their dependents.
-    """
+
+class ChangeTypes(Frozen):
+    """Stores schemas whose types changed, and the affected views, tables and routines. `tag` is the command tag."""
 
     tag: str
     schemas: tuple[Schema, ...]
     views: tuple[View, ...] = ()
     tables: tuple[AlterTable, ...] = ()
     dropped_views: tuple[View, ...] = ()
-    dropped_types: tuple[int, ...] = ()
+    drop: DropTypes | None = None
     routines: tuple[Routine, ...] = ()
 
 
@@ -428,11 +429,11 @@ class RenameSchema(Frozen):
 
 
 class DropSchema(Frozen):
-    """Drops schemas and everything in them. `types` has the oids of their types."""
+    """Drops schemas and everything in them."""
 
     names: tuple[str, ...]
     contents: DropTable
-    types: tuple[int, ...]
+    types: DropTypes | None
 
 
 class ShowTables(Frozen):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import Final
 
 from mynode.base.sql_errors import (
@@ -22,7 +23,7 @@ from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, shown
 from mynode.sql.binding.privileges import current_role, is_member, role_named
 from mynode.sql.schema.moving import moved
 from mynode.sql.schema.sequences import without_defaults
-from mynode.sql.schema.types import dependents_of_types
+from mynode.sql.schema.types import dependents_of_types, steps_of_drop
 from mynode.sql.schema.views import views_to_drop
 from mynode.sql.syntax import ast
 
@@ -98,7 +99,7 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
         )
     outside = dependents_of_types(types, catalog, {*dropped, *views}) if types else ()
     tables.cascade([*(name for name, _ in dependent), *outside])
-    return plan.DropSchema(tuple(names), contents, types)
+    return plan.DropSchema(tuple(names), contents, partial(steps_of_drop, types) if types else None)
 
 
 def _dependent(schemas: Sequence[str], dropped: plan.DropTable, catalog: Catalog) -> Iterator[tuple[str, str]]:

@@ -463,7 +463,7 @@ def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
     if dependent and not statement.cascade:
         raise still_needed(what, [f"{each} depends on {what}" for each in dependent])
     tables.cascade(dependent)
-    return plan.ChangeTypes(f"DROP {statement.kind.upper()}", (), dropped_types=tuple(named))
+    return plan.ChangeTypes(f"DROP {statement.kind.upper()}", (), drop=partial(steps_of_drop, named))
 
 
 def dependents_of_types(oids: Collection[int], catalog: Catalog, gone: Container[RelationKey] = ()) -> Iterator[str]:
