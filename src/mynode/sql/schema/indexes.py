@@ -36,10 +36,9 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, walk
 from mynode.sql.plan.result import Notice
-from mynode.sql.schema import operator_classes
+from mynode.sql.schema import operator_classes, renaming
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import bound_as_stored, for_storing
-from mynode.sql.schema.renaming import without_table
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import is_stored
@@ -146,7 +145,7 @@ def immutable(
     The binder computes casts of constants at once, and `DATE '2026-01-01'::timestamptz` depends on the session's time
     zone. So the stored text, which is always bound in UTC, must mean the same as the written one.
     """
-    text = without_table(for_storing(written, bind))
+    text = renaming.without_table(for_storing(written, bind))
     with taking_notes() as notes:
         bind(written.expression)
     if not all(routine.is_called for routine in notes.routines.values()):

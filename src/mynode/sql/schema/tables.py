@@ -24,10 +24,9 @@ from mynode.sql.binding.names import TableNames, domain_named, resolve_column_ty
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check
 from mynode.sql.plan.expressions import columns_in
-from mynode.sql.schema import generated
+from mynode.sql.schema import generated, renaming
 from mynode.sql.schema.constraint_names import default_name, default_names
 from mynode.sql.schema.defining import for_storing, with_stored_default
-from mynode.sql.schema.renaming import without_table
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, INTEGER, INTEGERS, SMALLINT, is_stored
 
@@ -120,7 +119,7 @@ def define_check(constraint: ast.Check, table: Table, taken: Container[str | Non
         used = {column.name for column in columns_in(condition)}
         about = [constraint.column] if constraint.column is not None else list(used) if len(used) == 1 else []
         name = next(name for name in default_names(table.name, about, "check") if name not in taken)
-    return Check(name, without_table(text))
+    return Check(name, renaming.without_table(text))
 
 
 def _refuse_twice_named(statement: ast.CreateTable) -> None:
