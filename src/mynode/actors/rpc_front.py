@@ -274,7 +274,7 @@ class RpcFrontActor:
                     self._controls.clear()
                     while True:
                         await self._work()
-                        waits.flush()
+                        waits.flush(len(self._replies))
                         if not (waits.ready or self._startable):
                             break
                     if (is_unfinished := waits.wait_for_raft) or self._replies:

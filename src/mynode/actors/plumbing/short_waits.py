@@ -6,6 +6,9 @@ turns in two groups. That matters, because a round trip costs as much processor 
 
     rpc_front      begins 16 ─ runs them on the newest view ─ it was fresh: replies ─ begins 16 ─ …
     raft                   └── a round trip to a majority ──┘                                 └── …
+
+The first statement of a transaction cannot run early. It waits while the node is busy with the later statements of
+other transactions, so that more can join it. The node never idles for this.
 """
 
 from __future__ import annotations
@@ -46,6 +49,9 @@ T = TypeVar("T")
 
 FEWEST_EARLY: Final = 3
 """Fewer queries take less time than waking rpc_front once more."""
+_FEWEST_BUSY: Final = 3
+MOST_OVERTAKING: Final = 100
+"""A request for a fresh view waits only during turns that answer several clients, and for about so many answers."""
 
 
 class ShortWaits(Generic[T]):
@@ -87,6 +93,8 @@ class ShortWaits(Generic[T]):
         self._jobs: list[tuple[T, Job]] = []
         self._sent: dict[int, tuple[T, float]] = {}
         self._number = 0
+        self._overtaken = 0
+        """How many answers `_readers` have waited for."""
         self.ready: list[tuple[T, Answer]] = []
         self.is_gathering = False
 
@@ -111,10 +119,18 @@ class ShortWaits(Generic[T]):
         elif type(effect) is not AwaitFreshView:
             unreachable(f"a short statement cannot wait for {effect}")
 
-    def flush(self) -> None:
-        """Send the jobs for the batcher, and ask for a fresh view. Without a leader, no request waits for another."""
+    def flush(self, answered: int = 0) -> None:
+        """Send the jobs for the batcher, and ask for a fresh view. Without a leader, no request waits for another.
+
+        Args:
+            answered: how many connections get a reply in this turn.
+        """
         if self._readers and (self._fresh is None or self._leader is None):
-            self._ask_for_view()
+            self._overtaken += answered
+            if self._early or answered < max(_FEWEST_BUSY, len(self._readers)) or self._overtaken > MOST_OVERTAKING:
+                self._ask_for_view()
+            else:
+                self.is_gathering = True
         while self._jobs:
             jobs, self._jobs = self._jobs[:BATCH_JOBS], self._jobs[BATCH_JOBS:]
             numbered = list(enumerate([job for _, job in jobs], self._number + 1))
@@ -127,6 +143,7 @@ class ShortWaits(Generic[T]):
 
     def _ask_for_view(self) -> None:
         readers, early, self._readers, self._early = self._readers, self._early, [], []
+        self._overtaken = 0
         fresh: Forwarded[ReadView] = Forwarded(self._front.post, readers)
 
         def meanwhile(view: ReadView) -> None:
@@ -197,7 +214,7 @@ class ShortWaits(Generic[T]):
     @property
     def wait_for_raft(self) -> bool:
         """Whether any statement waits for a view or for the batcher. Locks can take any time."""
-        return bool(self._asked or self._sent)
+        return bool(self._asked or self._sent or self._readers)
 
     @property
     def deadline(self) -> float:
