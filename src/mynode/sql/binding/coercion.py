@@ -133,6 +133,7 @@ def _converted(
     if (
         isinstance(expression, Call)
         and expression.function.name == ROW
+        and target.fields
         and len(expression.arguments) == len(target.fields)
     ):
         return _as_row(expression, target, level, parameters)
