@@ -133,7 +133,7 @@ def _converted(
     if (
         isinstance(expression, Call)
         and expression.function.name == ROW
-        and target.fields
+        and (target.fields or target.oid == expression.type.oid)
         and len(expression.arguments) == len(target.fields)
     ):
         return _as_row(expression, target, level, parameters)
