@@ -59,9 +59,7 @@ def drop_routines(routines: Sequence[Routine], tables: TableNames, context: Exec
             drop_routines(users, tables, context, cascade=cascade)
             now = context.unrecorded_catalog()
         triggers = [each for each in all_triggers(now) if each[1].function == routine.id]
-        callers = [
-            each for each, called in _callers(routine, now) if routine.id in called and each.owner not in routines
-        ]
+        callers = [each for each, called in _callers(routine, now, routines) if routine.id in called]
         details = [f"{each} depends on {what}" for each in (*(_trigger(*each) for each in triggers), *callers)]
         if details and not cascade:
             raise still_needed(what, details)
@@ -92,13 +90,15 @@ def _name(routine: Routine) -> Name:
     return Name(Kind.FUNCTION, routine.schema, routine.name)
 
 
-def _callers(routine: Routine, catalog: Catalog) -> Iterator[tuple[Definition, set[int]]]:
+def _callers(
+    routine: Routine, catalog: Catalog, apart_from: Sequence[Routine] = ()
+) -> Iterator[tuple[Definition, set[int]]]:
     """The definitions that call a function with this routine's name, each with the ids of those that it means."""
     namesakes = {each.id for each in functions_named(_name(routine), catalog)}
     for definition in definitions(catalog):
         if not routine.is_called:
             yield definition, _called_by(definition, catalog)
-        elif _name(routine) in names_in(definition.text):
+        elif _name(routine) in names_in(definition.text) and definition.owner not in apart_from:
             yield definition, namesakes if len(namesakes) == 1 else namesakes & _called_by(definition, catalog)
 
 

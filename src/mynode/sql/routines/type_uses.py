@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import DependentObjectsError, still_needed
 from mynode.relation.catalog import Catalog
@@ -13,7 +15,7 @@ from mynode.sql.plan.expressions import Expression
 from mynode.sql.routines.data_types import POLYMORPHIC, referenced_type
 from mynode.sql.routines.dependents import meaning_of
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.editing import edited
+from mynode.sql.syntax.editing import edited, parse_stored
 from mynode.sql.syntax.keywords import string_literal
 from mynode.values.types import SqlType, has_rows
 
@@ -23,10 +25,14 @@ def with_renamed_label(definition: Definition, enum: int, action: ast.RenameLabe
 
     Raises `DependentObjectsError` if the text form of an array or a row may contain the label.
     """
+    label = re.compile(rf"(?<!\w){re.escape(action.old)}(?!\w)")
+    parts = ast.walk(parse_stored(definition.text))
+    if not any(isinstance(node, ast.StringLiteral) and label.search(node.value) for node in parts):
+        return definition.text
     tree, notes = meaning_of(definition, catalog) or (None, Notes())
     edits: dict[int, str] = {}
     for node in ast.walk(tree):
-        if isinstance(node, ast.StringLiteral) and action.old in node.value:
+        if isinstance(node, ast.StringLiteral) and label.search(node.value):
             types = [each.type for each in notes.casts(node)] or (_targets(definition, catalog) if node is tree else [])
             if not types or not _contains(types[0], enum):
                 continue
