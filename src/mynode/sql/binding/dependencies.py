@@ -12,7 +12,7 @@ of the program could not read it. Only the tables in a view's FROM are listed (`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import replace
 from enum import Enum
 from functools import lru_cache
@@ -160,6 +160,14 @@ class Definition(Frozen):
             case Partitioning():
                 return f"partition key of {of}"
         return f"default value for {of}"
+
+    @property
+    def identity(self) -> Hashable:
+        """Identifies the object that has the text, in any version of the catalog that has not renamed it."""
+        owner = self.owner
+        if isinstance(owner, Routine):
+            return owner.id
+        return owner.oid if isinstance(owner, UserType) else owner.key, type(self.part), getattr(self.part, "name", "")
 
     @property
     def is_query(self) -> bool:

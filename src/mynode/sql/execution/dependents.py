@@ -50,8 +50,8 @@ from mynode.sql.binding.dependencies import (
     named_objects,
     renamed,
 )
-from mynode.sql.binding.late import held_queries
-from mynode.sql.binding.names import cascade_notices, resolve_type, shown
+from mynode.sql.binding.late import held_queries, routines
+from mynode.sql.binding.names import cascade_notices, resolve_type
 from mynode.sql.execution import cascade, older_nodes
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.functions.conversions import reads_times
@@ -85,9 +85,9 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         completion = yield from execute(context)
         transaction = context.transaction
         if has_moments:
-            old = {(str(each), each.text) for each in definitions(before)}
+            old = {(each.identity, each.text) for each in definitions(before)}
             change_definitions(
-                transaction, lambda each: each.text if (str(each), each.text) in old else _fixed(each, context.now)
+                transaction, lambda each: each.text if (each.identity, each.text) in old else _fixed(each, context.now)
             )
         if any(map(new_name, named)):
             change_definitions(transaction, lambda each: renamed(each.text, new_name))
@@ -150,24 +150,28 @@ def _drop_dependents(
             return
         details = list(dict.fromkeys(f"{each} depends on {described(name, before)}" for each, name in broken))
         check([(str(each), described(name, before)) for each, name in broken])
-        yield from drop_definitions(transaction, [each for each, _ in broken], described(broken[0][1], before), details)
+        what = described(broken[0][1], before)
+        yield from drop_definitions(transaction, [each for each, _ in broken], before, what, details)
 
 
-def drop_definitions(transaction: Transaction, broken: list[Definition], what: str, details: list[str]) -> list[str]:
-    """Drop these definitions, and the views that use such a view. Returns their descriptions.
+def drop_definitions(
+    transaction: Transaction, broken: list[Definition], intact: Catalog, what: str, details: list[str]
+) -> list[str]:
+    """Drop these definitions, and what uses a view or a function that goes with them. Returns their descriptions.
 
-    `what` and `details` are for the `DependentObjectsError` about what is never dropped: a generated column, a
-    partition key, or a function that loses a default and has dependents itself.
+    Args:
+        intact: a catalog in which they still have everything that they name.
+        what, details: for the `DependentObjectsError` about a generated column or a partition key, which must stay.
     """
+    before = Catalog.load(transaction)
+    if functions := [each.owner for each in broken if isinstance(each.owner, Routine)]:
+        functions, callers = routines.with_users(functions, intact)
+        broken = [*broken, *(each for each in definitions(before) if each.identity in callers)]
     if any(isinstance(each.part, Column) and each.part.generated for each in broken):
         raise still_needed(what, details, "Drop the generated column first.")
     if any(isinstance(each.part, Partitioning) for each in broken):
         raise still_needed(what, details, "Drop the partitioned table first.")
-    before = Catalog.load(transaction)
-    for routine in [each.owner for each in broken if isinstance(each.owner, Routine)]:
-        is_part = any(routine.id in each.parts for each in before.routines.values())
-        if is_part or Name(Kind.FUNCTION, routine.schema, routine.name) in named_objects(before):
-            raise still_needed(what, details, f"Drop the function {routine.name} first.")
+    for routine in functions:
         drop_routine(transaction, routine)
     owners = [each.owner for each in broken if each.is_query and isinstance(each.owner, Table | View)]
     views = before.views_on(owner.key for owner in owners)
@@ -176,10 +180,11 @@ def drop_definitions(transaction: Transaction, broken: list[Definition], what: s
             drop_table(transaction, relation)
         else:
             drop_relation(transaction, relation.key)
-    dropped = {(str(each), each.text) for each in broken}
-    change_definitions(transaction, lambda each: None if (str(each), each.text) in dropped else each.text)
+    dropped = {each.identity for each in broken}
+    change_definitions(transaction, lambda each: None if each.identity in dropped else each.text)
     more = held_queries.drop_broken(transaction, before) if before.holds_queries else []
-    return list(dict.fromkeys((*map(str, broken), *(f"view {shown(view.key)}" for view in views), *more)))
+    named = (*broken, *(Definition(each, None, "") for each in (*functions, *views)))
+    return list(dict.fromkeys((*map(str, named), *more)))
 
 
 def change_definitions(transaction: Transaction, change: Change) -> None:

@@ -176,7 +176,7 @@ def drop(objects: Sequence[Added], tables: TableNames, context: ExecutionContext
         for statement in others.values():
             list(run_nested(statement, context, only_reads=False)[1])
         if broken := _dependent_definitions(dropped, context.unrecorded_catalog()):
-            drop_definitions(context.transaction, broken, what, details)
+            drop_definitions(context.transaction, broken, catalog, what, details)
         gone += dependents
         replace_objects({dropped.id: None}, context)
     tables.cascade(gone)

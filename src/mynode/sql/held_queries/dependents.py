@@ -74,7 +74,7 @@ def drop_broken(transaction: Transaction, before: Catalog, check: CheckCascade |
     details = list(dict.fromkeys(f"{definition} depends on {what}" for definition, what in broken))
     if check is not None:
         check([(str(definition), what) for definition, what in broken])
-    return drop_definitions(transaction, list(dict.fromkeys(each for each, _ in broken)), broken[0][1], details)
+    return drop_definitions(transaction, list(dict.fromkeys(each for each, _ in broken)), before, broken[0][1], details)
 
 
 def _lost(definition: Definition, query: View, before: Catalog, now: Catalog) -> Iterator[str]:

@@ -14,6 +14,7 @@ from mynode.sql.routines.data_types import restricting as restricting
 from mynode.sql.routines.definitions import named_in_grant as named_in_grant
 from mynode.sql.routines.dependents import notes_of as notes_of
 from mynode.sql.routines.dependents import with_dependents as with_dependents
+from mynode.sql.routines.dependents import with_users as with_users
 from mynode.sql.routines.indexed import binding_index as binding_index
 from mynode.sql.routines.indexed import sandbox_of as sandbox_of
 from mynode.sql.routines.indexed import with_copies as with_copies

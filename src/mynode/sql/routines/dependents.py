@@ -6,11 +6,11 @@ names. As in PostgreSQL, nothing depends on what a body mentions.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from mynode.base.sql_errors import FeatureNotSupportedError, still_needed
+from mynode.base.sql_errors import FeatureNotSupportedError, SqlError, still_needed
 from mynode.relation.catalog import Catalog, drop_routine, put_object
 from mynode.relation.routines import Routine, Trigger, TypeReference
 from mynode.relation.schema import Table, View
@@ -22,10 +22,10 @@ from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
-from mynode.sql.catalog.bound_views import bound_view
 from mynode.sql.execution.cascade import CheckCascade, check_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import change_definitions, drop_definitions
+from mynode.sql.planning.views import bind_view
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import exists, type_text
 from mynode.sql.routines.texts import described
@@ -65,9 +65,23 @@ def drop_routines(routines: Sequence[Routine], tables: TableNames, context: Exec
             raise still_needed(what, details)
         _drop_triggers(triggers, context)
         dropped += [_trigger(*each) for each in triggers]
-        dropped += drop_definitions(context.transaction, callers, what, details) if callers else ()
+        dropped += drop_definitions(context.transaction, callers, now, what, details) if callers else ()
         drop_routine(context.transaction, routine)
     tables.cascade(dropped)
+
+
+def with_users(routines: Sequence[Routine], catalog: Catalog) -> tuple[list[Routine], set[Hashable]]:
+    """These routines and those that need them, and the identities of the definitions that call any of them."""
+    found: dict[int, Routine] = {}
+    waiting, identities = list(routines), set[Hashable]()
+    while waiting:
+        if (routine := waiting.pop()).id not in found:
+            found[routine.id] = routine
+            callers = [each for each, called in _callers(routine, catalog) if routine.id in called]
+            identities.update(each.identity for each in callers)
+            waiting += [each.owner for each in callers if isinstance(each.owner, Routine)]
+            waiting += [each for each in catalog.routines.values() if routine.id in each.parts]
+    return list(found.values()), identities
 
 
 def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> None:
@@ -79,10 +93,11 @@ def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> 
         raise FeatureNotSupportedError(
             f"cannot rename {what} in {mixed[0]}", hint="Drop that, and create it afterwards."
         )
-    changed, names = {(str(each), each.text) for each, called in callers if old.id in called}, {_name(old): _name(new)}
+    changed = {(each.identity, each.text) for each, called in callers if old.id in called}
+    names = {_name(old): _name(new)}
     change_definitions(
         context.transaction,
-        lambda each: renamed(each.text, names.get) if (str(each), each.text) in changed else each.text,
+        lambda each: renamed(each.text, names.get) if (each.identity, each.text) in changed else each.text,
     )
 
 
@@ -108,19 +123,26 @@ def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
 
 
 def notes_of(definition: Definition, catalog: Catalog) -> Notes | None:
-    """What the parts of a definition mean; None for a view that has no meaning in this session."""
+    """What the parts of a definition mean; None if it no longer binds, for example after a new overload."""
     meaning = meaning_of(definition, catalog)
     return None if meaning is None else meaning[1]
 
 
 def meaning_of(definition: Definition, catalog: Catalog) -> tuple[ast.Expression | ast.Query, Notes] | None:
     """Like `notes_of`, with the syntax tree that the notes refer to."""
+    try:
+        return _bound(definition, catalog)
+    except SqlError:
+        return None
+
+
+def _bound(definition: Definition, catalog: Catalog) -> tuple[ast.Expression | ast.Query, Notes]:
     owner, ids = definition.owner, ColumnIds()
     queries = [owner] if isinstance(owner, View) else []
     queries += [query for _, query in owner.held_queries()] if isinstance(owner, Table) else []
     if (view := next((each for each in queries if each.query == definition.text), None)) is not None:
-        bound = bound_view(view, catalog)
-        return None if bound is None else (bound.tree, bound.notes)
+        bound = bind_view(view, catalog)
+        return bound.tree, bound.notes
     if isinstance(owner, View):
         owner = owner.as_table
     if isinstance(owner, Table):
