@@ -38,3 +38,16 @@ def batches(items: Iterable[T], most: int = ROWS_PER_BATCH) -> Iterator[list[T]]
     rest = iter(items)
     while batch := list(one_batch(rest, most)):
         yield batch
+
+
+def merged(parts: Iterable[Iterable[T]], enough: int) -> Iterator[list[T]]:
+    """Batches of whole parts. A batch ends once it has `enough` items, or enough has been read."""
+    batch: list[T] = []
+    limit = batch_limit()
+    for part in parts:
+        batch += part
+        if batch and (len(batch) >= enough or read_bytes > limit):
+            yield batch
+            batch, limit = [], batch_limit()
+    if batch:
+        yield batch

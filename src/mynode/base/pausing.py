@@ -38,7 +38,7 @@ Value = TypeVar("Value")
 TURN_S: Final = 0.002
 """How long work runs before it pauses."""
 _FEW_ITEMS: Final = 4
-_MOST_AT_ONCE: Final = 16
+MOST_AT_ONCE: Final = 16
 _FREED_AT_ONCE: Final = 4_096
 """Freeing this many rows, or other objects, takes less than a millisecond."""
 _MOST_IDLE: Final = 256
@@ -189,27 +189,28 @@ def borrowed(make: Callable[[], Lent]) -> Lent:
 
 
 def with_pauses(items: Iterable[T]) -> Iterator[T]:
-    """The same items, with calls of `pause_if_due` in between, for loops inside C functions such as `set(items)`.
-
-    The calls come after 1 item, then after 4 more, then after every 16; after a pause they start again at 1. So even if
-    each item takes a millisecond, such as the hash of a long text, a turn does not last much longer than planned.
-    """
+    """The same items, with calls of `pause_if_due` in between, for loops inside C functions such as `set(items)`."""
     rest = iter(items)
     if (type(items) is tuple or type(items) is list) and len(items) <= _FEW_ITEMS:
         pause_if_due()
         return rest
+    return chain.from_iterable(between_pauses(rest))
 
-    def portions() -> Iterator[tuple[T, ...]]:
-        at_once = 1
-        while portion := tuple(islice(rest, at_once)):
-            if _clock.now() >= _clock.due:
-                at_once = 1
-            elif at_once < _MOST_AT_ONCE:
-                at_once *= 4
-            pause_if_due()
-            yield portion
 
-    return chain.from_iterable(portions())
+def between_pauses(items: Iterator[T]) -> Iterator[tuple[T, ...]]:
+    """The items in small groups, with a call of `pause_if_due` for each.
+
+    The calls come after 1 item, then after 4 more, then after every 16; after a pause they start again at 1. So even if
+    each item takes a millisecond, such as the hash of a long text, a turn does not last much longer than planned.
+    """
+    at_once = 1
+    while portion := tuple(islice(items, at_once)):
+        if _clock.now() >= _clock.due:
+            at_once = 1
+        elif at_once < MOST_AT_ONCE:
+            at_once *= 4
+        pause_if_due()
+        yield portion
 
 
 def join(thread: threading.Thread) -> None:

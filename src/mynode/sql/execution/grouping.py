@@ -35,7 +35,7 @@ ValuesFunction: TypeAlias = Callable[[Sequence[Row], ExecutionContext], list[Val
 """Computes the values of an aggregate's argument for a batch of rows."""
 
 _GROUPED_AT_ONCE: Final = 4_096
-"""The number of rows processed without a pause, which takes a few milliseconds."""
+"""The number of rows processed without a pause, which takes a few milliseconds. Each group then gets more at a time."""
 _SMALL_GROUP: Final = 32
 """If groups have fewer rows in a batch, adding rows one by one is faster than grouping the batch first."""
 _DEEPEST: Final = 8
@@ -295,25 +295,13 @@ def grouped(
         try:
             for key in always:
                 groups.new(key)
-            for batch in _larger(source(context)) if keys else source(context):
+            for batch in intake.merged(source(context), _GROUPED_AT_ONCE) if keys else source(context):
                 groups.take(batch)
             yield from groups.results()
         finally:
             groups.close()
 
     return run
-
-
-def _larger(batches: Iterator[list[Row]]) -> Iterator[list[Row]]:
-    """The same rows in larger batches, so that each group gets more rows at a time."""
-    waiting: list[Row] = []
-    limit = intake.batch_limit()
-    for batch in batches:
-        waiting += batch
-        if len(waiting) >= _GROUPED_AT_ONCE or intake.read_bytes > limit:
-            yield waiting
-            waiting, limit = [], intake.batch_limit()
-    yield waiting
 
 
 def _not_seen(values: Sequence[Value], seen: set[Value]) -> list[Value]:

@@ -25,7 +25,8 @@ from typing import Any, Final
 
 from mynode.base import intake
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import empty, pause_if_due, with_pauses
+from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.pausing import MOST_AT_ONCE, between_pauses, empty, pause_if_due, with_pauses
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
 from mynode.sql.execution.frames import FrameStep, frame_ends, frames
@@ -94,8 +95,8 @@ def windowed(
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         partitions = _partitions(source, partition_of, peers_of, context)
-        found = with_pauses(chain.from_iterable(results(rows, peers, context) for rows, peers in partitions))
-        yield from intake.batches(found)
+        found = chain.from_iterable(results(rows, peers, context) for rows, peers in partitions)
+        yield from intake.merged(between_pauses(found), ROWS_PER_BATCH - MOST_AT_ONCE)
 
     return run
 
