@@ -15,7 +15,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, islice
-from sys import maxsize
 from typing import Any, Final, TypeAlias
 
 from mynode.base import intake
@@ -77,7 +76,7 @@ class _Table:
 
     Attributes:
         by_key: the rows whose key is not None, unless they are in `spilled`.
-        most: the greatest number of rows with the same key.
+        most: the greatest number of rows with the same key. After a spill, only among the keys of the current batch.
         numbered: for a full join, all rows. Each has its number as an additional last value, also in `by_key`.
         matched: for a full join, a byte for each row: whether it has a partner.
     """
@@ -123,7 +122,7 @@ class _Table:
             self._held_bytes += size_bytes
             if memory.must_spill(self._held_bytes, is_reused=side.same):
                 self._spill()
-        self.most = max(map(len, by_key.values()), default=0) if self.spilled is None else maxsize
+        self.most = max(map(len, by_key.values()), default=0)
 
     def _spill(self) -> None:
         self.spilled = SpilledTable(self._memory)
@@ -159,6 +158,9 @@ class _ManyPartners(Frozen):
     spool: Spool[Row]
     places: tuple[range, ...]
 
+    def __len__(self) -> int:
+        return sum(map(len, self.places))
+
     def __iter__(self) -> Iterator[Row]:
         for place in self.places:
             start = place.start
@@ -169,7 +171,7 @@ class _ManyPartners(Frozen):
 
 def _spilled_partners(
     table: SpilledTable, left: JoinSide, batches: Iterable[list[Row]], context: ExecutionContext
-) -> Iterator[tuple[list[Row], list[Partners]]]:
+) -> Iterator[tuple[list[Row], list[list[Row] | _ManyPartners | None]]]:
     """Each batch of the left side, with the partners of its rows."""
     memory = context.memory
     many: Spool[Row] = Spool(memory, spills=True)
@@ -233,6 +235,7 @@ def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, on
                     context.held.append(table)
             if table.spilled is not None:
                 for batch, partners in _spilled_partners(table.spilled, left, batches or left.rows(context), context):
+                    table.most = max(map(len, filter(None, partners)), default=0)
                     yield from match(zip(batch, partners, strict=True), table, context)
             elif table.by_key or kind not in (JoinKind.INNER, JoinKind.SEMI):
                 for batch in batches or left.rows(context):

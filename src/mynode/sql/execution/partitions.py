@@ -160,8 +160,10 @@ class SpilledTable(Partitions):
 
         with rows, ExitStack() as stack:
             answers = self._answers(keys(), answering, stack)
-            for batch in intake.batches(zip(rows, answers, strict=True)):
-                yield [row for row, _ in batch], [answer for _, answer in batch]
+            for batch in rows.batches():
+                rest = iter(batch)
+                for found in intake.batches(islice(answers, len(batch))):
+                    yield list(islice(rest, len(found))), found
 
     def _answers(self, keys: Iterable[list[Any]], answering: Answering, stack: ExitStack) -> Iterator[Any]:
         """The answer for each key. The spools with the answers are closed with the stack."""
