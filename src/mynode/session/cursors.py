@@ -151,9 +151,11 @@ class Cursor:
         first = max(0, int(max(last - wanted, 0)))
         self._check_kept(first)
         self._position = first + 1 if wanted <= last else 0
-        for start in range(last, first, -ROWS_PER_BATCH):
+        while last > first:
             pause_if_due()
-            yield self._kept[max(first, start - ROWS_PER_BATCH) - self._passed : start - self._passed][::-1]
+            rows = self._kept.portion_before(last - self._passed, min(last - first, ROWS_PER_BATCH))
+            last -= len(rows)
+            yield rows[::-1]
 
     def _go_to(self, number: int) -> Iterator[list[Row]]:
         """Go to this row, and return it if it exists."""

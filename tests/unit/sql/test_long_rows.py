@@ -6,6 +6,9 @@ import pytest
 
 from mynode.base import intake
 from mynode.base.disk.real import RealDisk
+from mynode.session.cursors import Cursor
+from mynode.sql.execution.context import Memory
+from mynode.sql.syntax.ast import FetchFrom
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
 
@@ -58,3 +61,16 @@ def test_memory_is_a_fraction_of_the_values(database, query, monkeypatch, tmp_pa
     finally:
         tracemalloc.stop()
     assert peak_bytes < TOTAL / 2
+
+
+@pytest.mark.parametrize("count", [1, 7, LONG_ROWS - 1, None])
+def test_a_cursor_goes_back_a_few_long_rows_at_a_time(count):
+    rows = [(str(number).ljust(LENGTH if number % 3 else 1),) for number in range(LONG_ROWS)]
+    with spilling(5 * LENGTH):
+        cursor = Cursor(([row] for row in rows), (), Memory())
+        cursor.scrolls = True
+        assert sum(map(len, cursor.fetch(FetchFrom.HERE, None))) == LONG_ROWS
+        batches = list(cursor.fetch(FetchFrom.HERE_BACK, count))
+        cursor.close()
+    assert [row for batch in batches for row in batch] == rows[::-1][:count]
+    assert max(map(len, batches)) < 10

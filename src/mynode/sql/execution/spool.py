@@ -160,6 +160,11 @@ class Spool(Sequence[T]):
         items, first = self._around(start)
         return items[start - first : start - first + most]
 
+    def portion_before(self, stop: int, most: int) -> list[T]:
+        """Like `portion`, for the items right before this ordinal."""
+        items, first = self._around(stop - 1)
+        return items[max(0, stop - first - most) : stop - first]
+
     def drain(self) -> Iterator[list[T]]:
         """Like `batches`, for the last time: the spool is closed at the end."""
         with self:
