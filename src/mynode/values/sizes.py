@@ -29,18 +29,19 @@ def estimated_bytes(rows: Sequence[Row]) -> int:
     """
     if not rows:
         return 0
-    more = 0
-    if others := len(rows) - 1:
-        sample = rows[:others:_SAMPLED]
-        for row in sample:
-            for value in row:
-                if type(value) in _OF_ANY_SIZE:
-                    more += value.__sizeof__() if type(value) is str else value_bytes(value)
-        more = more * others // len(sample)
-    for value in rows[others]:
-        if type(value) in _OF_ANY_SIZE:
-            more += value.__sizeof__() if type(value) is str else value_bytes(value)
+    more = _values_bytes(rows[-1:])
+    if sample := rows[:-1:_SAMPLED]:
+        more += _values_bytes(sample) * (len(rows) - 1) // len(sample)
     return len(rows) * (_ROW_BYTES + _VALUE_BYTES * len(rows[0])) + more
+
+
+def _values_bytes(rows: Sequence[Row]) -> int:
+    size = 0
+    for row in rows:
+        for value in row:
+            if type(value) in _OF_ANY_SIZE:
+                size += value.__sizeof__() if type(value) is str else value_bytes(value)
+    return size
 
 
 def value_bytes(value: Any) -> int:
