@@ -626,10 +626,14 @@ class Binder:
     def plain_call(self, node: ast.FunctionCall) -> Call:
         """The call of a function that is not an aggregate. It can also return rows."""
         if _may_be_routine(node):
-            return routines.bind_call(node, self, self._calls, in_from=True)
-        node = in_order(node)
-        bound = [self.bind(argument) for argument in node.arguments]
-        return self._calls.function(node.name, bound, _positions(node.arguments), node.position)
+            call = routines.bind_call(node, self, self._calls, in_from=True)
+        else:
+            ordered = in_order(node)
+            bound = [self.bind(argument) for argument in ordered.arguments]
+            call = self._calls.function(ordered.name, bound, _positions(ordered.arguments), node.position)
+        if (notes := current_notes()) is not None:
+            notes.add_result(node, call.type)
+        return call
 
     def _field(self, node: ast.Field) -> Expression:
         if node.name is None:

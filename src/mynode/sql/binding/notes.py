@@ -18,6 +18,7 @@ from mynode.relation.routines import Routine
 from mynode.sql.binding.scope import Source
 from mynode.sql.plan.expressions import Expression, PlanColumn
 from mynode.sql.syntax import ast
+from mynode.values.types import SqlType
 
 
 class Notes:
@@ -29,11 +30,14 @@ class Notes:
         keys: the oids of the tables whose primary keys let GROUP BY select their other columns.
     """
 
-    __slots__ = ("_bound", "_casts", "_join_columns", "_kept", "_sources", "_twins", "columns", "keys", "routines")
+    __slots__ = (
+        "_bound", "_casts", "_join_columns", "_kept", "_results", "_sources", "_twins", "columns", "keys", "routines",
+    )  # fmt: skip
 
     def __init__(self) -> None:
         self._bound: dict[int, Expression] = {}
         self._casts: defaultdict[int, list[Expression]] = defaultdict(list)
+        self._results: dict[int, SqlType] = {}
         self._sources: dict[int, Source] = {}
         self._join_columns: dict[int, tuple[str, ...]] = {}
         self._twins: dict[int, object] = {}
@@ -57,6 +61,11 @@ class Notes:
         """Note the name and the columns of an item of FROM."""
         self._sources[id(reference)] = source
         self._kept.append(reference)
+
+    def add_result(self, call: ast.FunctionCall, type_: SqlType) -> None:
+        """Note the type that a call returns."""
+        self._results[id(call)] = type_
+        self._kept.append(call)
 
     def add_join(self, join: ast.Join, names: tuple[str, ...]) -> None:
         """Note the columns that USING or NATURAL compares."""
@@ -96,6 +105,10 @@ class Notes:
     def source(self, reference: ast.TableReference) -> Source | None:
         """The name and the columns of an item of FROM."""
         return self._sources.get(self._key(reference))
+
+    def result(self, call: ast.FunctionCall) -> SqlType | None:
+        """The type that a function in FROM returns; None for `unnest(a, b)`, which stands for several calls."""
+        return self._results.get(self._key(call))
 
     def routine(self, call: ast.FunctionCall | ast.Unary | ast.Binary) -> Routine | None:
         """The user-defined function or operator that a node means, if it means one."""

@@ -33,6 +33,6 @@ from mynode.sql.routines.statements import plan_statement as plan_statement
 from mynode.sql.routines.texts import default_text as default_text
 from mynode.sql.routines.triggers import Firing as Firing
 from mynode.sql.routines.triggers import truncate as truncate
-from mynode.sql.routines.type_uses import refuse_used_attributes as refuse_used_attributes
+from mynode.sql.routines.type_uses import broken_by as broken_by
 from mynode.sql.routines.type_uses import with_renamed_label as with_renamed_label
 from mynode.sql.routines.views import rows_of_view as rows_of_view

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator, Sequence
+from typing import TypeAlias
 
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import DependentObjectsError, still_needed
+from mynode.base.sql_errors import DependentObjectsError
 from mynode.relation.catalog import Catalog
 from mynode.relation.routines import Parameter
 from mynode.relation.schema import Column, Policy, Table, UserType
@@ -18,6 +20,8 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import edited, parse_stored
 from mynode.sql.syntax.keywords import string_literal
 from mynode.values.types import SqlType, has_rows
+
+_Action: TypeAlias = ast.AddColumn | ast.DropColumn | ast.RenameColumn | ast.SetType
 
 
 def with_renamed_label(definition: Definition, enum: int, action: ast.RenameLabel, catalog: Catalog) -> str:
@@ -46,8 +50,11 @@ def with_renamed_label(definition: Definition, enum: int, action: ast.RenameLabe
     return edited(definition.text, edits)
 
 
-def refuse_used_attributes(old: UserType, change: ast.ChangeAttributes, catalog: Catalog) -> None:
-    """Raises `DependentObjectsError` if a definition would fail or mean something else after the change."""
+def broken_by(old: UserType, change: ast.ChangeAttributes, catalog: Catalog) -> Iterator[tuple[Definition, str | None]]:
+    """The definitions that would fail or mean something else after the change.
+
+    Each comes with the attribute that it names, or with None if it depends on the whole list of attributes.
+    """
     known = {each.name for each in old.attributes}
     actions = [each for each in change.actions if isinstance(each, ast.AddColumn) or each.column.name in known]
     names = {each.column.name for each in actions}
@@ -55,15 +62,14 @@ def refuse_used_attributes(old: UserType, change: ast.ChangeAttributes, catalog:
     for definition in with_pauses(definitions(catalog) if actions else ()):
         tree, notes = (_may_have_rows(definition) and meaning_of(definition, catalog)) or (None, Notes())
         for node in ast.walk(tree):
-            if isinstance(node, ast.Field) and node.name in names and _has_type(notes.bound(node.row), old.oid):
-                what = f"column {node.name} of composite type {old.name}"
-                raise still_needed(what, [f"{definition} depends on {what}"], "Drop that first.")
             targets = _targets(definition, catalog) if node is tree else []
-            if _expands(node, notes, old.oid) or (not only_renames and _builds(node, notes, targets, old.oid)):
-                raise DependentObjectsError(
-                    f'cannot alter type "{old.name}" because {definition} depends on all its attributes',
-                    hint="Drop that, alter the type, then recreate what you dropped.",
-                )
+            match node:
+                case ast.Field(row, name) if (name is None or name in names) and _has_type(notes.bound(row), old.oid):
+                    yield definition, name
+                case ast.FunctionTable() if _expands(node, notes, old.oid) and _affects(actions, node, tree):
+                    yield definition, None
+                case _ if not only_renames and _builds(node, notes, targets, old.oid):
+                    yield definition, None
 
 
 def _may_have_rows(definition: Definition) -> bool:
@@ -73,17 +79,36 @@ def _may_have_rows(definition: Definition) -> bool:
     return bool(names_in(definition.text)) or any(has_rows(column.type) for column in owner.columns)
 
 
-def _expands(node: object, notes: Notes, oid: int) -> bool:
-    """Whether the node turns a value of the type into columns: `(value).*`, or a function in FROM."""
-    if isinstance(node, ast.Field) and node.name is None:
-        values = [node.row]
-    elif isinstance(node, ast.FunctionTable):
-        if any((routine := notes.routine(call)) and routine.result == oid for call in node.calls):
-            return True
-        values = [each for call in node.calls for each in call.arguments]  # as in unnest and json_populate_record
-    else:
-        return False
-    return any(_has_type(notes.bound(each), oid) for each in values)
+def _expands(table: ast.FunctionTable, notes: Notes, oid: int) -> bool:
+    """Whether the attributes of the type become columns of this item of FROM."""
+    return any(
+        result.oid == oid
+        if (result := notes.result(call))
+        else any(_has_type(notes.bound(each), oid) for each in call.arguments)
+        for call in table.calls
+    )
+
+
+def _affects(actions: Sequence[_Action], table: ast.FunctionTable, query: object) -> bool:
+    """Whether the query may notice these changes of the table's columns. A stored query has no `*`."""
+    call, *others = table.calls
+    is_last = not (others or table.with_ordinality or (call.name == "unnest" and len(call.arguments) > 1))
+    keep_positions = (ast.RenameColumn, ast.AddColumn) if is_last else (ast.RenameColumn,)
+    if table.columns and not all(isinstance(each, keep_positions) for each in actions):
+        return True
+    names = {each.column.name for each in actions}
+    names |= {each.new_name.name for each in actions if isinstance(each, ast.RenameColumn)}
+    for node in ast.walk(query):
+        match node:
+            case ast.ColumnReference(source, name) if name in names and source in (None, table.alias or call.name):
+                return True
+            case ast.Field(name=entry) if entry is None or entry in names:
+                return True
+            case ast.Join() if node.natural or any(each.name in names for each in node.using):
+                return True
+            case ast.JoinedTables(alias=str()):
+                return True
+    return False
 
 
 def _builds(node: object, notes: Notes, targets: list[SqlType], oid: int) -> bool:

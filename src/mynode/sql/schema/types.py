@@ -301,7 +301,14 @@ def _refuse_in_use(old: UserType, action: ast.TypeAlteration, finding: _Change, 
                         f'cannot alter type "{old.name}" because column "{table.name}.{column.name}" uses it'
                     )
     if isinstance(action, ast.ChangeAttributes):
-        routines.refuse_used_attributes(old, action, catalog)
+        for definition, name in routines.broken_by(old, action, catalog):
+            if name is not None:
+                what = f"column {name} of composite type {old.name}"
+                raise still_needed(what, [f"{definition} depends on {what}"], "Drop that first.")
+            raise DependentObjectsError(
+                f'cannot alter type "{old.name}" because {definition} depends on all its attributes',
+                hint="Drop that, alter the type, then recreate what you dropped.",
+            )
 
 
 class _Change:
