@@ -39,12 +39,15 @@ from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Check, ForeignKey, Index, Partitioning, Schema, Sequence, Table, UserType, View
 from mynode.sql import plan
+from mynode.sql.binding.dependencies import definitions
+from mynode.sql.binding.names import cascade_notices
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution import alter_table
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
+from mynode.sql.execution.dependents import drop_definitions
 from mynode.sql.functions.sequences import continued
-from mynode.sql.plan.result import Completion
+from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.plan.statements import DropTypes
 from mynode.values.types import SqlType, composite_type, enum_type, is_late_type, range_within
 
@@ -289,15 +292,22 @@ def change_types(node: plan.ChangeTypes) -> Execute:
             drop_relation(transaction, view.key)
         for alter in alterations:
             next(alter(context), None)  # It returns no rows, so this runs it to its end.
-        _drop_types(node.drop, context)
-        return Completion(node.tag, -1)
+        return Completion(node.tag, -1, notices=_drop_types(node.drop, context))
 
     return without_rows(run)
 
 
-def _drop_types(steps: DropTypes | None, context: ExecutionContext) -> None:
+def _drop_types(steps: DropTypes | None, context: ExecutionContext) -> tuple[Notice, ...]:
+    dropped: list[str] = []
     for step in steps(context.unrecorded_catalog) if steps else ():
+        before = context.unrecorded_catalog()
         next(change_types(step)(context), None)
+        if step.dropped_definitions:
+            left = definitions(context.unrecorded_catalog())
+            broken = [each for each in left if each.identity in step.dropped_definitions]
+            details = [f"{each} depends on an attribute of the type" for each in broken]
+            dropped += drop_definitions(context.transaction, broken, before, "the type", details)
+    return tuple(cascade_notices(dropped))
 
 
 def create_sequence(node: plan.CreateSequence) -> Execute:
@@ -367,13 +377,15 @@ def drop_schemas(node: plan.DropSchema) -> Execute:
     """DROP SCHEMA."""
 
     def run(context: ExecutionContext) -> Completion:
-        _drop(context.transaction, node.contents)
-        _drop_types(node.types, context)
+        for table in node.contents.altered:
+            put_table(context.transaction, table)
+        notices = _drop_types(node.types, context)  # This binds definitions, which may still need the contents.
+        _drop(context.transaction, replace(node.contents, altered=()))
         if context.numbers.all_upgraded():
             move_old_defaults(context.transaction)
         for name in node.names:
             drop_schema(context.transaction, name)
-        return Completion("DROP SCHEMA", -1)
+        return Completion("DROP SCHEMA", -1, notices=notices)
 
     return without_rows(run)
 

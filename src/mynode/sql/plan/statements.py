@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from enum import Enum
 from typing import Any, TypeAlias
 
@@ -227,6 +227,8 @@ class ChangeTypes(Frozen):
     dropped_views: tuple[View, ...] = ()
     drop: DropTypes | None = None
     routines: tuple[Routine, ...] = ()
+    dropped_definitions: frozenset[Hashable] = frozenset()
+    """Their identities. Only the steps of a `drop` have any."""
 
 
 class CreateSequence(Frozen):

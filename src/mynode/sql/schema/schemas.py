@@ -18,7 +18,7 @@ from mynode.relation.names import relation_key
 from mynode.relation.roles import CREATE, OWNERSHIP
 from mynode.relation.schema import NO_ID, Schema
 from mynode.sql import plan
-from mynode.sql.binding.dependencies import names_in
+from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, shown
 from mynode.sql.binding.privileges import current_role, is_member, role_named
 from mynode.sql.schema.moving import moved
@@ -77,12 +77,6 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
             raise _missing(name)
     dropped = {key: table for key, table in sorted(catalog.tables.items()) if table.schema in names}
     views = {key: view for key, view in sorted(catalog.views.items()) if view.schema in names}
-    if statement.cascade:  # Dropping a column binds the views on its table, so none may name a dropped object.
-        views |= {
-            key: view
-            for key, view in catalog.views.items()
-            if any(each.schema in names for each in names_in(view.query))
-        }
     views |= {view.key: view for view in views_to_drop(catalog, (*dropped, *views), cascade=True)}
     sequences = {sequence.key: sequence for sequence in catalog.owned_by(dropped)}
     sequences |= {key: sequence for key, sequence in sorted(catalog.sequences.items()) if sequence.schema in names}
@@ -97,9 +91,12 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
             detail="\n".join(f"{name} depends on {needed}" for name, needed in dependent),
             hint="Use DROP ... CASCADE to drop the dependent objects too.",
         )
-    outside = dependents_of_types(types, catalog, {*dropped, *views}) if types else ()
+    gone = {*dropped, *views}
+    for table in dropped.values():
+        gone.update(each.key for each in (partitions.with_partitions(table, tables) if table.partitioning else ()))
+    outside = dependents_of_types(types, catalog, gone) if types else ()
     tables.cascade([*(name for name, _ in dependent), *outside])
-    return plan.DropSchema(tuple(names), contents, partial(steps_of_drop, types) if types else None)
+    return plan.DropSchema(tuple(names), contents, partial(steps_of_drop, types, gone=gone) if types else None)
 
 
 def _dependent(schemas: Sequence[str], dropped: plan.DropTable, catalog: Catalog) -> Iterator[tuple[str, str]]:

@@ -6,7 +6,7 @@ all copies change in the same transaction, and concurrent writers conflict with 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Container, Iterable, Iterator
+from collections.abc import Callable, Collection, Container, Hashable, Iterable, Iterator
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -181,7 +181,9 @@ def _type_name(name: ast.TableName) -> ast.TypeName:
 def alter_type(statement: ast.AlterType, tables: TableNames) -> plan.ChangeTypes:
     """The plan of ALTER TYPE or ALTER DOMAIN. New constraints check all rows; renaming a label rewrites them."""
     schema, old = find_type(statement.name, tables, only_domain=statement.kind == "domain")
-    return _alter(f"ALTER {statement.kind.upper()}", schema, old, statement.action, tables)
+    planned = _alter(f"ALTER {statement.kind.upper()}", schema, old, statement.action, tables)
+    _refuse_in_use(old, statement.action, _Change.finding(schema.name, old), tables.catalog)
+    return planned
 
 
 def _alter(tag: str, schema: Schema, old: UserType, action: ast.TypeAlteration, tables: TableNames) -> plan.ChangeTypes:
@@ -196,7 +198,6 @@ def _alter(tag: str, schema: Schema, old: UserType, action: ast.TypeAlteration, 
         if home != schema:
             _check_free(old.name, home, action.position)
     change = _Change(schema.name, old, _altered(old, action, tables), home.name)
-    _refuse_in_use(old, action, _Change.finding(schema.name, old), catalog)
 
     def follow(definition: Definition) -> str:
         """The new text of a trigger's condition or a parameter's default. `change` takes care of the others."""
@@ -473,50 +474,89 @@ def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
     return plan.ChangeTypes(f"DROP {statement.kind.upper()}", (), drop=partial(steps_of_drop, named))
 
 
-def dependents_of_types(oids: Collection[int], catalog: Catalog, gone: Container[RelationKey] = ()) -> Iterator[str]:
+def dependents_of_types(named: Collection[int], catalog: Catalog, gone: Container[RelationKey] = ()) -> Iterator[str]:
     """The domains, attributes, columns and views that are dropped with these types, outside the `gone` relations.
 
     Other objects only lose the definitions that name the types (`execution.dependents`).
     """
-    for type_ in (each for schema in catalog.schemas.values() for each in schema.types):
+    oids = _with_emptied(named, catalog)
+    for type_ in _all_types(catalog):
         if not _is_lost(type_.type, type_, oids):
             yield from (f"column {name} of composite type {type_.name}" for name in _lost(type_.attributes, oids))
-        elif type_.oid not in oids and not _is_multirange(type_):
+        elif type_.oid not in named and not _is_multirange(type_):
             yield f"type {type_.name}"
     for key, table in catalog.tables.items():
         yield from (f"column {name} of table {shown(key)}" for name in _lost(table.columns, oids) if key not in gone)
     yield from (f"view {shown(view.key)}" for view in _lost_views(oids, catalog) if view.key not in gone)
 
 
-def steps_of_drop(oids: Collection[int], current: Callable[[], Catalog]) -> Iterator[plan.ChangeTypes]:
-    """The plans that drop these types and their dependents. Raises `SqlError`.
+def steps_of_drop(
+    named: Collection[int], current: Callable[[], Catalog], gone: Container[RelationKey] = ()
+) -> Iterator[plan.ChangeTypes]:
+    """The plans that drop these types and their dependents. The caller drops the `gone` tables afterwards.
 
     Run each plan before asking for the next: several can change the same table, so each starts from the `current`
-    catalog. As in PostgreSQL, they need no privileges on the dependents.
+    catalog. As in PostgreSQL, they need no privileges on the dependents. Raises `SqlError`.
     """
     tag, before = "DROP TYPE", current()
-    yield plan.ChangeTypes(tag, (), dropped_views=_lost_views(oids, before))
+    oids = _with_emptied(named, before)
+    # A materialized view is dropped with what it selects.
+    columns = {key: _lost(table.columns, oids) for key, table in before.tables.items() if table.query is None}
+    changes: dict[int, ast.ChangeAttributes] = {}
+    broken: set[Hashable] = set()
+    for type_ in _all_types(before):
+        if type_.oid not in oids and (names := _lost(type_.attributes, oids)):
+            changes[type_.oid] = ast.ChangeAttributes(_drops(names))
+            for definition, _ in routines.broken_by(type_, changes[type_.oid], before):
+                match definition.owner, definition.part:
+                    case Table(key=key) | View(key=key), _ if key in gone:
+                        pass
+                    case Table(key=key), Column(name=name, generated=str()):
+                        columns[key].append(name)
+                    case _:
+                        broken.add(definition.identity)
+    yield plan.ChangeTypes(tag, (), dropped_views=_lost_views(oids, before), dropped_definitions=frozenset(broken))
+    for key, names in columns.items():
+        if names and key not in gone:
+            yield from _dropping_columns(before.tables[key], names, before, current)
     for schema in before.schemas.values():
         for ordinal, type_ in enumerate(schema.types):
-            if type_.oid not in oids and (names := _lost(type_.attributes, oids)):
-                if len(names) == len(type_.attributes):
-                    raise FeatureNotSupportedError(
-                        f"cannot drop all attributes of composite type {type_.name}", hint="Drop that type first."
-                    )
-                tables = TableNames(current())
-                now = tables.catalog.schemas[schema.name]
-                yield _alter(tag, now, now.types[ordinal], ast.ChangeAttributes(_drops(names)), tables)
-    for table in before.tables.values():
-        # A materialized view is dropped with what it selects.
-        if table.query is None and (names := _lost(table.columns, oids)):
-            statement = ast.AlterTable(ast.TableName(table.schema, table.name, 0), False, _drops(names), 0)
-            planned = plan_alter_table(statement, TableNames(current()), ColumnIds())
-            assert isinstance(planned, plan.AlterTable)
-            yield plan.ChangeTypes(tag, (), tables=(planned,))
+            if type_.oid in changes:
+                now = current().schemas[schema.name]
+                step = _alter(tag, now, now.types[ordinal], changes[type_.oid], TableNames(current()))
+                yield replace(step, tables=tuple(each for each in step.tables if each.key not in gone))
     for schema in current().schemas.values():
         kept = tuple(each for each in schema.types if not _is_lost(each.type, each, oids))
         if kept != schema.types:
             yield plan.ChangeTypes(tag, (replace(schema, types=kept),))
+
+
+def _dropping_columns(
+    table: Table, names: Iterable[str], before: Catalog, current: Callable[[], Catalog]
+) -> Iterator[plan.ChangeTypes]:
+    """ALTER TABLE binds the table's views, so those that an earlier step has broken must go first."""
+    tag, now = "DROP TYPE", current()
+    views = (Definition(view, None, view.query) for view in now.views_on((table.key,)) if before.routines)
+    broken = (each.identity for each in views if not routines.notes_of(each, now) and routines.notes_of(each, before))
+    yield plan.ChangeTypes(tag, (), dropped_definitions=frozenset(broken))
+    statement = ast.AlterTable(ast.TableName(table.schema, table.name, 0), False, _drops(names), 0)
+    planned = plan_alter_table(statement, TableNames(current()), ColumnIds())
+    assert isinstance(planned, plan.AlterTable)
+    yield plan.ChangeTypes(tag, (), tables=(planned,))
+
+
+def _all_types(catalog: Catalog) -> Iterator[UserType]:
+    return (each for schema in catalog.schemas.values() for each in schema.types)
+
+
+def _with_emptied(named: Collection[int], catalog: Catalog) -> set[int]:
+    """These types, and the composite types that lose all attributes with them. A composite type needs at least one."""
+    oids, new = set[int](), set(named)
+    while new:
+        oids |= new
+        left = (each for each in _all_types(catalog) if each.attributes and each.oid not in oids)
+        new = {each.oid for each in left if len(_lost(each.attributes, oids)) == len(each.attributes)}
+    return oids
 
 
 def _is_lost(type_: SqlType, domain: UserType | None, oids: Collection[int]) -> bool:
