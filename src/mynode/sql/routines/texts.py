@@ -14,6 +14,7 @@ from mynode.sql.binding.definition_text import ExpressionPrinter, laid_out
 from mynode.sql.binding.names import shown, user_type_with_schema
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.session_context import as_stored
+from mynode.sql.plan.expressions import ColumnValue
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import type_text
 from mynode.sql.syntax import ast
@@ -151,6 +152,8 @@ def condition_text(trigger: Trigger, relation: Table | View, *, pretty: bool = F
         def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
             if isinstance(node, ast.ColumnReference) and node.table is not None:
                 return f"{node.table}.{quoted(names.get(node.column, node.column))}"
+            if isinstance(node, ast.Field) and isinstance(value := notes.bound(node), ColumnValue):
+                return f"{value.column.source}.{quoted(names.get(value.column.name, value.column.name))}"
             return super().column(node)
 
     return laid_out(Printer(trigger.condition, notes, pretty=pretty).piece(tree).text)

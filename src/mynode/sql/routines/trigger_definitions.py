@@ -21,6 +21,7 @@ from mynode.relation.routines import BUILT_IN_TRIGGERS, Trigger
 from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames, find_column
+from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.expressions import columns_in
@@ -174,7 +175,8 @@ def _with_condition(trigger: Trigger, text: str, relation: Table | View) -> Trig
     """The trigger with its checked condition, and with the columns that this names."""
     try:
         tree = parse_stored_expression(text)
-        condition, old, new = bind_condition(trigger, relation, tree)
+        with taking_notes() as notes:
+            condition, old, new = bind_condition(trigger, relation, tree)
         text = for_storing(ast.StoredExpression(tree, text), lambda node: bind_condition(trigger, relation, node))
     except SqlError as error:
         error.position = None
@@ -190,6 +192,6 @@ def _with_condition(trigger: Trigger, text: str, relation: Table | View) -> Trig
         column.generated and value in used for column, value in zip(stored, new, strict=False)
     ):
         raise InvalidObjectDefinitionError("BEFORE trigger's WHEN condition cannot reference NEW generated columns")
-    names = {node.column for node in ast.walk(tree) if isinstance(node, ast.ColumnReference)}
+    names = {column.name for column in notes.columns}
     named = tuple((column.name, column.slot) for column in stored if column.name in names)
     return replace(trigger, condition=text, condition_columns=named)
