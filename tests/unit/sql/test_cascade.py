@@ -48,3 +48,12 @@ def test_a_dependent_that_is_gone_stops_no_later_action(definition):
     database = with_dependent(definition)
     database.execute("ALTER TABLE t DROP b CASCADE, DROP a")
     assert database.rows(DEPENDENTS) == []
+
+
+def test_the_cascade_of_one_function_does_not_cover_its_overload():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (a SERIAL, b SERIAL)")
+    database.execute("CREATE FUNCTION f(INT = nextval('t_a_seq')) RETURNS INT RETURN 1")
+    database.execute("CREATE FUNCTION f(TEXT, INT = nextval('t_b_seq')) RETURNS INT RETURN 2")
+    with pytest.raises(DependentObjectsError):
+        database.execute("ALTER TABLE t DROP a CASCADE, DROP b")

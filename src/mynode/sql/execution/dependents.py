@@ -92,7 +92,7 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         if any(map(new_name, named)):
             change_definitions(transaction, lambda each: renamed(each.text, new_name))
         kept = {name for name in named if new_name(name) is None and exists(name, before)}
-        check = partial(cascade.check_cascade, statement, node, before)
+        check = partial(cascade.check_cascade, statement, node)
         dropped = list(_drop_dependents(transaction, before, kept, check))
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
 
@@ -148,9 +148,9 @@ def _drop_dependents(
         broken = [(each, name) for each in suspects for name in each.names(before) if name in gone]
         if not broken:
             return
-        details = list(dict.fromkeys(f"{each} depends on {described(name, before)}" for each, name in broken))
-        check([(str(each), described(name, before)) for each, name in broken])
-        what = described(broken[0][1], before)
+        losses = [cascade.Loss(each.identity, str(each), name, described(name, before)) for each, name in broken]
+        check(losses)
+        what, details = losses[0].lost_name, list(map(str, dict.fromkeys(losses)))
         yield from drop_definitions(transaction, [each for each, _ in broken], before, what, details)
 
 
@@ -183,7 +183,8 @@ def drop_definitions(
     dropped = {each.identity for each in broken}
     change_definitions(transaction, lambda each: None if each.identity in dropped else each.text)
     more = held_queries.drop_broken(transaction, before) if before.holds_queries else []
-    named = (*broken, *(Definition(each, None, "") for each in (*functions, *views)))
+    whole: list[Routine | View] = [*functions, *views]
+    named = (*broken, *(Definition(each, None, "") for each in whole))
     return list(dict.fromkeys((*map(str, named), *more)))
 
 

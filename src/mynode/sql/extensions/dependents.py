@@ -21,7 +21,7 @@ from mynode.sql.binding.index_expressions import bound_index, column_types
 from mynode.sql.binding.names import TableNames, cascade_notices, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.index_methods import inverted_classes
-from mynode.sql.execution.cascade import check_cascade
+from mynode.sql.execution.cascade import Loss, check_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.plan.expressions import Call, Constant, Expression, walk
@@ -273,7 +273,7 @@ def with_dependents(execute: Execute, node: plan.SchemaPlan, tree: ast.Statement
         if isinstance(node, plan.RenameSchema):
             replace_objects({each.id: replace(each, schema=node.new_name) for each in lost}, context)
             return completion
-        check_cascade(tree, node, catalog, [(described(each), f"schema {each.schema}") for each in lost])
+        check_cascade(tree, node, [Loss(each.id, described(each), None, f"schema {each.schema}") for each in lost])
         drop(lost, tables, context, cascade=True)
         return replace(
             completion, notices=(*completion.notices, *cascade_notices(list(map(described, lost))), *tables.notices)

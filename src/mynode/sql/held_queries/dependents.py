@@ -5,7 +5,7 @@ Types, functions and sequences are named in their texts, so `execution.dependent
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from dataclasses import replace
 from functools import partial
 
@@ -17,7 +17,7 @@ from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import Definition, Name, described
 from mynode.sql.binding.names import TableNames, cascade_notices, shown, use_types
-from mynode.sql.execution.cascade import CheckCascade, check_cascade
+from mynode.sql.execution.cascade import CheckCascade, Loss, check_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import drop_definitions
 from mynode.sql.planning.views import bind_view
@@ -39,7 +39,7 @@ def watched(execute: Execute, node: plan.Plan, statement: ast.Statement, tables:
 
     def run(context: ExecutionContext) -> Execution:
         completion = yield from execute(context)
-        dropped = drop_broken(context.transaction, before, partial(check_cascade, statement, node, before))
+        dropped = drop_broken(context.transaction, before, partial(check_cascade, statement, node))
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
 
     return run
@@ -62,32 +62,35 @@ def drop_broken(transaction: Transaction, before: Catalog, check: CheckCascade |
     """
     now = Catalog.load(transaction, like=before)
     broken = [
-        (definition, what)
+        (definition, Loss(definition.identity, str(definition), lost, what))
         for table in with_pauses(now.tables.values())
         for policy, query in table.held_queries()
         for definition in [Definition(table, policy, query.query)]
-        for what in _lost(definition, query, before, now)
+        for lost, what in _lost(definition, query, before, now)
     ]
     use_types(now)
     if not broken:
         return []
-    details = list(dict.fromkeys(f"{definition} depends on {what}" for definition, what in broken))
+    losses = list(dict.fromkeys(loss for _, loss in broken))
     if check is not None:
-        check([(str(definition), what) for definition, what in broken])
-    return drop_definitions(transaction, list(dict.fromkeys(each for each, _ in broken)), before, broken[0][1], details)
+        check(losses)
+    dropped = list(dict.fromkeys(each for each, _ in broken))
+    return drop_definitions(transaction, dropped, before, losses[0].lost_name, list(map(str, losses)))
 
 
-def _lost(definition: Definition, query: View, before: Catalog, now: Catalog) -> Iterator[str]:
-    """The objects that the query needs and that are gone."""
+def _lost(definition: Definition, query: View, before: Catalog, now: Catalog) -> Iterator[tuple[Hashable, str]]:
+    """The objects that the query needs and that are gone, as in a `Loss`."""
     for key in filter(before.has_relation, dict.fromkeys(use.table for use in query.uses)):
         old, new = before.tables.get(key), now.tables.get(key)
         if not now.has_relation(key):
-            yield described(Name.of(key), before)
+            yield Name.of(key), described(Name.of(key), before)
         elif old is not None and new is not None and (old.columns, old.primary_key) != (new.columns, new.primary_key):
             yield from _lost_parts(definition, query, old, new, before)
 
 
-def _lost_parts(definition: Definition, query: View, old: Table, new: Table, before: Catalog) -> Iterator[str]:
+def _lost_parts(
+    definition: Definition, query: View, old: Table, new: Table, before: Catalog
+) -> Iterator[tuple[Hashable, str]]:
     types = {column.slot: column.type for column in new.columns}
     changed = [column for column in old.columns if types.get(column.slot) != column.type]
     lost_key = old.primary_key if _key_slots(old) != _key_slots(new) else None
@@ -96,14 +99,14 @@ def _lost_parts(definition: Definition, query: View, old: Table, new: Table, bef
     bound = bind_view(query, before)
     for column in (column for column in changed if (old.key, column.slot) in bound.columns):
         if column.slot not in types:
-            yield f"column {column.name} of table {shown(old.key)}"
+            yield (old.key, column.slot), f"column {column.name} of table {shown(old.key)}"
         elif not _is_same_type(column.type.oid, types[column.slot].oid):
             user = "by a view or rule" if definition.is_query else "in a policy definition"
             raise FeatureNotSupportedError(
                 f"cannot alter type of a column used {user}", detail=f'{definition} depends on column "{column.name}"'
             )
     if lost_key is not None and FIRST_OID + old.id in bound.notes.keys:
-        yield f"constraint {lost_key.name} on table {shown(old.key)}"
+        yield (old.key, lost_key.name), f"constraint {lost_key.name} on table {shown(old.key)}"
 
 
 def _key_slots(table: Table) -> set[int]:

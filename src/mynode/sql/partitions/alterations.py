@@ -6,7 +6,7 @@ partition, which passes them on in turn, and new indexes and constraints are inh
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -19,9 +19,9 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
     still_needed,
 )
-from mynode.relation.catalog import Catalog, put_table
+from mynode.relation.catalog import Catalog, create_sequence, put_table
 from mynode.relation.records import encode_record
-from mynode.relation.schema import Check, ForeignKey, Index, Table
+from mynode.relation.schema import NO_ID, Check, ForeignKey, Index, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, shown, use_types
 from mynode.sql.catalog.definitions import columns_of, stored_text
@@ -37,7 +37,6 @@ from mynode.sql.partitions.inheritance import (
     indexes_of,
     inherit,
     inherited_from,
-    is_complete,
     links,
     name_of_table,
     run_inherited,
@@ -72,11 +71,12 @@ def with_partitions_altered(execute: Execute, node: plan.Plan, parsed: ParsedSta
                 attach(tables.find(name), table, bound or unreachable("a table has a bound"), context)
             case plan.AlterTable(), ast.AlterTable(alterations=[ast.DetachPartition(name)]):
                 detach(tables.find(name), context)
-            case plan.AlterTable(Table() as table), ast.AlterTable():
-                _alter_partitions(node_of(table, catalog), statement, parsed.text, context)
-                _pass_on_new_parts(node_of(table, catalog), statement.table, context, statement.alterations)
+            case plan.AlterTable(Table() as table, _, plan.Alteration() as done), ast.AlterTable(name):
+                if table.partitioning is not None:
+                    _alter_partitions(node_of(table, catalog), done, parsed.text, context, only=name.only)
+                _pass_on_new_parts(table, name, context, done.dropped_constraints)
             case plan.CreateIndex(table), ast.CreateIndex():
-                _pass_on_new_parts(node_of(table, catalog), statement.table, context)
+                _pass_on_new_parts(table, statement.table, context)
             case plan.DropIndex(), ast.DropIndex():
                 _drop_indexes(node, statement, catalog, context)
             case plan.ChangeTypes(), ast.AlterType(action=ast.RenameLabel() as renamed):
@@ -182,15 +182,13 @@ def _is_check(name: ast.Identifier, table: Table) -> bool:
 # --- what reaches the partitions --------------------------------------------------------------------------------------
 
 
-def _alter_partitions(before: Node, statement: ast.AlterTable, text: str, context: ExecutionContext) -> None:
+def _alter_partitions(before: Node, done: plan.Alteration, text: str, context: ExecutionContext, *, only: bool) -> None:
     """Repeat the actions that change or remove something."""
-    after = current(before.table, context).table
-    new_defaults = {
-        each.column.name for each in statement.alterations if isinstance(each, ast.SetDefault) and each.default
-    }
+    new_columns = list(_new_columns(done, context))
     for child in before.children:
         actions: list[ast.TableAlteration] = []
-        for action in statement.alterations:
+        added = iter(new_columns)
+        for action in done.actions:
             match action:
                 case ast.DropConstraint(name) if name.name in links(child):
                     actions.append(
@@ -198,15 +196,12 @@ def _alter_partitions(before: Node, statement: ast.AlterTable, text: str, contex
                     )
                 case ast.AlterConstraint(name) if name.name in links(child):
                     actions.append(replace(action, constraint=replace(name, name=links(child)[name.name])))
-                case _ if statement.table.only:
+                case _ if only:
                     pass
-                case ast.AddColumn(definition) if (ordinal := after.ordinal_of(definition.name)) is not None:
+                case ast.AddColumn(definition) if (column := next(added)) is not None:
                     if definition.identity is not None:
                         message = "cannot recursively add identity column to table that has child tables"
                         raise InvalidTableDefinitionError(message)
-                    column = column_definition(after.columns[ordinal], 0)
-                    if definition.name in new_defaults:  # Existing rows get the first one.
-                        column = replace(column, default=definition.default)
                     actions.append(replace(action, column=column, constraints=()))
                 case ast.RenameConstraint(name) | ast.ValidateConstraint(name) if _is_check(name, before.table):
                     actions.append(action)
@@ -217,16 +212,33 @@ def _alter_partitions(before: Node, statement: ast.AlterTable, text: str, contex
         alter(child.table, actions, context, text)
 
 
+def _new_columns(done: plan.Alteration, context: ExecutionContext) -> Iterator[ast.ColumnDefinition | None]:
+    """The partitions' definitions of the `added` columns. Existing rows get the default that a column was added with.
+
+    Creates the sequence of a serial column whose default a later action has replaced.
+    """
+    slots = {column.slot for column in done.table.columns}
+    for column in done.added:
+        if column is None:
+            yield None
+        elif column.slot not in slots:
+            yield replace(column_definition(column, 0), default=None, not_null=False)
+        else:
+            if (
+                column.sequence
+                and column.sequence.id == NO_ID
+                and not context.unrecorded_catalog().has_relation(column.sequence.key)
+            ):
+                create_sequence(context.transaction, column.sequence)
+            yield column_definition(column, 0)
+
+
 def _pass_on_new_parts(
-    before: Node, name: ast.TableName, context: ExecutionContext, actions: Sequence[ast.TableAlteration] = ()
+    before: Table, name: ast.TableName, context: ExecutionContext, dropped: Container[str] = ()
 ) -> None:
-    node = current(before.table, context)
-    table, new = node.table, _check_new_parts(before.table, before.table, context)
-    if any(isinstance(action, ast.DropConstraint | ast.DropColumn) for action in actions):
-        # A new constraint can have the name of a dropped one.
-        new |= {name for name in table.constraint_names() if is_complete(name, before) and not is_complete(name, node)}
-    new |= {action.constraint.name or "" for action in actions if isinstance(action, ast.AddConstraint)}
-    new |= {index.name for index in indexes_of(table) if index.is_primary and any(map(_drops_constraint, actions))}
+    node = current(before, context)
+    table, new = node.table, _check_new_parts(before, before, context)
+    new |= {each for each in table.constraint_names() if each in dropped}
     for child in node.children if new and not name.only else ():
         inherit(child.table, new, context)
         touch([child], context)  # It may have had the parts already, and must not lose them meanwhile.
@@ -240,10 +252,6 @@ def _pass_on_new_parts(
             nullable = {column.name for column in current(child.table, context).table.columns if not column.not_null}
             keys = [column.name for column in table.columns if column.not_null and column.name in nullable]
             alter(child.table, [ast.SetNotNull(ast.Identifier(key, 0), True, 0) for key in keys], context)
-
-
-def _drops_constraint(action: ast.TableAlteration) -> bool:
-    return isinstance(action, ast.DropConstraint)
 
 
 def _check_new_parts(table: Table, before: Table | None, context: ExecutionContext) -> set[str]:

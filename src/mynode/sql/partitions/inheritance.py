@@ -34,6 +34,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.schema_changes import create_index
 from mynode.sql.partitions.tree import Node, ordinals_in
 from mynode.sql.partitions.tree import node_of as node_of
+from mynode.sql.schema.alter_table import OrderedAlterTable
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -153,7 +154,7 @@ def run_inherited(statement: ast.Statement, context: ExecutionContext, text: str
 def alter(table: Table, actions: Sequence[ast.TableAlteration], context: ExecutionContext, text: str = "") -> None:
     """Run an ALTER TABLE on a partition."""
     if actions:
-        run_inherited(ast.AlterTable(name_of_table(table), False, tuple(actions), 0), context, text)
+        run_inherited(OrderedAlterTable(name_of_table(table), False, tuple(actions), 0), context, text)
 
 
 def inherit(table: Table, names: Container[str] | None, context: ExecutionContext) -> None:

@@ -10,7 +10,7 @@ from mynode.base.frozen import Frozen
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
 from mynode.relation.routines import Routine
-from mynode.relation.schema import ForeignKey, Index, Schema, Sequence, Table, View
+from mynode.relation.schema import Column, ForeignKey, Index, Schema, Sequence, Table, View
 from mynode.sql.plan.expressions import Expression, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.queries import QueryNode
 from mynode.sql.syntax import ast
@@ -321,6 +321,11 @@ class Alteration(Frozen):
         is_alone: whether this is the only action, so that a large index can be built before it.
         new_parents: the tables to which its new foreign keys refer, also those that are NOT VALID.
         only_validates: whether all actions are VALIDATE CONSTRAINT.
+        actions: in the order in which they run.
+        added: the column of each ADD COLUMN before later actions changed it; None if it was skipped.
+        dropped_constraints: their names, which new constraints may have again.
+        restricted: what was dropped without CASCADE. A column is the table's key with its slot, a constraint the key
+            with its name, and a sequence its `Name`.
     """
 
     table: Table
@@ -337,6 +342,10 @@ class Alteration(Frozen):
     is_alone: bool
     new_parents: tuple[RelationKey, ...] = ()
     only_validates: bool = False
+    actions: tuple[ast.TableAlteration, ...] = ()
+    added: tuple[Column | None, ...] = ()
+    dropped_constraints: frozenset[str] = frozenset()
+    restricted: frozenset[Hashable] = frozenset()
 
     def checked_ordinals(self) -> set[int]:
         """The columns that the checks of existing rows use."""

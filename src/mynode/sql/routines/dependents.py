@@ -22,7 +22,7 @@ from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
-from mynode.sql.execution.cascade import CheckCascade, check_cascade
+from mynode.sql.execution.cascade import CheckCascade, Loss, check_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.planning.views import bind_view
@@ -182,7 +182,7 @@ def with_dependents(execute: Execute, node: plan.SchemaPlan, tree: ast.Statement
             _follow(node, before, context)
             return completion
         tables = TableNames(context.unrecorded_catalog())
-        check = partial(check_cascade, tree, node, before)
+        check = partial(check_cascade, tree, node)
         _check_columns(before, tables, context, check)
         tables.catalog = context.unrecorded_catalog()
         _check_routines(before, tables, context, check)
@@ -230,10 +230,10 @@ def _check_routines(before: Catalog, tables: TableNames, context: ExecutionConte
     for routine in catalog.routines.values():
         if routine.id not in causes and (part := next((each for each in routine.parts if each in causes), None)):
             lost.append((routine, causes[part]))
-    named = [(described(routine, before), what) for routine, what in lost if not routine.is_constructor]
+    named = [Loss(each.id, described(each, before), None, what) for each, what in lost if not each.is_constructor]
     check(named)
     if lost:
-        tables.cascade([each for each, _ in named])
+        tables.cascade([each.dependent_name for each in named])
         _drop_triggers(
             [each for each in all_triggers(catalog) if any(each[1].function == routine.id for routine, _ in lost)],
             context,
@@ -251,8 +251,8 @@ def _check_columns(before: Catalog, tables: TableNames, context: ExecutionContex
         slots = {*trigger.columns, *(slot for _, slot in trigger.condition_columns)}
         used = {f"column {each.name} of table {shown(table.key)}": each for each in old.columns if each.slot in slots}
         types = {column.slot: column.type for column in table.columns}
-        if losses := [(_trigger(table, trigger), what) for what, column in used.items() if column.slot not in types]:
-            check(losses)
+        if gone := [((table.key, column.slot), what) for what, column in used.items() if column.slot not in types]:
+            check([Loss(trigger.id, _trigger(table, trigger), *each) for each in gone])
             lost.append((table, trigger))
             continue
         for what, column in used.items():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final, assert_never
 
@@ -38,6 +39,7 @@ from mynode.relation.schema import (
     View,
 )
 from mynode.sql import plan
+from mynode.sql.binding.dependencies import Name
 from mynode.sql.binding.late import partitions, ranges
 from mynode.sql.binding.names import TableNames, find_column, shown
 from mynode.sql.binding.scope import ColumnIds
@@ -82,6 +84,10 @@ from mynode.values.types import REAL, holds_the_same
 _OF_MATERIALIZED: Final = (ast.RenameTable, ast.SetSchema, ast.RenameColumn, ast.SetColumnOption)
 
 
+class OrderedAlterTable(ast.AlterTable):
+    """An ALTER TABLE whose actions run as listed, because a partition must use the same order as its parent."""
+
+
 def plan_alter_table(
     statement: ast.AlterTable, tables: TableNames, ids: ColumnIds
 ) -> plan.AlterTable | plan.AlterSequence | plan.Move:
@@ -108,11 +114,9 @@ def plan_alter_table(
                 raise PrerequisiteStateError(f"{what} is not an identity column", position=change.column.position)
             return changed_sequence(tables.catalog.sequences[column.sequence.key], options, tables, "ALTER TABLE")
     in_passes, notices = tuple(sorted(statement.alterations, key=_pass_of)), len(tables.notices)
-    try:
-        return _Alteration(table, tables, ids).planned(in_passes)
-    except SqlError:
-        if in_passes == statement.alterations or table.partitioning is not None:
-            raise
+    if in_passes != statement.alterations and not isinstance(statement, OrderedAlterTable):
+        with suppress(SqlError):
+            return _Alteration(table, tables, ids).planned(in_passes)
     del tables.notices[notices:]  # Programs for d7b95e6 rely on the written order, as in `ADD a INT, DROP a`.
     return _Alteration(table, tables, ids).planned(statement.alterations)
 
@@ -125,6 +129,11 @@ def _pass_of(action: ast.TableAlteration) -> int:
         case ast.SetDefault(default=None) | ast.SetNotNull(not_null=False) | ast.SetIdentity(identity=None):
             return 0
     return 1 if isinstance(action, ast.SetType) else 2 if isinstance(action, ast.AddColumn) else 3
+
+
+def _parts(table: Table) -> set[int | str]:
+    """The slots of the table's columns and the names of its constraints."""
+    return {*(column.slot for column in table.columns), *table.constraint_names()}
 
 
 class _Alteration:
@@ -157,10 +166,15 @@ class _Alteration:
         """Each with whether its action has CASCADE."""
         self._values: dict[int, Expression] = {}
         self._rewrites = False
+        self._added: list[Column | None] = []
 
     def planned(self, actions: tuple[ast.TableAlteration, ...]) -> plan.AlterTable:
+        dropped: dict[int | str, bool] = {}
         for action in actions:
+            table = self._table
             self._apply(action)
+            if isinstance(action, ast.DropColumn | ast.DropConstraint):
+                dropped = dict.fromkeys(_parts(table) - _parts(self._table), action.cascade) | dropped
         self._drop_defaults()
         table = self._table
         rules = row_rules(table, self._ids)
@@ -186,6 +200,11 @@ class _Alteration:
                 len(actions) == 1,
                 tuple(self._new_parents),
                 all(isinstance(action, ast.ValidateConstraint) for action in actions),
+                actions,
+                tuple(self._added),
+                frozenset(part for part in dropped if isinstance(part, str)),
+                frozenset((table.key, part) for part, cascade in dropped.items() if not cascade)
+                | {Name.of(sequence.key) for sequence, cascade in self._dropped_sequences if not cascade},
             ),
         )
 
@@ -278,6 +297,7 @@ class _Alteration:
             message = f'column "{definition.name}" of relation "{table.name}" already exists'
             if action.if_not_exists:
                 self._tables.skip(message, DuplicateColumnError.sqlstate)
+                self._added.append(None)
                 return
             raise DuplicateColumnError(message, position=definition.position)
         if len(table.columns) >= MAX_COLUMNS:
@@ -291,6 +311,7 @@ class _Alteration:
         if is_volatile(value) or column.generated is not None:
             self._rewrites = True
         self._table = with_generated(self._table, definition, self._ids)
+        self._added.append(self._table.columns[-1])
         self._missing[column.slot] = value
         if column.not_null:
             self._not_null.add(column.slot)
@@ -318,8 +339,22 @@ class _Alteration:
         sequences = self._tables.catalog.owned_by((table.key,))
         owned = [sequence for sequence in sequences if sequence.belongs_to == (table.key, slot)]
         self._dropped_sequences += [(sequence, action.cascade) for sequence in owned]
+        if owned and table.partitioning is not None:
+            self._release_in_partitions(name, {sequence.id for sequence in owned})
         self._remove_column(dropped)
         self._drop_references(f"column {name} of table {shown(table.key)}", cascade=action.cascade)
+
+    def _release_in_partitions(self, name: str, sequences: set[int]) -> None:
+        """The partitions lose this column too, so its defaults there do not keep its sequences alive."""
+        for below in partitions.with_partitions(self._before, self._tables)[1:]:
+            table = self._others.get(below.key, below)
+            columns = tuple(
+                replace(each, identity=None, sequence=None)
+                if each.name == name and each.sequence and each.sequence.id in sequences
+                else each
+                for each in table.columns
+            )
+            self._others[table.key] = replace(table, columns=columns)
 
     def _drop_defaults(self) -> None:
         """Drop the defaults that still use a dropped sequence. Raises `DependentObjectsError` without CASCADE."""
