@@ -42,10 +42,9 @@ from mynode.sql import plan
 from mynode.sql.binding.dependencies import definitions
 from mynode.sql.binding.names import cascade_notices
 from mynode.sql.binding.privileges import current_role
-from mynode.sql.execution import alter_table
+from mynode.sql.execution import alter_table, cascade
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
-from mynode.sql.execution.dependents import drop_definitions
 from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.plan.statements import DropTypes
@@ -306,7 +305,7 @@ def _drop_types(steps: DropTypes | None, context: ExecutionContext) -> tuple[Not
             left = definitions(context.unrecorded_catalog())
             broken = [each for each in left if each.identity in step.dropped_definitions]
             details = [f"{each} depends on an attribute of the type" for each in broken]
-            dropped += drop_definitions(context.transaction, broken, before, "the type", details)
+            dropped += cascade.drop_definitions(context.transaction, broken, before, "the type", details)
     return tuple(cascade_notices(dropped))
 
 

@@ -21,9 +21,8 @@ from mynode.sql.binding.index_expressions import bound_index, column_types
 from mynode.sql.binding.names import TableNames, cascade_notices, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.index_methods import inverted_classes
-from mynode.sql.execution.cascade import Loss, check_cascade
+from mynode.sql.execution.cascade import Loss, change_definitions, check_cascade, drop_definitions
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.plan.expressions import Call, Constant, Expression, walk
 from mynode.sql.routines.dependents import notes_of, types_of
 from mynode.sql.routines.texts import signature_text

@@ -17,9 +17,8 @@ from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import Definition, Name, described
 from mynode.sql.binding.names import TableNames, cascade_notices, shown, use_types
-from mynode.sql.execution.cascade import CheckCascade, Loss, check_cascade
+from mynode.sql.execution.cascade import CheckCascade, Loss, check_cascade, drop_definitions
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.execution.dependents import drop_definitions
 from mynode.sql.planning.views import bind_view
 from mynode.sql.syntax import ast
 

@@ -22,9 +22,8 @@ from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
-from mynode.sql.execution.cascade import CheckCascade, Loss, check_cascade
+from mynode.sql.execution.cascade import CheckCascade, Loss, change_definitions, check_cascade, drop_definitions
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.execution.dependents import change_definitions, drop_definitions
 from mynode.sql.planning.views import bind_view
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import exists, type_text
