@@ -235,7 +235,7 @@ def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, on
                     context.held.append(table)
             if table.spilled is not None:
                 for batch, partners in _spilled_partners(table.spilled, left, batches or left.rows(context), context):
-                    table.most = max(map(len, filter(None, partners)), default=0)
+                    table.most = max([len(each) for each in partners if each], default=0)
                     yield from match(zip(batch, partners, strict=True), table, context)
             elif table.by_key or kind not in (JoinKind.INNER, JoinKind.SEMI):
                 for batch in batches or left.rows(context):
