@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Final
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError, still_needed
 from mynode.relation.catalog import Catalog, drop_routine, put_object
@@ -30,6 +31,9 @@ from mynode.sql.routines.data_types import exists, type_text
 from mynode.sql.routines.texts import described
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
+
+_OF_RESOURCES: Final = "53", "54"
+"""The classes of errors that do not show a definition to be broken."""
 
 
 def all_triggers(catalog: Catalog) -> Iterator[tuple[Table | View, Trigger]]:
@@ -131,7 +135,9 @@ def meaning_of(definition: Definition, catalog: Catalog) -> tuple[ast.Expression
     """Like `notes_of`, with the syntax tree that the notes refer to."""
     try:
         return _bound(definition, catalog)
-    except SqlError:
+    except SqlError as error:
+        if error.sqlstate.startswith(_OF_RESOURCES):
+            raise
         return None
 
 
