@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
@@ -12,6 +12,7 @@ from mynode.mvcc.locks import ACCESS_EXCLUSIVE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
     change_sequence,
+    create_sequence,
     current_sequence,
     current_table,
     discard,
@@ -29,7 +30,7 @@ from mynode.relation.index_build import create_index
 from mynode.relation.keys import index_prefix, row_prefix, table_record_key
 from mynode.relation.names import RelationKey
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import Table
+from mynode.relation.schema import NO_ID, Table
 from mynode.relation.statistics.records import statistics_of
 from mynode.sql import plan
 from mynode.sql.execution.changes import microseconds
@@ -37,11 +38,8 @@ from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
 from mynode.sql.execution.existing_rows import check_rows, refuse_nulls
 from mynode.sql.execution.row_checks import completed
-from mynode.sql.functions.function import Function
-from mynode.sql.functions.sequences import next_number
 from mynode.sql.plan.expressions import ColumnValue, columns_of
 from mynode.sql.plan.result import Completion
-from mynode.values.types import Row
 
 _FEW_KEYS: Final = 200
 """Including tombstones, so that these cannot pile up."""
@@ -70,6 +68,7 @@ def alter_table(node: plan.AlterTable) -> Execute:
             for column in after.table.columns
         )
         table = with_new_sequences(transaction, replace(after.table, columns=columns))
+        _create_detached_sequences(transaction, after)
         if rewrite is not None:
             table = emptied(transaction, table)
         _put(transaction, before, table, after)
@@ -85,6 +84,15 @@ def alter_table(node: plan.AlterTable) -> Execute:
         return Completion("ALTER TABLE", -1)
 
     return without_rows(run)
+
+
+def _create_detached_sequences(transaction: Transaction, after: plan.Alteration) -> None:
+    """A new serial column numbers the existing rows, even if a later action has replaced its default."""
+    slots = {column.slot for column in after.table.columns}
+    for column in filter(None, after.added):
+        draft = column.sequence if column.slot in slots else None
+        if draft and draft not in after.dropped_sequences and current_sequence(transaction, draft).id == NO_ID:
+            create_sequence(transaction, draft)
 
 
 def _nothing(key: RelationKey) -> Execute:
@@ -136,21 +144,13 @@ def _rewriting(
     compute = Compiler(node.columns).rows(None, node.values)
     complete = completed(rules) if rules.generated else None
 
-    def with_numbers(row: Row, counters: Mapping[int, Function], context: ExecutionContext) -> Row:
-        return tuple(
-            [counters[at].implementation(context) if at in counters else value for at, value in enumerate(row)]
-        )
-
     def rewrite(new: TableRows, context: ExecutionContext) -> None:
         transaction, table = context.transaction, new.table
         not_null = [ordinal for ordinal, column in enumerate(table.columns) if column.not_null]
         row_id = None if table.primary_key else new.row_ids(transaction, microseconds(context.now))
-        numbered = {ordinal: table.columns[ordinal] for ordinal in node.numbered}
-        counters = {ordinal: next_number(column) for ordinal, column in numbered.items()}
         count, decode = 1, old.decoder(_only_copied(node, new) if complete is None else set())
         for keys, records in old.batches(transaction, "rewriting table"):
             batch = compute(decode(records), context)
-            batch = [with_numbers(row, counters, context) for row in batch] if counters else batch
             batch = batch if complete is None else complete(batch, context)
             refuse_nulls(table, batch, not_null)
             ids = None if row_id is None else list(map(row_id, range(count, count + len(keys))))

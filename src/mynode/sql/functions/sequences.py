@@ -18,7 +18,7 @@ from mynode.relation.catalog import Catalog, change_sequence, current_sequence, 
 from mynode.relation.counter_records import SequenceState
 from mynode.relation.counters import Numbers
 from mynode.relation.names import is_temporary
-from mynode.relation.schema import Column, Sequence
+from mynode.relation.schema import NO_ID, Column, Sequence
 from mynode.sql.functions.catalog import CatalogContext, CatalogFacts, relation_in
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.series import returning
@@ -53,7 +53,15 @@ def next_number(column: Column) -> Function:
     def take(context: _Context) -> int:
         return check(context.numbers.next(sequence, context.writer or context.transaction))
 
-    return Function("next number", (), column.type, take, takes_context=True, volatile=True)
+    def take_from_new(context: _Context) -> int:
+        """ADD COLUMN is planned before it creates the sequence."""
+        transaction = context.writer or context.transaction
+        if (created := context.kept.get(take_from_new)) is None:
+            created = context.kept[take_from_new] = current_sequence(transaction, sequence)
+        return check(context.numbers.next(created, transaction))
+
+    implementation = take_from_new if sequence.id == NO_ID else take
+    return Function("next number", (), column.type, implementation, takes_context=True, volatile=True)
 
 
 def _next_value(context: _Context, of: int | str) -> int:

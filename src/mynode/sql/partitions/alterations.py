@@ -19,9 +19,9 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
     still_needed,
 )
-from mynode.relation.catalog import Catalog, create_sequence, put_table
+from mynode.relation.catalog import Catalog, put_table
 from mynode.relation.records import encode_record
-from mynode.relation.schema import NO_ID, Check, ForeignKey, Index, Table
+from mynode.relation.schema import Check, ForeignKey, Index, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, shown, use_types
 from mynode.sql.catalog.definitions import columns_of, stored_text
@@ -184,7 +184,7 @@ def _is_check(name: ast.Identifier, table: Table) -> bool:
 
 def _alter_partitions(before: Node, done: plan.Alteration, text: str, context: ExecutionContext, *, only: bool) -> None:
     """Repeat the actions that change or remove something."""
-    new_columns = list(_new_columns(done, context))
+    new_columns = list(_new_columns(done))
     for child in before.children:
         actions: list[ast.TableAlteration] = []
         added = iter(new_columns)
@@ -212,11 +212,8 @@ def _alter_partitions(before: Node, done: plan.Alteration, text: str, context: E
         alter(child.table, actions, context, text)
 
 
-def _new_columns(done: plan.Alteration, context: ExecutionContext) -> Iterator[ast.ColumnDefinition | None]:
-    """The partitions' definitions of the `added` columns. Existing rows get the default that a column was added with.
-
-    Creates the sequence of a serial column whose default a later action has replaced.
-    """
+def _new_columns(done: plan.Alteration) -> Iterator[ast.ColumnDefinition | None]:
+    """The partitions' definitions of the `added` columns. Existing rows get a column's first default."""
     slots = {column.slot for column in done.table.columns}
     for column in done.added:
         if column is None:
@@ -224,12 +221,6 @@ def _new_columns(done: plan.Alteration, context: ExecutionContext) -> Iterator[a
         elif column.slot not in slots:
             yield replace(column_definition(column, 0), default=None, not_null=False)
         else:
-            if (
-                column.sequence
-                and column.sequence.id == NO_ID
-                and not context.unrecorded_catalog().has_relation(column.sequence.key)
-            ):
-                create_sequence(context.transaction, column.sequence)
             yield column_definition(column, 0)
 
 

@@ -297,12 +297,10 @@ class Rewrite(Frozen):
     Attributes:
         columns: the old table's columns.
         values: the value of each column of the new table, over `columns`.
-        numbered: ordinals of new identity columns.
     """
 
     columns: tuple[PlanColumn, ...]
     values: tuple[Expression, ...]
-    numbered: tuple[int, ...]
 
 
 class Alteration(Frozen):

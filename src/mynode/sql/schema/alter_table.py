@@ -45,7 +45,7 @@ from mynode.sql.binding.names import TableNames, find_column, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.catalog.definitions import columns_in, columns_of
-from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, is_volatile
+from mynode.sql.plan.expressions import ColumnValue, Expression, is_volatile
 from mynode.sql.schema.column_types import (
     check_new_identity,
     computes_alike,
@@ -218,19 +218,7 @@ class _Alteration:
         slots = [column.slot for column in self._before.columns]
         values: dict[int, Expression] = dict(zip(slots, map(ColumnValue, self._columns_before), strict=True))
         values |= self._missing | self._values
-        numbered = tuple(
-            ordinal
-            for ordinal, column in enumerate(self._table.columns)
-            if column.identity and column.slot in self._missing
-        )
-        return plan.Rewrite(
-            self._columns_before,
-            tuple(
-                Constant(None, column.type) if ordinal in numbered else values[column.slot]
-                for ordinal, column in enumerate(self._table.columns)
-            ),
-            numbered,
-        )
+        return plan.Rewrite(self._columns_before, tuple(values[column.slot] for column in self._table.columns))
 
     def _changed_sequences(self) -> Iterator[Sequence]:
         """The existing sequences whose records must be written. A sequence stored only in columns has no record yet."""

@@ -395,12 +395,10 @@ def _alteration(before: Table, table: Table, altered_oid: int, action: ast.TypeA
                 values[ordinal] = Call(rename, (values[ordinal],))
                 default = new.default and new.default.replace(_literal(action.old), _literal(action.new))
                 columns[ordinal] = replace(new, default=default)
-        table, rewrite = replace(table, columns=tuple(columns)), plan.Rewrite(row, tuple(values), ())
+        table, rewrite = replace(table, columns=tuple(columns)), plan.Rewrite(row, tuple(values))
     elif isinstance(action, ast.ChangeAttributes):
         pairs = zip(map(ColumnValue, row), table.columns, strict=True)
-        rewrite = plan.Rewrite(
-            row, tuple(reshaped(value, column.type, altered_oid, action) for value, column in pairs), ()
-        )
+        rewrite = plan.Rewrite(row, tuple(reshaped(value, column.type, altered_oid, action) for value, column in pairs))
     rules = plan.RowRules(table, row, (), tuple(domain_rules(table, row, ids)) if _is_stricter(action) else ())
     altered = plan.Alteration(table, (), (), (), (), rules, (), (), (), (), rewrite, is_alone=False)
     return plan.AlterTable(before, before.key, altered)
