@@ -151,7 +151,7 @@ def encode_table(table: Table) -> bytes:
                 "policies": [_encode_policy(policy) for policy in table.policies],
                 **_access(table),
             },
-            required=("id", "columns", "slots"),
+            required=("id", "columns", "slots", *(["shortest_record"] if table.shortest_record < table.slots else [])),
         )
     )
     return encoded
