@@ -554,9 +554,10 @@ class Binder:
         coerced = coerce(operand, target, CastLevel.EXPLICIT, self._parameters, node.operand.position)
         if coerced is None:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)
+        checked = in_domain(with_attribute_rules(coerced), domain_named(node.type), self._ids, check_condition)
         if operand.type.collation and target.base in (TEXT, VARCHAR):
-            coerced = collations.with_collation(self._calls, coerced, operand.type.collation)
-        return in_domain(with_attribute_rules(coerced), domain_named(node.type), self._ids, check_condition)
+            return collations.with_collation(self._calls, checked, operand.type.collation)
+        return checked
 
     def collated(self, bound: Expression, name: ast.CollationName) -> Expression:
         """`bound COLLATE name`."""
