@@ -658,7 +658,7 @@ def _plan(
     calls_writer = not only_explains and any(routine.volatility == "v" for routine, _ in calls)
     absent = () if isinstance(node, plan.SchemaPlan) else [key for key in searched if catalog.relation(key) is None]
     return _Planned(
-        _result_columns(node),
+        _column_infos(_plan_columns(node)),
         parameters.types(),
         used,
         (
@@ -792,15 +792,6 @@ def _converted(execute: Execute, convert: Callable[[Row], Row]) -> Execute:
     return run
 
 
-def _result_columns(node: plan.Plan) -> tuple[ColumnInfo, ...]:
-    match node:
-        case plan.Explain(options=options):
-            return (ColumnInfo("QUERY PLAN", (JSON if options.format is ExplainFormat.JSON else TEXT).name),)
-        case plan.ShowTables():
-            return (ColumnInfo("table_name", TEXT.name),)
-    return _column_infos(_plan_columns(node))
-
-
 def _plan_columns(node: plan.Plan) -> Sequence[PlanColumn]:
     match node:
         case plan.Select():
@@ -811,6 +802,10 @@ def _plan_columns(node: plan.Plan) -> Sequence[PlanColumn]:
             return _plan_columns(statement)
         case plan.Compiled():
             return node.columns
+        case plan.Explain(options=options):
+            return (PlanColumn(0, "QUERY PLAN", JSON if options.format is ExplainFormat.JSON else TEXT, False),)
+        case plan.ShowTables():
+            return (PlanColumn(0, "table_name", TEXT, False),)
     return ()
 
 
@@ -862,7 +857,7 @@ class PreparedStatement:
 
     def __init__(self, planned: _Planned, convert: Convert, value_types: ValueTypes, engine: SqlEngine) -> None:
         self.columns = planned.columns
-        self.column_types = planned.column_types or (TEXT,) * len(planned.columns)  # That of EXPLAIN is in no plan.
+        self.column_types = planned.column_types
         self.is_read_only, self.may_only_read = planned.is_read_only, planned.may_only_read
         self.uses_routines = planned.uses_routines
         self.needs = planned.needs
