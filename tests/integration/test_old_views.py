@@ -58,7 +58,7 @@ async def test_a_transaction_lets_go_of_an_old_view_and_gets_it_back(autojump_cl
             await writer.execute("UPDATE t SET value = ? WHERE id = 0", second)
             cluster.engines[1].checkpoint()
             await trio.sleep(1)
-            assert is_held(epoch)
+        assert is_held(epoch)
         await trio.sleep(2)
         assert not is_held(epoch)
         assert await reader.execute("SELECT value FROM t WHERE id = 0") == [(0,)]

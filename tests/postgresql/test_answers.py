@@ -30,7 +30,9 @@ def test_answers_are_those_of_postgresql(path: Path) -> None:
     lines = path.read_text("utf-8").splitlines()
     assert len(lines) >= 1000
     asked = sorted(zip(lines[::2], lines[1::2], strict=True), key=lambda pair: pair[1].startswith("-- ERROR"))
-    expressions = [expression for expression, _ in asked]
-    found = [answer for start in range(0, len(asked), 20) for answer in answers(expressions[start : start + 20])]
+    valid = [expression for expression, right in asked if not right.startswith("-- ERROR")]
+    groups = [valid[start : start + 20] for start in range(0, len(valid), 20)]
+    groups += [[expression] for expression, _ in asked[len(valid) :]]
+    found = [answer for group in groups for answer in answers(group)]
     wrong = [(one, right, answer) for (one, right), answer in zip(asked, found, strict=True) if right != f"-- {answer}"]
     assert wrong == []

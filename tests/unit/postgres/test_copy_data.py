@@ -147,8 +147,10 @@ def test_force_quote_leaves_the_header_alone() -> None:
 
 @pytest.mark.parametrize("text", ["", "CSV", "CSV NULL 'N' FORCE NOT NULL a", "NULL ''"])
 def test_plain_rows_are_read_like_other_rows(text: str) -> None:
+    chosen = options(text)
+
     def outcome(*pieces: bytes) -> object:
-        reader = reader_for(options(text), COLUMNS)
+        reader = reader_for(chosen, COLUMNS)
         try:
             return read(reader, *pieces), reader.line
         except (BadCopyFileFormatError, CharacterNotInRepertoireError) as error:
@@ -162,14 +164,16 @@ def test_plain_rows_are_read_like_other_rows(text: str) -> None:
 @pytest.mark.parametrize("text", ["", "CSV", "CSV NULL 'N'", "CSV ESCAPE 'N'", "(FORMAT csv, FORCE_NULL (a))"])
 @pytest.mark.parametrize("end", ["\n", "\r\n"])
 def test_random_lines_are_read_alike_at_once_and_one_by_one(text: str, end: str) -> None:
+    chosen = options(text)
+
     def outcome(*pieces: bytes) -> object:
-        reader = reader_for(options(text), COLUMNS)
+        reader = reader_for(chosen, COLUMNS)
         try:
             return read(reader, *pieces), reader.line
         except BadCopyFileFormatError as error:
             return error.message, reader.line
 
-    random, delimiter = Random(1), options(text).delimiter
+    random, delimiter = Random(1), chosen.delimiter
     parts = [*'""""""aN,', '""', '"a,b"', '"N"', "\\.", "\n", "\r", "\0", "é"]
     for _ in range(1_000):
         line = ",".join("".join(random.choices(parts, k=random.randrange(4))) for _ in COLUMNS)

@@ -22,12 +22,17 @@ from mynode.sql.routines.invocation import Instance
 from mynode.values import arrays, json_texts
 from mynode.values.packing import unpack_stored
 from tests.support.sql_database import SqlDatabase
+from tests.support.vectors import twin
 
 ROWS = 1_000
 
 
 @pytest.fixture
 def database() -> SqlDatabase:
+    return with_table()
+
+
+def with_table() -> SqlDatabase:
     made = SqlDatabase()
     made.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER)")
     made.execute(f"INSERT INTO t SELECT n, n FROM generate_series(1, {ROWS}) AS n")
@@ -247,6 +252,17 @@ def test_a_lazy_pattern_is_not_tried_for_each_end(database: SqlDatabase) -> None
     assert search.call_count < 20
 
 
+@pytest.fixture(scope="module")
+def referred() -> SqlDatabase:
+    """Many rows of `u` refer to `t`."""
+    database = with_table()
+    database.execute("UPDATE t SET v = NULL WHERE id % 9 = 0")
+    database.execute("CREATE TABLE u AS SELECT nullif(n % 700, 7) t_id, n % 1000 who FROM generate_series(1, 20000) n")
+    for statement in ("CREATE INDEX ON u (t_id)", "CREATE INDEX ON u (who)", "ANALYZE"):
+        database.execute(statement)
+    return database
+
+
 @pytest.mark.parametrize(
     ("query", "runs_once"),
     [
@@ -260,11 +276,8 @@ def test_a_lazy_pattern_is_not_tried_for_each_end(database: SqlDatabase) -> None
         ("id, {}u.t_id = t.id AND u.who = t.v) FROM t", False),
     ],
 )
-def test_an_exists_with_few_values_runs_once(database: SqlDatabase, query: str, runs_once: bool) -> None:
-    database.execute("UPDATE t SET v = NULL WHERE id % 9 = 0")
-    database.execute("CREATE TABLE u AS SELECT nullif(n % 700, 7) t_id, n % 1000 who FROM generate_series(1, 20000) n")
-    for statement in ("CREATE INDEX ON u (t_id)", "CREATE INDEX ON u (who)", "ANALYZE"):
-        database.execute(statement)
+def test_an_exists_with_few_values_runs_once(referred: SqlDatabase, query: str, runs_once: bool) -> None:
+    database = twin(referred)
     exists = "SELECT " + query.format("EXISTS (SELECT FROM u WHERE ")
     counted = "SELECT " + query.format("(SELECT count(*) > 0 FROM u WHERE ")
     assert sorted(database.rows(exists), key=str) == sorted(database.rows(counted), key=str)

@@ -305,17 +305,23 @@ def test_a_function_of_the_day_runs_once_for_each_day(monkeypatch):
     assert len(calls) == 2
 
 
-@pytest.fixture
-def tenants(monkeypatch):
-    """A table in which a tenant has a tenth of the rows."""
-    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+@pytest.fixture(scope="module")
+def loaded_tenants():
     database = SqlDatabase()
     database.execute("CREATE TABLE t (id INT, tenant INT, n INT)")
     database.execute("INSERT INTO t SELECT g, g % 10, g % 10 FROM generate_series(1, 5000) g")
     database.execute("CREATE INDEX ON t (tenant, n)")
     database.execute("ANALYZE t")
     return database
+
+
+@pytest.fixture
+def tenants(loaded_tenants, monkeypatch):
+    """A table in which a tenant has a tenth of the rows."""
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
+    return twin(loaded_tenants)
 
 
 @pytest.mark.parametrize("condition", ["tenant = 2", "tenant IN (2, 77)", "tenant = 2 AND n > 0 AND 4 / n = 2"])
