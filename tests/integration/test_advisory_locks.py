@@ -6,12 +6,15 @@ import pytest
 import trio
 
 from mynode.base.limits import MAX_READ_SET_ITEMS
+from mynode.mvcc import readset
 from mynode.raft.messages import ForwardProposals
 from mynode.session.backends import Backend
 from mynode.session.state import EMPTY_STATE
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
+from tests.support.examples import IS_SOAK
 from tests.support.waiting import users
 
+READ_SET_ITEMS = MAX_READ_SET_ITEMS if IS_SOAK else 64
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 0)"
 LOST = "55L01"
 
@@ -127,10 +130,13 @@ async def test_a_holder_that_was_paused_cannot_commit(nursery, autojump_clock, p
         assert await other("SELECT id FROM t") == [1]
 
 
-@pytest.mark.parametrize("locks", [1, MAX_READ_SET_ITEMS + 1])
+@pytest.mark.parametrize("locks", [1, READ_SET_ITEMS + 1])
 async def test_a_commit_that_arrives_after_its_locks_were_released_is_turned_away(
     nursery, autojump_clock, monkeypatch, locks
 ):
+    for module in ("transactions.advisory", "mvcc.readset"):
+        monkeypatch.setattr(f"mynode.{module}.MAX_READ_SET_ITEMS", READ_SET_ITEMS)
+    monkeypatch.setattr(readset, "_SMALL_BYTES", READ_SET_ITEMS * readset._ITEM_OVERHEAD_BYTES)
     async with users(nursery, *TABLE) as (cluster, (other, holder, _)):
         assert await holder(f"SELECT count(pg_advisory_lock(n)) FROM generate_series(1, {locks}) AS n") == [locks]
         leader, late = cluster.nodes[other.node], []

@@ -9,7 +9,6 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.auxiliary.checkpointer import CHECKPOINT_INTERVAL_S
 from mynode.base.errors import MyNodeError, NotLeaderError, NotYetError, OperationRefusedError
 from mynode.base.ids import NodeId
 from mynode.client.client import open_client
@@ -21,6 +20,7 @@ from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.load import load
 
+CHECKPOINT_INTERVAL_S = 3
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"
 
 
@@ -87,7 +87,8 @@ async def test_an_address_is_changed_only_if_no_setting_contradicts_it(autojump_
         assert {node.raft.membership.voters[4] for node in cluster.nodes.values()} == {"elsewhere:1"}
 
 
-async def test_the_members_must_fit_into_a_checkpoint(autojump_clock: MockClock) -> None:
+async def test_the_members_must_fit_into_a_checkpoint(autojump_clock: MockClock, monkeypatch) -> None:
+    monkeypatch.setattr("mynode.actors.auxiliary.checkpointer.CHECKPOINT_INTERVAL_S", CHECKPOINT_INTERVAL_S)
     async with cluster_of(3) as cluster:
         await SqlClient(cluster.nodes[1]).execute(CREATE)
         leader = cluster.nodes[await cluster.leader()]

@@ -5,17 +5,21 @@ from __future__ import annotations
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.auxiliary.sweeper import INTERVAL_S
 from mynode.node.node import Node
 from mynode.relation.temporary import temporary_schemas
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+
+INTERVAL_S = 5
 
 
 def left(node: Node) -> int:
     return len(list(temporary_schemas(node.newest_view.value)))
 
 
-async def test_temporary_tables_are_dropped_when_their_session_or_node_ends(autojump_clock: MockClock) -> None:
+async def test_temporary_tables_are_dropped_when_their_session_or_node_ends(
+    autojump_clock: MockClock, monkeypatch
+) -> None:
+    monkeypatch.setattr("mynode.actors.auxiliary.sweeper.INTERVAL_S", INTERVAL_S)
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(3, seed=1, nursery=nursery)
         await cluster.start_all()
