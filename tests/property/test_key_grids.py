@@ -148,16 +148,17 @@ def test_the_rows_are_those_of_a_table_without_indexes(group):
     used = Counter()
     for seed in range(group * 8, group * 8 + 8):
         twins = Twins(seed)
-        for _ in range(40):
+        for _ in range(40 if IS_SOAK else 15):
             query, rows = twins.query(), twins.database.rows
             with vectors_everywhere() if twins.random.random() < 0.3 else nullcontext():
                 found = rows(query.format("t"))
             assert found == rows(query.format("plain")), (seed, query)
-            used.update(kinds_of(str(rows(f"EXPLAIN {query.format('t')}"))))
+            if IS_SOAK or len(used) < 3:
+                used.update(kinds_of(str(rows(f"EXPLAIN {query.format('t')}"))))
     assert len(used) == 3
 
 
-@pytest.mark.parametrize("seed", range(100 if IS_SOAK else 4))
+@pytest.mark.parametrize("seed", range(100 if IS_SOAK else 2))
 def test_a_change_of_the_answer_is_a_conflict(seed):
     twins = Twins(seed)
     database, random, changed = twins.database, twins.random, 0

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from mynode.base.sql_errors import SerializationFailureError
 from mynode.session.api import Row, TransactionStatus
-from tests.support.examples import examples
+from tests.support.examples import IS_SOAK, examples
 from tests.support.sql_sessions import SessionDatabase, StatementAnswer
 
 State = dict[int, int]
@@ -156,7 +156,7 @@ def _fits(word: str, key: int, value: int, number: int) -> bool:
 
 
 @given(schedules, st.integers(0, 99))
-@examples(67)
+@examples(67 if IS_SOAK else 40)
 def test_what_committed_could_have_run_one_after_another(schedule: list[tuple[int, str, int]], seed: int) -> None:
     run = Concurrently(seed)
     for number, word, argument in schedule:

@@ -10,6 +10,7 @@ from mynode.base.sql_errors import SqlError, StatementTooComplexError
 from mynode.sql.functions import json_reading
 from mynode.values import json_texts, short_json
 from mynode.values.documents import Jsonb
+from tests.support.examples import IS_SOAK
 
 SCALARS = (
     "null", "true", "false", "0", "-0", "-0.0", "1", "1.0", "1.00", "10", "-7", "0.10", "1e2", "1E-2", "1.5e+3",
@@ -20,7 +21,7 @@ CHARACTERS = (
     r"\b", r"\u0061", r"\u001F", r"\u00e9", r"\ud83d\ude00",
 )  # fmt: skip
 DAMAGE = (*'"\\,:[]{}-+.e0\n\x0c\x01\ufeff', "", "NaN", r"\u0000", r"\ud800", r"\udc00", r"\u12", r"\x")
-DOCUMENTS = 4_000
+DOCUMENTS = 4_000 if IS_SOAK else 1_000
 
 
 def _document(random: Random, depth: int) -> str:

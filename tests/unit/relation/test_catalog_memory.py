@@ -15,6 +15,7 @@ from mynode.relation.catalog import Catalog
 from mynode.sql import engine
 from mynode.sql.binding.dependencies import definitions, named_objects
 from mynode.sql.catalog.objects import CatalogObjects
+from tests.support.examples import seeds
 from tests.support.sql_sessions import SessionDatabase
 
 CHANGES = (
@@ -50,7 +51,7 @@ def described(catalog):
     )
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_random_changes(seed) -> None:
     random, database = Random(seed), SessionDatabase()
     session, changes = database.session(), 0

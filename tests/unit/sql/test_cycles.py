@@ -9,9 +9,10 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.sql.engine import SqlEngine
 from tests.support import sql_sessions
+from tests.support.examples import IS_SOAK
 from tests.support.sql_sessions import SessionDatabase
 
-RUNS = 60
+RUNS = 60 if IS_SOAK else 24
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from mynode.sql.execution.vectors import expressions
-from tests.support.examples import seeds
+from tests.support.examples import IS_SOAK, seeds
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
 from tests.support.vectors import answer, twin, vectors_everywhere
@@ -116,7 +116,7 @@ def test_random_expressions(seed, monkeypatch):
     for name in ("scan._RUN", "scan._DECODED_ROWS", "scan.BATCH_ROWS"):
         monkeypatch.setattr(f"mynode.sql.execution.vectors.{name}", 20)
     monkeypatch.setattr("mynode.sql.execution.vectors.columns._ENLARGED_BYTES", 0)
-    check(seed, 40)
+    check(seed, 40 if IS_SOAK else 15)
 
 
 @pytest.mark.parametrize(
