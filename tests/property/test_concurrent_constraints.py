@@ -13,7 +13,7 @@ from mynode.base.errors import MyNodeError, NoQuorumError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.relation.index_check import check_indexes
-from tests.support.examples import IS_SOAK
+from tests.support.examples import seeds
 from tests.support.waiting import User, users
 
 SESSIONS, INSERTS, ROUNDS, KEYS = 12, 5, 6, 4
@@ -260,11 +260,8 @@ class Run:
                 await cluster.nodes[leader].transfer_leadership(other)
 
 
-QUICK_RUNS = [*product(TOPICS, [0]), ("bookings", 1), ("counters", 1)]
-"""Odd seeds also cut links."""
-
-
-@pytest.mark.parametrize(("topic", "seed"), list(product(TOPICS, range(6))) if IS_SOAK else QUICK_RUNS)
+@pytest.mark.parametrize("seed", seeds(6))
+@pytest.mark.parametrize("topic", TOPICS)
 async def test_constraints_hold(nursery, autojump_clock, topic, seed):
     run, cuts = Run(topic, Random(f"{topic} {seed}")), seed % 2 == 1
     async with users(nursery, *lines(TOPICS[topic][0])) as (cluster, (auditor, *_)):
