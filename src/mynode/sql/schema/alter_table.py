@@ -218,6 +218,10 @@ class _Alteration:
         slots = [column.slot for column in self._before.columns]
         values: dict[int, Expression] = dict(zip(slots, map(ColumnValue, self._columns_before), strict=True))
         values |= self._missing | self._values
+        plain = {column.slot for column in self._added if column and not column.identity}
+        for column in self._table.columns:
+            if column.identity and column.slot in plain:  # Programs for d7b95e6 can give it a sequence afterwards.
+                values[column.slot] = default_of(column, self._ids)
         return plan.Rewrite(self._columns_before, tuple(values[column.slot] for column in self._table.columns))
 
     def _changed_sequences(self) -> Iterator[Sequence]:
