@@ -19,9 +19,7 @@ from datetime import datetime
 from functools import partial
 from typing import TypeAlias
 
-from mynode.relation.catalog import (
-    Catalog,
-)
+from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import (

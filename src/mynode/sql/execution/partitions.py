@@ -20,6 +20,7 @@ from typing import Any, Final, Self, TypeAlias
 
 from mynode.base import intake
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import invariant
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import with_pauses
 from mynode.sql.execution.context import Memory
@@ -164,6 +165,8 @@ class SpilledTable(Partitions):
                 rest = iter(batch)
                 for found in intake.batches(islice(answers, len(batch))):
                     yield list(islice(rest, len(found))), found
+                invariant(next(rest, None) is None, "every row has an answer")
+            invariant(not list(answers), "every answer has a row")
 
     def _answers(self, keys: Iterable[list[Any]], answering: Answering, stack: ExitStack) -> Iterator[Any]:
         """The answer for each key. The spools with the answers are closed with the stack."""

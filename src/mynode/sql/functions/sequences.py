@@ -56,8 +56,8 @@ def next_number(column: Column) -> Function:
     def take_from_new(context: _Context) -> int:
         """ADD COLUMN is planned before it creates the sequence."""
         transaction = context.writer or context.transaction
-        if (created := context.kept.get(take_from_new)) is None:
-            created = context.kept[take_from_new] = current_sequence(transaction, sequence)
+        if (created := context.kept.get(take)) is None:
+            created = context.kept[take] = current_sequence(transaction, sequence)
         return check(context.numbers.next(created, transaction))
 
     implementation = take_from_new if sequence.id == NO_ID else take

@@ -520,8 +520,9 @@ def steps_of_drop(
     for schema in before.schemas.values():
         for ordinal, type_ in enumerate(schema.types):
             if type_.oid in changes:
-                now = current().schemas[schema.name]
-                step = _alter(tag, now, now.types[ordinal], changes[type_.oid], TableNames(current()))
+                tables = TableNames(current())
+                now = tables.catalog.schemas[schema.name]
+                step = _alter(tag, now, now.types[ordinal], changes[type_.oid], tables)
                 yield replace(step, tables=tuple(each for each in step.tables if each.key not in gone))
     for schema in current().schemas.values():
         kept = tuple(each for each in schema.types if not _is_lost(each.type, each, oids))
