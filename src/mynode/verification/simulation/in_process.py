@@ -53,6 +53,8 @@ LATENCY_S = 2**-10
 """The time that each message takes. A power of two has no rounding errors, so two events can fall on one moment."""
 MUTE_POLL_S = 0.05
 """How often a held-back reply checks whether its node is still muted."""
+_LEADER_POLL_S = 0.5
+"""How often a wait for a leader looks for other nodes or voters."""
 
 
 @dataclass
@@ -523,7 +525,8 @@ class InProcessCluster:
                 ]
                 if leader in followers and 2 * len(followers) > len(voters):
                     return leader
-            await trio.sleep(LATENCY_S)
+            with trio.move_on_after(_LEADER_POLL_S):
+                await wait_any(trio.sleep_forever, *(each.raft.leader.wait_transition for each in self.nodes.values()))
 
 
 class SqlClient:
