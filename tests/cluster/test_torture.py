@@ -16,7 +16,7 @@ from tests.support.examples import IS_SOAK
 
 pytestmark = pytest.mark.cluster
 
-SECONDS = "60" if IS_SOAK else "6"
+SECONDS = "60" if IS_SOAK else "4"
 
 
 def test_an_unknown_fault_is_refused(tmp_path: Path) -> None:

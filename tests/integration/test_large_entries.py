@@ -41,6 +41,7 @@ from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
 from mynode.storage.pages import PageEngine
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.examples import IS_SOAK
 from tests.support.page_engine import memory_engine
 from tests.support.tracing import lonely_tracer
 
@@ -181,7 +182,7 @@ async def test_a_node_that_stops_in_the_middle_says_that_the_outcome_is_unknown(
 async def test_checkpoints_come_between_large_entries(monkeypatch: pytest.MonkeyPatch) -> None:
     """A checkpoint begins as soon as there is something new, whatever is half done; then the power goes."""
     monkeypatch.setattr(checkpointer, "_LOOK_INTERVAL_S", 0.001)
-    rows = 6 * APPLY_STEP_WRITES
+    rows, updates = 6 * APPLY_STEP_WRITES, 8 if IS_SOAK else 3
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(1, seed=1, nursery=nursery, checkpoint_entries=1)
         await cluster.start_all()
@@ -206,12 +207,12 @@ async def test_checkpoints_come_between_large_entries(monkeypatch: pytest.Monkey
             others.start_soon(look)
             others.start_soon(write)
             others.start_soon(write)
-            for _ in range(8):
+            for _ in range(updates):
                 await client.execute("UPDATE t SET x = x + 1")
             others.cancel_scope.cancel()
         await cluster.crash(1)
         await cluster.start(1)
         client = SqlClient(cluster.nodes[await cluster.leader()])
-        assert await client.execute("SELECT x, count(*) FROM t GROUP BY x") == [(8, rows)]
+        assert await client.execute("SELECT x, count(*) FROM t GROUP BY x") == [(updates, rows)]
         cluster.engines[1].check_invariants()
         nursery.cancel_scope.cancel()

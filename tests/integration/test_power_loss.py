@@ -11,8 +11,9 @@ from trio.testing import MockClock
 
 from mynode.base.errors import DiskError, MyNodeError
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.examples import IS_SOAK
 
-TRANSACTIONS = 12
+TRANSACTIONS = 12 if IS_SOAK else 9
 TRANSACTIONS_PER_CHECKPOINT = 4
 
 

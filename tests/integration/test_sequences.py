@@ -11,6 +11,7 @@ from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationErro
 from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
 from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.examples import IS_SOAK
 
 INSERT = "INSERT INTO t DEFAULT VALUES RETURNING id"
 NEXTVAL = "SELECT nextval('t_id_seq')"
@@ -80,7 +81,7 @@ async def test_a_neighbour_does_not_refill_the_cache_with_numbers_from_before_se
 
     for _ in range(3):
         nursery.start_soon(take, SqlClient(follower))
-    for least in range(10_000, 500_000, 10_000):
+    for least in range(10_000, 500_000 if IS_SOAK else 200_000, 10_000):
         await client.execute(f"SELECT setval('t_id_seq', {least})")
         assert await value(client, NEXTVAL) > least
 

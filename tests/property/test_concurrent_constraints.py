@@ -13,10 +13,10 @@ from mynode.base.errors import MyNodeError, NoQuorumError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.relation.index_check import check_indexes
-from tests.support.examples import seeds
+from tests.support.examples import IS_SOAK, seeds
 from tests.support.waiting import User, users
 
-SESSIONS, INSERTS, ROUNDS, KEYS = 12, 5, 6, 4
+SESSIONS, INSERTS, ROUNDS, KEYS = 12, 5, 6 if IS_SOAK else 3, 4
 LEVELS = "read committed", "read committed", "repeatable read", "serializable"
 CASCADE = "ON UPDATE CASCADE ON DELETE CASCADE"
 

@@ -142,7 +142,7 @@ def test_what_is_referred_to_is_there_when_few_rows_are_fought_for(seed: int) ->
     sessions[0].execute("CREATE INDEX ON child (r)")
     open_blocks: set[int] = set()
     commits: Counter[str] = Counter()
-    for number in range(2_500 if IS_SOAK else 1_500):
+    for number in range(2_500 if IS_SOAK else 1_000):
         place = random.randrange(SESSIONS)
         session = sessions[place]
         if place not in open_blocks:

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from mynode.base.sql_errors import UniqueViolationError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.index_check import check_indexes
-from tests.support.examples import examples
+from tests.support.examples import IS_SOAK, examples
 from tests.support.sql_database import SqlDatabase
 
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER, b INTEGER, c TEXT, d FLOAT)"
@@ -114,7 +114,7 @@ def shown(rows: list[tuple[object, ...]]) -> list[str]:
 
 @pytest.mark.parametrize("create", [CREATE, CREATE_WITHOUT_KEY], ids=["with a key", "without a key"])
 @given(seed=st.integers(0, 2**32))
-@examples(2)
+@examples(2 if IS_SOAK else 1)
 def test_answers_are_the_same_with_indexes_and_without(create: str, seed: int) -> None:
     random = Random(seed)
     make = Statements(random)

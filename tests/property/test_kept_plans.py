@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from mynode.base.errors import MyNodeError
-from tests.support.examples import seeds
+from tests.support.examples import IS_SOAK, seeds
 from tests.support.sql_sessions import SessionDatabase
 
 CHANGES = """
@@ -68,7 +68,7 @@ def test_random_changes(seed) -> None:
         for session in (owner, guest):
             session.execute("SET search_path = s, public")
     with_rows = 0
-    for _ in range(700):
+    for _ in range(700 if IS_SOAK else 350):
         a, b, name, k = *random.choices("abc", k=3), random.randrange(5)
         if random.random() < 0.25:
             a = random.choice(("", "public.")) + a
@@ -80,4 +80,4 @@ def test_random_changes(seed) -> None:
         cached, fresh = (answer(session, *statement) for session in sessions)
         assert cached == fresh, statement
         with_rows += isinstance(cached, list) and bool(cached)
-    assert with_rows > 30
+    assert with_rows > (30 if IS_SOAK else 15)

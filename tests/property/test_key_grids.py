@@ -146,7 +146,7 @@ def kinds_of(plan):
 @pytest.mark.parametrize("group", range(40 if IS_SOAK else 1))
 def test_the_rows_are_those_of_a_table_without_indexes(group):
     used = Counter()
-    for seed in range(group * 8, group * 8 + 8):
+    for seed in range(group * 8, group * 8 + (8 if IS_SOAK else 3)):
         twins = Twins(seed)
         for _ in range(40 if IS_SOAK else 15):
             query, rows = twins.query(), twins.database.rows
@@ -158,7 +158,7 @@ def test_the_rows_are_those_of_a_table_without_indexes(group):
     assert len(used) == 3
 
 
-@pytest.mark.parametrize("seed", range(100 if IS_SOAK else 2))
+@pytest.mark.parametrize("seed", range(100 if IS_SOAK else 1))
 def test_a_change_of_the_answer_is_a_conflict(seed):
     twins = Twins(seed)
     database, random, changed = twins.database, twins.random, 0

@@ -7,6 +7,7 @@ else.
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -401,7 +402,9 @@ def test_a_planted_bug_is_found_by_the_schedules(bug: Bug, monkeypatch: pytest.M
 @pytest.mark.parametrize("bug", FOUND_BY_SCRIPTS, ids=lambda bug: bug.name)
 def test_a_planted_bug_is_found_by_a_script(bug: Bug, monkeypatch: pytest.MonkeyPatch) -> None:
     bug.plant(monkeypatch)
-    assert any(fails(path.read_text()) for path in sorted(SCRIPTS.glob("*.txt")))
+    words = set(re.findall(r"[a-z]{4,}", f"{bug.name} {bug.method}"))
+    likely_first = sorted(SCRIPTS.glob("*.txt"), key=lambda path: (-sum(word in path.stem for word in words), path))
+    assert any(fails(path.read_text()) for path in likely_first)
 
 
 def test_a_read_without_its_witnesses_is_found_to_be_stale(monkeypatch: pytest.MonkeyPatch) -> None:

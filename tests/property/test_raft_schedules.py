@@ -16,7 +16,7 @@ from mynode.raft.messages import Message
 from tests.support.examples import IS_SOAK
 from tests.support.raft_schedules import ACTION_WEIGHTS, RandomSchedule
 
-SEEDS_PER_BATCH = 4
+SEEDS_PER_BATCH = 4 if IS_SOAK else 2
 MUST_HAPPEN = {
     *(event.__name__ for event in get_args(Event) if event is not Receive),
     *(message.__name__ for message in get_args(Message)),
@@ -60,7 +60,7 @@ def test_no_lease_outlives_what_keeps_votes_back(size: int, batch: int) -> None:
 
 @pytest.mark.parametrize("size", [3, 4, 5])
 def test_the_nodes_of_a_deposed_leader_read_nothing_old(size: int) -> None:
-    for seed in range(500 if IS_SOAK else 4):
+    for seed in range(500 if IS_SOAK else 2):
         schedule = RandomSchedule(seed, size, joining=0)
         schedule.secede()
         schedule.finish()

@@ -22,7 +22,7 @@ from mynode.verification.simulation.main import Focus, run_simulations, simulate
 from tests.support.examples import IS_SOAK
 
 RUNS = [*product(range(200), (False, True))] if IS_SOAK else [(1, True)]
-STEPS = 6 if IS_SOAK else 2
+STEPS = 6 if IS_SOAK else 1
 
 
 @cache

@@ -14,7 +14,7 @@ from hypothesis import given, note
 from hypothesis import strategies as st
 
 from mynode.values.types import Row
-from tests.support.examples import examples
+from tests.support.examples import IS_SOAK, examples
 from tests.support.random_cases import Mismatch, Tally
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_generator import CREATE, INSERT, SqlGenerator
@@ -137,7 +137,7 @@ def test_a_condition_means_the_same_where_nothing_can_be_optimized(random: Rando
 
 
 @pytest.mark.skipif(sqlite3.sqlite_version_info < (3, 39), reason="SQLite has had RIGHT and FULL joins since 3.39")
-@examples(5)
+@examples(5 if IS_SOAK else 2)
 @given(st.integers(0, 2**40))
 def test_whole_statements_do_as_in_sqlite(case: int) -> None:
     """Queries of all parts, and changes under constraints; `make comparison` is the long run."""

@@ -129,7 +129,7 @@ def test_what_is_nested_runs_or_is_refused(kind: str, depth: int) -> None:
 def test_what_is_long_runs(kind: str) -> None:
     start, between, part, count = LONG[kind]
     end = ")" * (start.count("(") - start.count(")"))
-    sql = start + between.join(part.format(number) for number in range(count if IS_SOAK else count // 5)) + end
+    sql = start + between.join(part.format(number) for number in range(count if IS_SOAK else count // 9)) + end
     database = SqlDatabase()
     database.execute(CREATE)
     database.execute(INSERT, (1, "k", 2, 3, "s", 0.5, True))

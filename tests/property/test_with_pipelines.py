@@ -46,7 +46,7 @@ def test_a_pipeline_returns_what_its_stored_steps_do(seed):
     database.execute("CREATE TABLE t (id INT PRIMARY KEY, k INT, s TEXT)")
     database.execute("INSERT INTO t SELECT n, nullif(n % 7, 4), nullif(n * 7 % 31, 2) FROM generate_series(1, 40) AS n")
     stored, names, steps = twin(database), ["t"], []
-    for number in range(random.randint(4, 11)):
+    for number in range(random.randint(4, 11 if IS_SOAK else 7)):
         query = random.choice(STEPS).format(a=names[-1], b=random.choice(names[-2:]))
         names.append(f"step{number}")
         steps.append(f"{names[-1]} (id, k, s) AS ({query})")

@@ -28,6 +28,7 @@ from mynode.mvcc.overlay import OverlaidTree, size_of_range
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.transaction import Transaction
 from mynode.raft.messages import Entry, EntryKind
+from tests.support.examples import seeds
 from tests.support.page_engine import memory_engine
 
 PREFIXES = b"\x02\0\0\0\1", b"\x02\0\0\0\2", b"\x03\0\0\0\1"
@@ -89,7 +90,7 @@ def stage(driver, writes, beside=None):
     return Staged(first, number + 1, ())
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_reads_validation_and_history_agree_with_a_transaction_in_one_entry(seed):
     random, staged, plain = Random(seed), Driver(), Driver()
     overlaid_steps = 0

@@ -19,6 +19,7 @@ from mynode.postgres.formats import text_of
 from mynode.postgres.replies import copy_data
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
+from tests.support.examples import IS_SOAK
 
 COLUMNS = ("a", "b")
 
@@ -175,7 +176,7 @@ def test_random_lines_are_read_alike_at_once_and_one_by_one(text: str, end: str)
 
     random, delimiter = Random(1), chosen.delimiter
     parts = [*'""""""aN,', '""', '"a,b"', '"N"', "\\.", "\n", "\r", "\0", "é"]
-    for _ in range(1_000):
+    for _ in range(1_000 if IS_SOAK else 400):
         line = ",".join("".join(random.choices(parts, k=random.randrange(4))) for _ in COLUMNS)
         first, rest = (each.replace(",", delimiter).encode() for each in (f"x,y{end}", f"{line}{end}v,w{end}"))
         assert outcome(first, rest) == outcome(first + rest), line

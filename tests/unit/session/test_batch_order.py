@@ -12,7 +12,7 @@ from mynode.session.batch import Batches, Member
 from mynode.session.batch_messages import BatchedCommit
 from mynode.sql.engine import SqlEngine
 from mynode.storage.tree import Tree
-from tests.support.examples import examples
+from tests.support.examples import IS_SOAK, examples
 
 
 def key(number):
@@ -59,7 +59,7 @@ ONE = st.sets(st.integers(0, 7), max_size=1)
 
 
 @given(st.lists(st.tuples(SOME, ONE, ONE, SOME, ONE), min_size=2, max_size=5))
-@examples(300)
+@examples(300 if IS_SOAK else 150)
 def test_the_members_have_a_serial_order(transactions):
     members, writes = batched([commit(number, *each) for number, each in enumerate(transactions)])
     assert members

@@ -153,7 +153,7 @@ def test_a_page_is_the_start_of_the_whole_result(partitions, monkeypatch):
     database.execute(f"INSERT INTO a SELECT {values} FROM generate_series(1, 1500) AS n")
     for sql in ("ALTER TABLE b ADD PRIMARY KEY (id)", "CREATE INDEX ON a (k)", "CREATE INDEX ON a (x)", "ANALYZE"):
         database.execute(sql)
-    for _ in range(150 if IS_SOAK else 15):
+    for _ in range(150 if IS_SOAK else 7):
         rows = f"FROM a {random.choice(JOINS)} WHERE {random.choice(CONDITIONS)}"
         order, limit, offset = random.choice(KEYS), random.choice((0, 1, 3, 10)), random.choice((0, 0, 2))
         keys = order.replace(" DESC", "")

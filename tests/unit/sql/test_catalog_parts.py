@@ -10,6 +10,7 @@ from mynode.sql.catalog import owners, relation_tables
 from mynode.sql.catalog.objects import objects_of
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import filling_of, system_rows, system_rows_with
+from tests.support.examples import IS_SOAK
 from tests.support.sql_sessions import SessionDatabase
 
 SCHEMA = """
@@ -63,7 +64,7 @@ def test_searches(database, checksum, monkeypatch) -> None:
         ordinal = [each.name for each in system_tables()[name].columns].index(column)
         rows = system_rows(name, objects_of(whole))
         values = list(dict.fromkeys(row[ordinal] for row in rows))
-        for value in (*values[:2], *values[-45:]):
+        for value in (*values[:2], *values[-45 :: 1 if IS_SOAK else 3]):
             objects = objects_of(Catalog.load(database.machine.view(), like=whole))
             found = system_rows_with(name, ordinal, value, objects)
             assert list(found) == [row for row in rows if row[ordinal] == value], (name, column, value)

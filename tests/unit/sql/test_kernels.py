@@ -116,7 +116,7 @@ def test_random_expressions(seed, monkeypatch):
     for name in ("scan._RUN", "scan._DECODED_ROWS", "scan.BATCH_ROWS"):
         monkeypatch.setattr(f"mynode.sql.execution.vectors.{name}", 20)
     monkeypatch.setattr("mynode.sql.execution.vectors.columns._ENLARGED_BYTES", 0)
-    check(seed, 40 if IS_SOAK else 15)
+    check(seed, 40 if IS_SOAK else 8)
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 
+from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 
 CONDITIONS = (
@@ -35,7 +36,7 @@ def database():
 
 def test_the_rows_are_those_of_a_sort(database):
     random, appended = Random(1), 0
-    for _ in range(120):
+    for _ in range(120 if IS_SOAK else 40):
         condition, order = random.choice(CONDITIONS), random.choice(("", "DESC", "NULLS FIRST", "DESC NULLS LAST"))
         columns, second = random.choice((("p", ""), ("p, id", ", id"), ("p, id", ", id DESC")))
         page = f"LIMIT {random.choice((1, 9, 40))} OFFSET {random.choice((0, 0, 280))}"
@@ -43,7 +44,7 @@ def test_the_rows_are_those_of_a_sort(database):
         parameters = (random.choice(("low", "mid", "top", None)),) if "$" in condition else ()
         assert database.rows(query("t"), parameters) == database.rows(query("plain"), parameters), query("t")
         appended += "Append" in str(database.rows(f"EXPLAIN {query('t')}", parameters))
-    assert appended > 30
+    assert appended > (30 if IS_SOAK else 10)
 
 
 def test_a_condition_is_not_tried_on_a_label_without_rows(database):

@@ -21,6 +21,7 @@ from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.execution.vectors.spilling import NUMBER, merged
 from mynode.sql.functions import dates
 from mynode.values.time_zones import use_session_zone
+from tests.support.examples import IS_SOAK
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
 from tests.support.vectors import answer, twin, vectors_everywhere
@@ -279,9 +280,10 @@ def test_functions_of_times_have_the_same_results(zone, monkeypatch):
     """The times lie around changes of the zones' offsets, some of which are at midnight or not whole minutes."""
     monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
     database = SqlDatabase()
-    database.execute("""CREATE TABLE t AS SELECT nullif(start + g * INTERVAL '19 min 7.3 s', start) AS zoned,
-        (start + g * INTERVAL '61 s')::timestamp AS plain, g FROM generate_series(0, 150) g,
-        unnest('{2006-10-28 00:00Z, 2006-04-01 00:00Z, 1937-06-30 00:00Z}'::timestamptz[]) start""")
+    step = 1 if IS_SOAK else 3
+    database.execute(f"""CREATE TABLE t AS SELECT nullif(start + g * INTERVAL '19 min 7.3 s', start) AS zoned,
+        (start + g * INTERVAL '61 s')::timestamp AS plain, g FROM generate_series(0, 150, {step}) g,
+        unnest('{{2006-10-28 00:00Z, 2006-04-01 00:00Z, 1937-06-30 00:00Z}}'::timestamptz[]) start""")
 
     def check():
         use_session_zone(ZoneInfo(zone) if "/" in zone else UTC)
