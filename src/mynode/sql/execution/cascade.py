@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
-from mynode.base.sql_errors import still_needed
+from mynode.base.sql_errors import DependentObjectsError, still_needed
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
     Catalog,
@@ -50,8 +50,18 @@ class Loss(NamedTuple):
     lost: Hashable
     lost_name: str
 
+    @staticmethod
+    def of(definition: Definition, lost_name: str, lost: Hashable = None) -> Loss:
+        """The loss of a definition, which `drop_definitions` can drop."""
+        return Loss(definition.identity, str(definition), lost, lost_name)
+
     def __str__(self) -> str:
         return f"{self.dependent_name} depends on {self.lost_name}"
+
+
+def refusal(losses: Sequence[Loss], hint: str = "") -> DependentObjectsError:
+    """The error of a statement that must not cause these losses."""
+    return still_needed(losses[0].lost_name, list(map(str, dict.fromkeys(losses))), hint)
 
 
 CheckCascade: TypeAlias = Callable[[Sequence[Loss]], None]
@@ -70,7 +80,7 @@ def check_cascade(statement: ast.Statement, node: plan.Plan, losses: Sequence[Lo
         reached = {each.dependent for each in losses if each.lost not in restricted}
         losses = [each for each in losses if each.dependent not in reached]
     if losses:
-        raise still_needed(losses[0].lost_name, list(map(str, dict.fromkeys(losses))))
+        raise refusal(losses)
 
 
 def drop_dependents(transaction: Transaction, before: Catalog, named: set[Name], check: CheckCascade) -> Iterator[str]:
@@ -79,32 +89,31 @@ def drop_dependents(transaction: Transaction, before: Catalog, named: set[Name],
         catalog = Catalog.load(transaction, like=before)
         gone = {name for name in named if not exists(name, catalog)}
         suspects = definitions(catalog) if gone else ()
-        broken = [(each, name) for each in suspects for name in each.names(before) if name in gone]
-        if not broken:
+        broken = ((each, name) for each in suspects for name in each.names(before) if name in gone)
+        if not (losses := [Loss.of(each, described(name, before), name) for each, name in broken]):
             return
-        losses = [Loss(each.identity, str(each), name, described(name, before)) for each, name in broken]
         check(losses)
-        what, details = losses[0].lost_name, list(map(str, dict.fromkeys(losses)))
-        yield from drop_definitions(transaction, [each for each, _ in broken], before, what, details)
+        yield from drop_definitions(transaction, losses, before)
 
 
-def drop_definitions(
-    transaction: Transaction, broken: list[Definition], intact: Catalog, what: str, details: list[str]
-) -> list[str]:
-    """Drop these definitions, and what uses a view or a function that goes with them. Returns their descriptions.
+def drop_definitions(transaction: Transaction, losses: Sequence[Loss], intact: Catalog) -> list[str]:
+    """Drop the definitions with these losses, and the users of their views and functions. Returns their descriptions.
 
     Args:
         intact: a catalog in which they still have everything that they name.
-        what, details: for the `DependentObjectsError` about a generated column or a partition key, which must stay.
+
+    Raises `DependentObjectsError` for a generated column or a partition key.
     """
-    before = Catalog.load(transaction)
-    if functions := [each.owner for each in broken if isinstance(each.owner, Routine)]:
-        functions, callers = routines.with_users(functions, intact)
-        broken = [*broken, *(each for each in definitions(before) if each.identity in callers)]
+    before, dropped = Catalog.load(transaction), {each.dependent for each in losses}
+    if functions := [each for each in before.routines.values() if each.id in dropped]:
+        functions, further = routines.with_users(functions, intact)
+        dropped.update(each.dependent for each in further)
+    if not (broken := [each for each in definitions(before) if each.identity in dropped]):
+        return []
     if any(isinstance(each.part, Column) and each.part.generated for each in broken):
-        raise still_needed(what, details, "Drop the generated column first.")
+        raise refusal(losses, "Drop the generated column first.")
     if any(isinstance(each.part, Partitioning) for each in broken):
-        raise still_needed(what, details, "Drop the partitioned table first.")
+        raise refusal(losses, "Drop the partitioned table first.")
     for routine in functions:
         drop_routine(transaction, routine)
     owners = [each.owner for each in broken if each.is_query and isinstance(each.owner, Table | View)]
@@ -114,7 +123,6 @@ def drop_definitions(
             drop_table(transaction, relation)
         else:
             drop_relation(transaction, relation.key)
-    dropped = {each.identity for each in broken}
     change_definitions(transaction, lambda each: None if each.identity in dropped else each.text)
     more = held_queries.drop_broken(transaction, before) if before.holds_queries else []
     whole: list[Routine | View] = [*functions, *views]

@@ -303,9 +303,10 @@ def _drop_types(steps: DropTypes | None, context: ExecutionContext) -> tuple[Not
         next(change_types(step)(context), None)
         if step.dropped_definitions:
             left = definitions(context.unrecorded_catalog())
-            broken = [each for each in left if each.identity in step.dropped_definitions]
-            details = [f"{each} depends on an attribute of the type" for each in broken]
-            dropped += cascade.drop_definitions(context.transaction, broken, before, "the type", details)
+            losses = [
+                cascade.Loss.of(each, "the attribute") for each in left if each.identity in step.dropped_definitions
+            ]
+            dropped += cascade.drop_definitions(context.transaction, losses, before)
     return tuple(cascade_notices(dropped))
 
 

@@ -169,13 +169,12 @@ def drop(objects: Sequence[Added], tables: TableNames, context: ExecutionContext
         catalog, what = context.catalog(), described(dropped)
         others = dict(_dependent_objects(dropped, catalog))
         dependents = list(dict.fromkeys([*others, *map(str, _dependent_definitions(dropped, catalog))]))
-        details = [f"{each} depends on {what}" for each in dependents]
-        if details and not cascade:
-            raise still_needed(what, details)
+        if dependents and not cascade:
+            raise still_needed(what, [f"{each} depends on {what}" for each in dependents])
         for statement in others.values():
             list(run_nested(statement, context, only_reads=False)[1])
         if broken := _dependent_definitions(dropped, context.unrecorded_catalog()):
-            drop_definitions(context.transaction, broken, catalog, what, details)
+            drop_definitions(context.transaction, [Loss.of(each, what) for each in broken], catalog)
         gone += dependents
         replace_objects({dropped.id: None}, context)
     tables.cascade(gone)

@@ -60,21 +60,19 @@ def drop_broken(transaction: Transaction, before: Catalog, check: CheckCascade |
     Raises the errors of `check`, and `FeatureNotSupportedError` if a used column has another type.
     """
     now = Catalog.load(transaction, like=before)
-    broken = [
-        (definition, Loss(definition.identity, str(definition), lost, what))
+    losses = [
+        Loss.of(definition, what, lost)
         for table in with_pauses(now.tables.values())
         for policy, query in table.held_queries()
         for definition in [Definition(table, policy, query.query)]
         for lost, what in _lost(definition, query, before, now)
     ]
     use_types(now)
-    if not broken:
+    if not losses:
         return []
-    losses = list(dict.fromkeys(loss for _, loss in broken))
     if check is not None:
         check(losses)
-    dropped = list(dict.fromkeys(each for each, _ in broken))
-    return drop_definitions(transaction, dropped, before, losses[0].lost_name, list(map(str, losses)))
+    return drop_definitions(transaction, losses, before)
 
 
 def _lost(definition: Definition, query: View, before: Catalog, now: Catalog) -> Iterator[tuple[Hashable, str]]:

@@ -6,12 +6,13 @@ names. As in PostgreSQL, nothing depends on what a body mentions.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections import deque
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from mynode.base.sql_errors import FeatureNotSupportedError, SqlError, still_needed
+from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.relation.catalog import Catalog, drop_routine, put_object
 from mynode.relation.routines import Routine, Trigger, TypeReference
 from mynode.relation.schema import Table, View
@@ -23,7 +24,14 @@ from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
-from mynode.sql.execution.cascade import CheckCascade, Loss, change_definitions, check_cascade, drop_definitions
+from mynode.sql.execution.cascade import (
+    CheckCascade,
+    Loss,
+    change_definitions,
+    check_cascade,
+    drop_definitions,
+    refusal,
+)
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.planning.views import bind_view
 from mynode.sql.routines.conditions import bind_condition
@@ -50,41 +58,34 @@ def types_of(routine: Routine) -> list[TypeReference]:
 
 def drop_routines(routines: Sequence[Routine], tables: TableNames, context: ExecutionContext, *, cascade: bool) -> None:
     """Drop routines, and with `cascade` the triggers and definitions that call them. Raises `DependentObjectsError`."""
-    catalog, dropped = tables.catalog, list[str]()
-    for routine in routines:
-        what, now = described(routine, catalog), context.unrecorded_catalog()
-        if routine.id not in now.routines:  # CASCADE has dropped it.
-            continue
-        if users := [each for each in now.routines.values() if routine.id in each.parts]:
-            if not cascade and not set(users) <= set(routines):
-                raise still_needed(what, [f"{described(each, catalog)} depends on {what}" for each in users])
-            dropped += [described(each, catalog) for each in users if each not in routines]
-            drop_routines(users, tables, context, cascade=cascade)
-            now = context.unrecorded_catalog()
-        triggers = [each for each in all_triggers(now) if each[1].function == routine.id]
-        callers = [each for each, called in _callers(routine, now, routines) if routine.id in called]
-        details = [f"{each} depends on {what}" for each in (*(_trigger(*each) for each in triggers), *callers)]
-        if details and not cascade:
-            raise still_needed(what, details)
-        _drop_triggers(triggers, context)
-        dropped += [_trigger(*each) for each in triggers]
-        dropped += drop_definitions(context.transaction, callers, now, what, details) if callers else ()
+    catalog, named = context.unrecorded_catalog(), {each.id for each in routines}
+    gone, losses = with_users(routines, catalog)
+    names = {each.id: described(each, catalog) for each in gone}
+    triggers = [each for each in all_triggers(catalog) if each[1].function in names]
+    of_triggers = [Loss(each.id, _trigger(table, each), None, names[each.function]) for table, each in triggers]
+    losses = [each for each in losses if each.dependent not in named]
+    if (of_triggers or losses) and not cascade:
+        raise refusal([*of_triggers, *losses])
+    _drop_triggers(triggers, context)
+    for routine in gone:
         drop_routine(context.transaction, routine)
-    tables.cascade(dropped)
+    dropped = [name for id_, name in names.items() if id_ not in named] + [each.dependent_name for each in of_triggers]
+    tables.cascade(dropped + drop_definitions(context.transaction, losses, catalog) if losses else dropped)
 
 
-def with_users(routines: Sequence[Routine], catalog: Catalog) -> tuple[list[Routine], set[Hashable]]:
-    """These routines and those that need them, and the identities of the definitions that call any of them."""
+def with_users(routines: Sequence[Routine], catalog: Catalog) -> tuple[list[Routine], list[Loss]]:
+    """These routines and those that need them, and what routines and definitions lose with them."""
     found: dict[int, Routine] = {}
-    waiting, identities = list(routines), set[Hashable]()
+    waiting, losses = deque(routines), list[Loss]()
     while waiting:
-        if (routine := waiting.pop()).id not in found:
-            found[routine.id] = routine
+        if (routine := waiting.popleft()).id not in found:
+            found[routine.id], what = routine, described(routine, catalog)
+            users = [each for each in catalog.routines.values() if routine.id in each.parts]
             callers = [each for each, called in _callers(routine, catalog) if routine.id in called]
-            identities.update(each.identity for each in callers)
-            waiting += [each.owner for each in callers if isinstance(each.owner, Routine)]
-            waiting += [each for each in catalog.routines.values() if routine.id in each.parts]
-    return list(found.values()), identities
+            losses += [Loss(each.id, described(each, catalog), None, what) for each in users]
+            losses += [Loss.of(each, what) for each in callers]
+            waiting += [*users, *(each.owner for each in callers if isinstance(each.owner, Routine))]
+    return list(found.values()), losses
 
 
 def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> None:
@@ -108,15 +109,13 @@ def _name(routine: Routine) -> Name:
     return Name(Kind.FUNCTION, routine.schema, routine.name)
 
 
-def _callers(
-    routine: Routine, catalog: Catalog, apart_from: Sequence[Routine] = ()
-) -> Iterator[tuple[Definition, set[int]]]:
+def _callers(routine: Routine, catalog: Catalog) -> Iterator[tuple[Definition, set[int]]]:
     """The definitions that call a function with this routine's name, each with the ids of those that it means."""
     namesakes = {each.id for each in functions_named(_name(routine), catalog)}
     for definition in definitions(catalog):
         if not routine.is_called:
             yield definition, _called_by(definition, catalog)
-        elif _name(routine) in names_in(definition.text) and definition.owner not in apart_from:
+        elif _name(routine) in names_in(definition.text):
             yield definition, namesakes if len(namesakes) == 1 else namesakes & _called_by(definition, catalog)
 
 
