@@ -8,7 +8,7 @@ import pytest
 
 from mynode.values.types import Row
 from tests.support.examples import IS_SOAK
-from tests.support.large_comparison import ROWS, compare
+from tests.support.large_comparison import compare
 from tests.support.postgres_comparison import Comparison, own_postgres
 from tests.support.random_cases import Mismatch, Tally
 from tests.support.sql_database import SqlDatabase
@@ -34,4 +34,4 @@ def test_queries_answer_as_in_postgresql(monkeypatch: pytest.MonkeyPatch) -> Non
 @pytest.mark.skipif(shutil.which("postgres") is None, reason="PostgreSQL is not installed")
 def test_queries_on_large_tables_answer_as_in_postgresql() -> None:
     with own_postgres() as connection:
-        compare(connection, 150 if IS_SOAK else 30, seed=1, rows=ROWS if IS_SOAK else ROWS // 2)
+        compare(connection, 150 if IS_SOAK else 30, seed=1)
