@@ -70,7 +70,9 @@ def drop_routines(routines: Sequence[Routine], tables: TableNames, context: Exec
     for routine in gone:
         drop_routine(context.transaction, routine)
     dropped = [name for id_, name in names.items() if id_ not in named] + [each.dependent_name for each in of_triggers]
-    tables.cascade(dropped + drop_definitions(context.transaction, losses, catalog) if losses else dropped)
+    if losses:
+        dropped += drop_definitions(context.transaction, losses, catalog)
+    tables.cascade(dropped)
 
 
 def with_users(routines: Sequence[Routine], catalog: Catalog) -> tuple[list[Routine], list[Loss]]:
