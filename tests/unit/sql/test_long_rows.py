@@ -44,6 +44,7 @@ def database():
         "SELECT content || left('', max(id) OVER (PARTITION BY id > 0)) FROM file",
         "SELECT DISTINCT content FROM file",
         "SELECT content FROM file GROUP BY 1",
+        "SELECT max(content) FROM file GROUP BY -id",
         "WITH w AS MATERIALIZED (TABLE file) SELECT content FROM w WHERE (SELECT count(*) FROM w) > 0",
     ],
 )
