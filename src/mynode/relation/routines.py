@@ -137,6 +137,12 @@ class Routine(Frozen):
         return tuple(parameter.type for parameter in self.inputs)
 
     @property
+    def types(self) -> list[TypeReference]:
+        """The types of its parameters, its result and an aggregate's state."""
+        state = [self.aggregation.state] if self.aggregation else []
+        return list(dict.fromkeys([*(parameter.type for parameter in self.parameters), self.result, *state]))
+
+    @property
     def parts(self) -> list[int]:
         """The ids of the routines that make up an aggregate, an operator or a cast."""
         functions = (self.aggregation.transition, self.aggregation.final) if self.aggregation else (self.function,)

@@ -24,7 +24,7 @@ from mynode.sql.catalog.index_methods import inverted_classes
 from mynode.sql.execution.cascade import Loss, change_definitions, check_cascade, drop_definitions
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.plan.expressions import Call, Constant, Expression, walk
-from mynode.sql.routines.dependents import notes_of, types_of
+from mynode.sql.routines.dependents import notes_of
 from mynode.sql.routines.texts import signature_text
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import edited, parse_stored
@@ -116,7 +116,7 @@ def _dependent_objects(dropped: Added, catalog: Catalog) -> Iterator[tuple[str, 
         return
     needed = dropped.name if isinstance(dropped, Extension) else dropped.id
     for routine in catalog.routines.values():
-        types = [type_of_oid(each) for each in types_of(routine) if isinstance(each, int)]
+        types = [type_of_oid(each) for each in routine.types if isinstance(each, int)]
         if any(type_ and extension_of(type_) == needed for type_ in types):
             signature = signature_text(routine, catalog)
             yield f"{routine.kind} {signature}", f"DROP ROUTINE IF EXISTS {signature} CASCADE"

@@ -23,7 +23,7 @@ from mynode.sql.catalog.types import facts_of
 from mynode.sql.routines import texts
 from mynode.sql.routines.data_types import PSEUDO_TYPES, referenced_type, type_text, user_type
 from mynode.sql.routines.definitions import find_routine
-from mynode.sql.routines.dependents import all_triggers, types_of
+from mynode.sql.routines.dependents import all_triggers
 from mynode.sql.routines.operator_definitions import cast_rows, operator_rows
 from mynode.sql.routines.resolution import named
 from mynode.sql.routines.settings import as_text
@@ -159,7 +159,7 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
         yield from ((*own, _PROC, FIRST_ID + part, 0, "n") for part in routine.parts)
         for parameter in routine.parameters:
             yield from ((*own, *needed) for needed in named_objects(parameter.default, objects))
-        for each in types_of(routine):
+        for each in routine.types:
             if isinstance(each, tuple):
                 yield *own, _TYPE, _type_oid(each, objects), 0, "n"
             elif (found := user_type(each, objects.catalog)) is not None:

@@ -348,6 +348,8 @@ def referenced_type(reference: TypeReference, catalog: Catalog) -> DataType:
 
 def _referenced(reference: TypeReference, catalog: Catalog) -> DataType:
     if isinstance(reference, tuple):
+        if catalog.is_sandbox:  # It has no tables, but must still tell the overloads of a function apart.
+            return DataType(RECORD_ARRAY if reference[1] else RECORD)
         key = RelationKey(reference[0])
         relation = catalog.tables.get(key) or catalog.views.get(key)
         if relation is None:

@@ -50,17 +50,23 @@ def all_triggers(catalog: Catalog) -> Iterator[tuple[Table | View, Trigger]]:
     return ((relation, trigger) for relation in relations for trigger in relation.triggers)
 
 
-def types_of(routine: Routine) -> list[TypeReference]:
-    """The types in a routine's signature."""
-    state = [routine.aggregation.state] if routine.aggregation else []
-    return list(dict.fromkeys([*(parameter.type for parameter in routine.parameters), routine.result, *state]))
+def drop_routines(
+    routines: Sequence[Routine],
+    tables: TableNames,
+    context: ExecutionContext,
+    *,
+    cascade: bool,
+    intact: Catalog | None = None,
+) -> None:
+    """Drop routines, and with `cascade` the triggers and definitions that call them. Raises `DependentObjectsError`.
 
-
-def drop_routines(routines: Sequence[Routine], tables: TableNames, context: ExecutionContext, *, cascade: bool) -> None:
-    """Drop routines, and with `cascade` the triggers and definitions that call them. Raises `DependentObjectsError`."""
+    Args:
+        intact: the catalog before the statement, if that has already dropped their schema or their types.
+    """
     catalog, named = context.unrecorded_catalog(), {each.id for each in routines}
-    gone, losses = with_users(routines, catalog)
-    names = {each.id: described(each, catalog) for each in gone}
+    intact = intact or catalog
+    gone, losses = with_users(routines, catalog, intact)
+    names = {each.id: described(each, intact) for each in gone}
     triggers = [each for each in all_triggers(catalog) if each[1].function in names]
     of_triggers = [Loss(each.id, _trigger(table, each), None, names[each.function]) for table, each in triggers]
     losses = [each for each in losses if each.dependent not in named]
@@ -71,20 +77,23 @@ def drop_routines(routines: Sequence[Routine], tables: TableNames, context: Exec
         drop_routine(context.transaction, routine)
     dropped = [name for id_, name in names.items() if id_ not in named] + [each.dependent_name for each in of_triggers]
     if losses:
-        dropped += drop_definitions(context.transaction, losses, catalog)
+        dropped += drop_definitions(context.transaction, losses, intact)
     tables.cascade(dropped)
 
 
-def with_users(routines: Sequence[Routine], catalog: Catalog) -> tuple[list[Routine], list[Loss]]:
-    """These routines and those that need them, and what routines and definitions lose with them."""
+def with_users(routines: Sequence[Routine], catalog: Catalog, intact: Catalog) -> tuple[list[Routine], list[Loss]]:
+    """These routines and those that need them, and what routines and definitions lose with them.
+
+    The users are those in `catalog`, but their names are resolved in `intact`.
+    """
     found: dict[int, Routine] = {}
     waiting, losses = deque(routines), list[Loss]()
     while waiting:
         if (routine := waiting.popleft()).id not in found:
-            found[routine.id], what = routine, described(routine, catalog)
+            found[routine.id], what = routine, described(routine, intact)
             users = [each for each in catalog.routines.values() if routine.id in each.parts]
-            callers = [each for each, called in _callers(routine, catalog) if routine.id in called]
-            losses += [Loss(each.id, described(each, catalog), None, what) for each in users]
+            callers = [each for each, called in _callers(routine, catalog, intact) if routine.id in called]
+            losses += [Loss(each.id, described(each, intact), None, what) for each in users]
             losses += [Loss.of(each, what) for each in callers]
             waiting += [*users, *(each.owner for each in callers if isinstance(each.owner, Routine))]
     return list(found.values()), losses
@@ -92,7 +101,8 @@ def with_users(routines: Sequence[Routine], catalog: Catalog) -> tuple[list[Rout
 
 def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> None:
     """Give a function its new name or schema in the definitions that call it."""
-    catalog, callers = context.unrecorded_catalog(), list(_callers(old, context.unrecorded_catalog()))
+    catalog = context.unrecorded_catalog()
+    callers = list(_callers(old, catalog, catalog))
     mixed = [str(each) for each, called in callers if old.id in called and len(called) > 1]
     if mixed:
         what = described(old, catalog)
@@ -111,14 +121,14 @@ def _name(routine: Routine) -> Name:
     return Name(Kind.FUNCTION, routine.schema, routine.name)
 
 
-def _callers(routine: Routine, catalog: Catalog) -> Iterator[tuple[Definition, set[int]]]:
+def _callers(routine: Routine, catalog: Catalog, intact: Catalog) -> Iterator[tuple[Definition, set[int]]]:
     """The definitions that call a function with this routine's name, each with the ids of those that it means."""
-    namesakes = {each.id for each in functions_named(_name(routine), catalog)}
+    namesakes = {each.id for each in functions_named(_name(routine), intact)}
     for definition in definitions(catalog):
         if not routine.is_called:
-            yield definition, _called_by(definition, catalog)
+            yield definition, _called_by(definition, intact)
         elif _name(routine) in names_in(definition.text):
-            yield definition, namesakes if len(namesakes) == 1 else namesakes & _called_by(definition, catalog)
+            yield definition, namesakes if len(namesakes) == 1 else namesakes & _called_by(definition, intact)
 
 
 def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
@@ -227,25 +237,18 @@ def _follow(node: plan.Move | plan.RenameSchema, catalog: Catalog, context: Exec
 
 def _check_routines(before: Catalog, tables: TableNames, context: ExecutionContext, check: CheckCascade) -> None:
     catalog = tables.catalog
-    lost: list[tuple[Routine, str]] = []
+    lost: dict[int, Loss] = {}
     for routine in catalog.routines.values():
-        gone = [f"type {type_text(each, before)}" for each in types_of(routine) if not exists(each, catalog)]
-        if gone or routine.schema not in catalog.schemas:
-            lost.append((routine, gone[0] if routine.schema in catalog.schemas else f"schema {routine.schema}"))
-    causes = {routine.id: what for routine, what in lost}
-    for routine in catalog.routines.values():
-        if routine.id not in causes and (part := next((each for each in routine.parts if each in causes), None)):
-            lost.append((routine, causes[part]))
-    named = [Loss(each.id, described(each, before), None, what) for each, what in lost if not each.is_constructor]
-    check(named)
-    if lost:
-        tables.cascade([each.dependent_name for each in named])
-        _drop_triggers(
-            [each for each in all_triggers(catalog) if any(each[1].function == routine.id for routine, _ in lost)],
-            context,
-        )
-        for routine, _ in lost:  # `execution.dependents` drops the definitions that call it.
+        gone = [] if routine.schema in catalog.schemas else [f"schema {routine.schema}"]
+        gone += [f"type {type_text(each, before)}" for each in routine.types if not exists(each, catalog)]
+        if gone and routine.is_constructor:  # It needs no CASCADE, and `execution.dependents` finds its callers.
             drop_routine(context.transaction, routine)
+        elif gone:
+            lost[routine.id] = Loss(routine.id, described(routine, before), None, gone[0])
+    if lost:
+        check(list(lost.values()))
+        tables.cascade([each.dependent_name for each in lost.values()])
+        drop_routines([catalog.routines[id_] for id_ in lost], tables, context, cascade=True, intact=before)
 
 
 def _check_columns(before: Catalog, tables: TableNames, context: ExecutionContext, check: CheckCascade) -> None:

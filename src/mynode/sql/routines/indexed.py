@@ -43,7 +43,6 @@ from mynode.sql.engine import SqlEngine
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.functions.late import names_of
 from mynode.sql.routines.data_types import TRIGGER
-from mynode.sql.routines.dependents import types_of
 from mynode.sql.routines.settings import WITHOUT_SESSION
 from mynode.storage.tree import Tree
 from mynode.values.datetimes import EPOCH_UTC
@@ -115,7 +114,7 @@ def _copies(index: Index, catalog: Catalog, old: Copies) -> bytes | None:
         for own in (base for type_ in types.values() for base in type_.lineage()):
             words |= _words(own.default, *(check.condition for check in own.checks))
         parts = {part for each in routines.values() for part in each.parts}
-        oids = {type_ for each in routines.values() for type_ in types_of(each)}
+        oids = {type_ for each in routines.values() for type_ in each.types}
         for each in candidates:
             is_named = _words(each.name) <= words  # This is true for every operator and cast.
             if each.id in parts or (is_named and each.kind != "procedure" and each.result != TRIGGER):

@@ -385,6 +385,11 @@ def arguments_of(
         raise DatatypeMismatchError(
             "could not determine polymorphic type because input has type unknown", position=node.position
         )
+    if catalog.is_sandbox and any(isinstance(each, tuple) for each in choice.routine.types):
+        raise FeatureNotSupportedError(
+            f"an index cannot call {choice.routine.name}(), which takes or returns the row of a table",
+            hint="Use single values or a composite type instead.",
+        )
     values: list[Expression] = []
     for ordinal, parameter in enumerate(choice.routine.parameters):
         given = [
