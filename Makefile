@@ -3,7 +3,8 @@
 BIN := .venv/bin
 MYPY := $(BIN)/mypy
 # Each worker begins with a stretch of neighbouring tests, so one of them runs the clusters, one after another.
-PARALLEL := --maxprocesses 8 --dist worksteal
+# A spare worker would fill their pauses, but processes that share a core need a tenth more of its time.
+PARALLEL := --numprocesses auto --maxprocesses 8 --dist worksteal
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
@@ -42,18 +43,18 @@ lint: .venv/.dev ## Check style, types and layers
 	$(MYPY)
 	$(BIN)/lint-imports
 
-unit: .venv/.dev ## Run all tests, with a worker for each processor and one for the clusters, which mostly wait
+unit: .venv/.dev ## Run all tests, with a worker for each processor
 	@$(BIN)/python -m compileall -q -j 0 src
-	$(BIN)/pytest --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(PARALLEL) $(PYTEST_FLAGS)
+	$(BIN)/pytest $(PARALLEL) $(PYTEST_FLAGS)
 
 floors: .venv/.runtime ## Run the tests (or TESTS=…) on a wheel, with the lowest version of each dependency; needs Python 3.11
 	$(BIN)/python -m venv --clear .venv-floors
 	$(BIN)/python tools/floors.py >.venv-floors/floors.txt
 	.venv-floors/bin/pip install --quiet --disable-pip-version-check --constraint .venv-floors/floors.txt '.[test]'
-	.venv-floors/bin/pytest $(or $(TESTS),--numprocesses auto $(PARALLEL))
+	.venv-floors/bin/pytest $(or $(TESTS),$(PARALLEL))
 
 soak: .venv/.dev ## Run the long forms of all tests, and the async tests with other schedules
-	MYNODE_LONG=1 $(BIN)/pytest --numprocesses auto $(PARALLEL)
+	MYNODE_LONG=1 $(BIN)/pytest $(PARALLEL)
 	@for round in 1 2 3 4 5; do \
 	(set -x; $(BIN)/pytest tests/integration tests/unit -m trio --schedule $$(date +%s) --numprocesses auto --maxprocesses 8) || exit; done
 
