@@ -6,19 +6,19 @@ names. As in PostgreSQL, nothing depends on what a body mentions.
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.relation.catalog import Catalog, drop_routine, put_object
 from mynode.relation.routines import Routine, Trigger, TypeReference
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
-from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, functions_named, names_in, renamed
+from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, names_in, renamed
 from mynode.sql.binding.names import TableNames, shown, use_types
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
@@ -87,22 +87,23 @@ def with_users(routines: Sequence[Routine], catalog: Catalog, intact: Catalog) -
     The users are those in `catalog`, but their names are resolved in `intact`.
     """
     found: dict[int, Routine] = {}
-    waiting, losses = deque(routines), list[Loss]()
-    while waiting:
-        if (routine := waiting.popleft()).id not in found:
-            found[routine.id], what = routine, described(routine, intact)
-            users = [each for each in catalog.routines.values() if routine.id in each.parts]
-            callers = [each for each, called in _callers(routine, catalog, intact) if routine.id in called]
-            losses += [Loss(each.id, described(each, intact), None, what) for each in users]
-            losses += [Loss.of(each, what) for each in callers]
-            waiting += [*users, *(each.owner for each in callers if isinstance(each.owner, Routine))]
+    losses: list[Loss] = []
+    while new := {each.id: each for each in routines if each.id not in found}:
+        found |= new
+        names = {id_: described(each, intact) for id_, each in new.items()}
+        users = [(each, names[id_]) for each in catalog.routines.values() for id_ in each.parts if id_ in new]
+        calls = _callers(new.values(), catalog, intact)
+        callers = [(each, names[id_]) for each, called in calls for id_ in sorted(called) if id_ in new]
+        losses += [Loss(each.id, described(each, intact), None, what) for each, what in users]
+        losses += [Loss.of(each, what) for each, what in callers]
+        routines = [each for each, _ in users] + [each.owner for each, _ in callers if isinstance(each.owner, Routine)]
     return list(found.values()), losses
 
 
 def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> None:
     """Give a function its new name or schema in the definitions that call it."""
     catalog = context.unrecorded_catalog()
-    callers = list(_callers(old, catalog, catalog))
+    callers = list(_callers([old], catalog, catalog))
     mixed = [str(each) for each, called in callers if old.id in called and len(called) > 1]
     if mixed:
         what = described(old, catalog)
@@ -121,14 +122,23 @@ def _name(routine: Routine) -> Name:
     return Name(Kind.FUNCTION, routine.schema, routine.name)
 
 
-def _callers(routine: Routine, catalog: Catalog, intact: Catalog) -> Iterator[tuple[Definition, set[int]]]:
-    """The definitions that call a function with this routine's name, each with the ids of those that it means."""
-    namesakes = {each.id for each in functions_named(_name(routine), intact)}
+def _callers(routines: Collection[Routine], catalog: Catalog, intact: Catalog) -> Iterator[tuple[Definition, set[int]]]:
+    """Each definition with the ids of what it calls among these routines and their overloads.
+
+    Binding is slow, so it is left to what a name cannot tell: overloads, operators and casts.
+    """
+    nameless = {each.id for each in routines if not each.is_called}
+    overloads = {_name(each): set[int]() for each in routines if each.is_called}
+    for each in intact.routines.values():
+        if _name(each) in overloads:
+            overloads[_name(each)].add(each.id)
     for definition in definitions(catalog):
-        if not routine.is_called:
-            yield definition, _called_by(definition, intact)
-        elif _name(routine) in names_in(definition.text):
-            yield definition, namesakes if len(namesakes) == 1 else namesakes & _called_by(definition, intact)
+        pause_if_due()
+        named = [overloads[name] for name in names_in(definition.text) if name in overloads]
+        called = {id_ for ids in named if len(ids) == 1 for id_ in ids}
+        if possible := nameless.union(*named) - called:
+            called |= possible & _called_by(definition, intact)
+        yield definition, called
 
 
 def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
