@@ -57,7 +57,9 @@ class ChangeGenerator:
         reference = f"FOREIGN KEY (r) REFERENCES {other} (id) ON DELETE {choice(actions)} ON UPDATE {choice(actions)}"
         references = [reference] if self._random.random() < 0.8 else []
         default = choice(("DEFAULT 0", "DEFAULT 1", ""))
-        columns = f"id INT NOT NULL, r INT {default}, u INT, s TEXT DEFAULT 'd', n INT NOT NULL DEFAULT 3"
+        # If the first column is NOT NULL, SQLite 3.40 assumes that of every column in RETURNING.
+        required = "CHECK (id IS NOT NULL)" if self._dialect is Dialect.SQLITE else "NOT NULL"
+        columns = f"id INT {required}, r INT {default}, u INT, s TEXT DEFAULT 'd', n INT NOT NULL DEFAULT 3"
         return f"CREATE TABLE {name} ({', '.join([columns, *keys, *checks, *references])})"
 
     def control(self, *, in_transaction: bool) -> str:
