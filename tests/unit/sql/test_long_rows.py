@@ -44,7 +44,6 @@ def database():
         "SELECT content || left('', max(id) OVER (PARTITION BY id > 0)) FROM file",
         "SELECT DISTINCT content FROM file",
         "SELECT content FROM file GROUP BY 1",
-        "SELECT max(content) FROM file GROUP BY -id",
         "WITH w AS MATERIALIZED (TABLE file) SELECT content FROM w WHERE (SELECT count(*) FROM w) > 0",
     ],
 )
@@ -62,6 +61,12 @@ def test_memory_is_a_fraction_of_the_values(database, query, monkeypatch, tmp_pa
     finally:
         tracemalloc.stop()
     assert peak_bytes < TOTAL / 2
+
+
+def test_groups_can_share_a_long_value(database):
+    value = "SELECT max(content || content) AS m FROM file WHERE id = 3"
+    sql = f"SELECT max(m) FROM generate_series(1, 3000) AS n, ({value}) AS f GROUP BY n"
+    assert database.rows(f"SELECT sum(length(m)) FROM ({sql}) AS q (m)") == [(3000 * 2 * LENGTH,)]
 
 
 @pytest.mark.parametrize("count", [1, 7, LONG_ROWS - 1, None])

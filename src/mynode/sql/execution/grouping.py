@@ -164,11 +164,7 @@ class _Groups:
             self._check_room(0)
 
     def _hold_new(self, known: int) -> None:
-        """Count the new groups. Their states can be long, such as the `max` of texts."""
-        count = len(self.by_key) - known
-        self._hold(list(islice(reversed(self.by_key), count))[::-1])
-        if self._steps:
-            self._hold(list(map(tuple, islice(reversed(self.by_key.values()), count)))[::-1])
+        self._hold(list(islice(reversed(self.by_key), len(self.by_key) - known))[::-1] * (1 + len(self._steps)))
 
     def _check_room(self, more_bytes: int) -> None:
         memory = self._context.memory
