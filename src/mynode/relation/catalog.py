@@ -164,6 +164,16 @@ class Catalog:
         found: list[Routine] = self.derived[Routine, kind]
         return found
 
+    def overloads(self, schema: str, name: str) -> list[Routine]:
+        """The functions, procedures and aggregates with this name."""
+        by_name: dict[tuple[str, str], list[Routine]] | None = self.derived.get(Routine)
+        if by_name is None:
+            by_name = self.derived[Routine] = {}
+            for each in self.routines.values():
+                if each.is_called:
+                    by_name.setdefault((each.schema, each.name), []).append(each)
+        return by_name.get((schema, name), [])
+
     @property
     def database_name(self) -> str:
         """The name of the database to which this catalog belongs."""

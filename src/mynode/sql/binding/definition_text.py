@@ -519,7 +519,7 @@ class ExpressionPrinter:
         if argument is relation_argument(node) and isinstance(argument, ast.StringLiteral):
             return _relation_text(argument.value)
         if node.schema is not None:
-            return self.value(argument).text
+            return self.value(argument, "").text
         if node.name in _KEYWORD_CALLS:
             return self.value(argument, "=" if node.name == "nullif" else "").text
         if isinstance(bound, Call) and bound.function.name == node.name and not node.names:
@@ -613,8 +613,7 @@ def _operands(node: ast.Logical) -> tuple[ast.Expression, ...]:
 
 def _first_schema_with(function: str) -> str | None:
     """The first schema on the search path that has a function with this name."""
-    schemas = {routine.schema for routine in current_catalog().routines.values() if routine.name == function}
-    return next((schema for schema in search_path() if schema in schemas), None)
+    return next((schema for schema in search_path() if current_catalog().overloads(schema, function)), None)
 
 
 def _has_columns(node: ast.Expression) -> bool:

@@ -59,7 +59,11 @@ class Name(NamedTuple):
         return relation_key(self.schema, self.name)
 
     def __str__(self) -> str:
-        return f"{quoted(self.schema)}.{quoted(self.name)}"
+        return self.stored(None)
+
+    def stored(self, routine: int | None) -> str:
+        """The name in a stored text; see `ast.FunctionCall.routine`."""
+        return f"{quoted(self.schema)}.{f'/*{routine}*/' if routine else ''}{quoted(self.name)}"
 
 
 def exists(name: Name, catalog: Catalog) -> bool:
@@ -67,14 +71,9 @@ def exists(name: Name, catalog: Catalog) -> bool:
     if name.kind is Kind.RELATION:
         return catalog.has_relation(name.key)
     if name.kind is Kind.FUNCTION:
-        return bool(functions_named(name, catalog))
+        return bool(catalog.overloads(name.schema, name.name))
     schema = catalog.schemas.get(name.schema)
     return name.key in catalog.tables or (schema is not None and any(each.name == name.name for each in schema.types))
-
-
-def functions_named(name: Name, catalog: Catalog) -> list[Routine]:
-    """The functions with this name. Only the types of a call's arguments tell which of them it means."""
-    return [each for each in catalog.routines.values() if name == Name(Kind.FUNCTION, each.schema, each.name)]
 
 
 def described(name: Name, catalog: Catalog) -> str:
@@ -90,32 +89,32 @@ def described(name: Name, catalog: Catalog) -> str:
 
 
 @lru_cache(KEPT_RELATIONS)
-def _mentions(text: str) -> tuple[tuple[int, Name], ...]:
-    """The names with schemas in a stored text, each with the position of its last token."""
-    found: list[tuple[int, Name]] = []
+def _mentions(text: str) -> tuple[tuple[int, Name, int | None], ...]:
+    """The names with schemas in a stored text, each with the position of its last token and any routine's id."""
+    found: list[tuple[int, Name, int | None]] = []
     for node in ast.walk(parse_stored(text)):
         match node:
             case ast.TypeName(name=name, schema=str() as schema, position=position):
-                found.append((position, Name(Kind.TYPE, schema, name)))
+                found.append((position, Name(Kind.TYPE, schema, name), None))
             case ast.FunctionCall(name=name, schema=str() as schema, position=position):
-                found.append((position, Name(Kind.FUNCTION, schema, name)))
+                found.append((position, Name(Kind.FUNCTION, schema, name), node.routine))
             case ast.Cast(ast.StringLiteral(value, position), ast.TypeName("regclass", is_array=False)):
                 schema_name, relation = read_name(value) or (None, "")
                 if schema_name is not None:
-                    found.append((position, Name(Kind.RELATION, schema_name, relation)))
+                    found.append((position, Name(Kind.RELATION, schema_name, relation), None))
     return tuple(found)
 
 
 def names_in(text: str) -> list[Name]:
     """The objects that a stored text names with their schemas."""
-    return list(dict.fromkeys(name for _, name in _mentions(text))) if "." in text else []
+    return list(dict.fromkeys(name for _, name, _ in _mentions(text))) if "." in text else []
 
 
 def renamed(text: str, new_name: Callable[[Name], Name | None]) -> str:
     """The stored text with other names. `new_name` returns None to keep a name."""
     edits = {
-        position: string_literal(str(new)) if name.kind is Kind.RELATION else str(new)
-        for position, name in (_mentions(text) if "." in text else ())
+        position: string_literal(str(new)) if name.kind is Kind.RELATION else new.stored(routine)
+        for position, name, routine in (_mentions(text) if "." in text else ())
         if (new := new_name(name)) is not None
     }
     return edited(text, edits)

@@ -11,7 +11,7 @@ from typing import Final
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import FIRST_OID
 from mynode.relation.schema import Check, ForeignKey, Identity, Index, Table, View
-from mynode.sql.binding.dependencies import Kind, functions_named, names_in
+from mynode.sql.binding.dependencies import Kind, names_in
 from mynode.sql.binding.late import extensions
 from mynode.sql.catalog.bound_views import bound_view
 from mynode.sql.catalog.definitions import columns_of, default_of
@@ -55,7 +55,8 @@ def named_objects(text: str | None, objects: CatalogObjects) -> Iterator[Row]:
         types = [each for each in schema.types if each.name == name.name] if schema and name.kind is Kind.TYPE else []
         if name.kind is Kind.FUNCTION:
             yield from (
-                (_FUNCTION_OID, FIRST_OID + each.id, 0, _NORMAL) for each in functions_named(name, objects.catalog)
+                (_FUNCTION_OID, FIRST_OID + each.id, 0, _NORMAL)
+                for each in objects.catalog.overloads(name.schema, name.name)
             )
         elif types:
             yield TYPE_OID, types[0].oid, 0, _NORMAL

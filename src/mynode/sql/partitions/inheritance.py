@@ -177,7 +177,7 @@ def inherit(table: Table, names: Container[str] | None, context: ExecutionContex
             _add_index(current(table, context), index, parent, context)
     constraints: list[ast.TableConstraint] = []
     for check in filter(is_missing, parent.checks):
-        condition = ast.StoredExpression(parse_stored_expression(check.condition), check.condition)
+        condition = ast.StoredExpression(parse_stored_expression(check.condition), check.condition, is_copy=True)
         constraints.append(ast.Check(check.name, condition, None, 0, check.not_valid))
     for key in filter(is_missing, parent.foreign_keys):
         own_name = None if key.name in node.table.constraint_names() else key.name

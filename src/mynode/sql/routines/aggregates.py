@@ -38,7 +38,7 @@ from mynode.sql.routines.data_types import (
     referenced_type,
     type_text,
 )
-from mynode.sql.routines.resolution import Choice, arguments_of, chosen, named
+from mynode.sql.routines.resolution import Choice, arguments_of, candidates_for, chosen
 from mynode.sql.syntax import ast
 from mynode.values.records import Record
 from mynode.values.text import parse_text
@@ -52,7 +52,7 @@ _STAND_IN: Final = INET
 
 def names_aggregate(node: ast.FunctionCall) -> bool:
     """Whether a user-defined aggregate is among the candidates for the call."""
-    return any(each.aggregation is not None for each in named(node.schema, node.name, current_catalog()))
+    return any(each.aggregation is not None for each in candidates_for(node, current_catalog()))
 
 
 def bind_aggregate(
@@ -82,7 +82,7 @@ def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:
     parts = routine.aggregation or unreachable("an aggregate was chosen")
     inputs = [each.type for each in choice.types]
     state = _actual(parts.state, choice.element, catalog)
-    transition = _Step(_name(parts.transition, catalog), [state, *inputs])
+    transition = _stored_step(parts.transition, [state, *inputs], catalog)
     is_strict, advance = transition.function.strict, transition.compiled()
 
     def step(context: ExecutionContext, held: tuple[Value, ...], rows: Sequence[Record]) -> tuple[Value, ...]:
@@ -99,7 +99,7 @@ def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:
     then = None
     if parts.final is not None:
         extra = inputs if parts.final_takes_arguments else []
-        final = _Step(_name(parts.final, catalog), [state, *extra])
+        final = _stored_step(parts.final, [state, *extra], catalog)
         finish, nulls = final.compiled(), (None,) * len(extra)
         then = Function(
             routine.name,
@@ -127,12 +127,12 @@ def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:
 class _Step:
     """The call of a transition function or a final function for arguments of these types. Raises `SqlError`."""
 
-    def __init__(self, name: ast.TableName, types: Sequence[SqlType]) -> None:
+    def __init__(self, name: ast.TableName, types: Sequence[SqlType], routine: int | None = None) -> None:
         ids = ColumnIds()
         self._columns = tuple(ids.column(f"a{ordinal}", type_, nullable=True) for ordinal, type_ in enumerate(types))
         arguments = tuple(ast.ColumnReference(None, column.name, 0) for column in self._columns)
-        schema = None if name.schema == "pg_catalog" else name.schema
-        node = ast.FunctionCall(name.name, arguments, False, False, None, (), 0, schema=schema)
+        node = ast.FunctionCall(name.name, arguments, False, False, None, (), 0, routine=routine)
+        node = replace(node, is_built_in=True) if name.schema == "pg_catalog" else replace(node, schema=name.schema)
         call = Binder(Scope((Source("", self._columns),)), ParameterTypes({}), ids, "aggregates").bind(node)
         if not isinstance(call, Call):
             raise InvalidFunctionDefinitionError(f"{name} cannot be a part of an aggregate")
@@ -146,10 +146,11 @@ class _Step:
         return self.function.name if self.function.routine is None else self.function.routine.id
 
 
-def _name(function: int | str, catalog: Catalog) -> ast.TableName:
+def _stored_step(function: int | str, types: Sequence[SqlType], catalog: Catalog) -> _Step:
     if isinstance(function, str):
-        return ast.TableName(None, function, 0)
-    return ast.TableName(catalog.routines[function].schema, catalog.routines[function].name, 0)
+        return _Step(ast.TableName("pg_catalog", function, 0), types)
+    routine = catalog.routines[function]
+    return _Step(ast.TableName(routine.schema, routine.name, 0), types, routine.id)
 
 
 def _actual(reference: TypeReference, element: SqlType | None, catalog: Catalog) -> SqlType:

@@ -44,9 +44,10 @@ from mynode.sql.routines.data_types import (
     type_text,
     written_type,
 )
-from mynode.sql.routines.dependents import drop_routines, rename_in_callers
+from mynode.sql.routines.dependents import drop_routines
 from mynode.sql.routines.invocation import Instance, body_of
 from mynode.sql.routines.resolution import default_binder, named, result_type
+from mynode.sql.routines.stored_calls import put_routine
 from mynode.sql.routines.texts import signature_text
 from mynode.sql.schema.defining import for_storing
 from mynode.sql.syntax import ast
@@ -67,7 +68,7 @@ def change_routine(statement: syntax.RoutineChange, tables: TableNames, context:
             _create(statement, tables, context)
             return f"CREATE {kind}"
         case syntax.AlterRoutine():
-            put_object(context.transaction, _altered(statement, tables, context))
+            put_routine(_altered(statement, tables, context), context)
             return f"ALTER {kind}"
         case syntax.CommentOnRoutine():
             routine = _owned(statement.signature, statement.kind, tables)
@@ -204,7 +205,7 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
         routine = replace(routine, id=old.id, owner=old.owner, grants=old.grants, comment=old.comment)
     else:
         raise DuplicateFunctionError(f'function "{name.name}" already exists with same argument types')
-    put_object(context.transaction, routine)  # before the check of its body, which may call it
+    put_routine(routine, context)  # before the check of its body, which may call it
     if routine.aggregation is None and settings.value_of("check_function_bodies", context) != "off":
         _check_body(routine, context)
 
@@ -250,7 +251,8 @@ def _with_default(parameter: Parameter, text: str, catalog: Catalog) -> Paramete
         )
 
     try:
-        return replace(parameter, default=for_storing(ast.StoredExpression(parse_stored_expression(text), text), bind))
+        written = ast.StoredExpression(parse_stored_expression(text, as_written=True), text)
+        return replace(parameter, default=for_storing(written, bind))
     except SqlError as error:
         error.position = None
         raise
@@ -367,7 +369,6 @@ def _altered(statement: syntax.AlterRoutine, tables: TableNames, context: Execut
         if any(each.signature == new.signature for each in named(new.schema, new.name, catalog)):
             shown = signature_text(new, catalog)
             raise DuplicateFunctionError(f'function {shown} already exists in schema "{new.schema}"')
-        rename_in_callers(old, new, context)
     return new if statement.owner is None else with_new_owner(new, statement.owner, catalog)
 
 

@@ -18,7 +18,7 @@ from mynode.relation.routines import Routine, Trigger, TypeReference
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
-from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, names_in, renamed
+from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, names_in
 from mynode.sql.binding.names import TableNames, shown, use_types
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
@@ -27,7 +27,6 @@ from mynode.sql.binding.session_context import as_stored
 from mynode.sql.execution.cascade import (
     CheckCascade,
     Loss,
-    change_definitions,
     check_cascade,
     drop_definitions,
     refusal,
@@ -100,25 +99,8 @@ def with_users(routines: Sequence[Routine], catalog: Catalog, intact: Catalog) -
     return list(found.values()), losses
 
 
-def rename_in_callers(old: Routine, new: Routine, context: ExecutionContext) -> None:
-    """Give a function its new name or schema in the definitions that call it."""
-    catalog = context.unrecorded_catalog()
-    callers = list(_callers([old], catalog, catalog))
-    mixed = [str(each) for each, called in callers if old.id in called and len(called) > 1]
-    if mixed:
-        what = described(old, catalog)
-        raise FeatureNotSupportedError(
-            f"cannot rename {what} in {mixed[0]}", hint="Drop that, and create it afterwards."
-        )
-    changed = {(each.identity, each.text) for each, called in callers if old.id in called}
-    names = {_name(old): _name(new)}
-    change_definitions(
-        context.transaction,
-        lambda each: renamed(each.text, names.get) if (each.identity, each.text) in changed else each.text,
-    )
-
-
-def _name(routine: Routine) -> Name:
+def called_as(routine: Routine) -> Name:
+    """The name by which definitions call the routine."""
     return Name(Kind.FUNCTION, routine.schema, routine.name)
 
 
@@ -128,10 +110,7 @@ def _callers(routines: Collection[Routine], catalog: Catalog, intact: Catalog) -
     Binding is slow, so it is left to what a name cannot tell: overloads, operators and casts.
     """
     nameless = {each.id for each in routines if not each.is_called}
-    overloads = {_name(each): set[int]() for each in routines if each.is_called}
-    for each in intact.routines.values():
-        if _name(each) in overloads:
-            overloads[_name(each)].add(each.id)
+    overloads = {called_as(each): {one.id for one in intact.overloads(each.schema, each.name)} for each in routines}
     for definition in definitions(catalog):
         pause_if_due()
         named = [overloads[name] for name in names_in(definition.text) if name in overloads]
@@ -147,7 +126,7 @@ def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
 
 
 def notes_of(definition: Definition, catalog: Catalog) -> Notes | None:
-    """What the parts of a definition mean; None if it no longer binds, for example after a new overload."""
+    """What the parts of a definition mean; None if it no longer binds, for example after a new operator."""
     meaning = meaning_of(definition, catalog)
     return None if meaning is None else meaning[1]
 

@@ -118,7 +118,7 @@ class Sql:
     @cached_property
     def _tree(self) -> ast.Expression | None:
         try:
-            return parse_stored_expression(self.text)
+            return parse_stored_expression(self.text, as_written=True)
         except SqlSyntaxError:
             return None
 

@@ -35,7 +35,7 @@ from mynode.relation.names import PUBLIC, is_temporary, search_path, use_search_
 from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.routines import USUAL_GRANTS, Routine
 from mynode.relation.schema import NO_ID, Index, Schema, Table, UserType
-from mynode.sql.binding.dependencies import Kind, functions_named, names_in
+from mynode.sql.binding.dependencies import Kind, names_in
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.privileges import current_role, reads_all
@@ -91,7 +91,7 @@ def with_copies(index: Index, catalog: Catalog) -> Index:
 
 def _named(index: Index, catalog: Catalog) -> list[Routine]:
     names = (name for text in index.expressions for name in names_in(text) if name.kind is Kind.FUNCTION)
-    return [routine for name in names for routine in functions_named(name, catalog)]
+    return [routine for name in names for routine in catalog.overloads(name.schema, name.name)]
 
 
 def _copies(index: Index, catalog: Catalog, old: Copies) -> bytes | None:

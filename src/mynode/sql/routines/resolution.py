@@ -82,15 +82,14 @@ _COMPATIBLE: Final = (*ANY_COMPATIBLES, 5078)
 
 def named(schema: str | None, name: str, catalog: Catalog) -> list[Routine]:
     """The routines with this name in a schema, or on the search path in its order."""
-    by_name: dict[tuple[str, str], list[Routine]] | None = catalog.derived.get(named)
-    if by_name is None:
-        by_name = {}
-        for routine in catalog.routines.values():
-            if routine.is_called:
-                by_name.setdefault((routine.schema, routine.name), []).append(routine)
-        catalog.derived[named] = by_name
     path = [each for each in search_path() if not is_temporary(each)] if schema is None else [real_schema(schema)]
-    return [routine for each in dict.fromkeys(path) for routine in by_name.get((each, name), ())]
+    return [routine for each in dict.fromkeys(path) for routine in catalog.overloads(each, name)]
+
+
+def candidates_for(node: ast.FunctionCall, catalog: Catalog) -> list[Routine]:
+    """The routines that a call can mean, whatever its arguments are."""
+    found = [] if node.is_built_in else named(node.schema, node.name, catalog)
+    return [each for each in found if node.routine in (None, each.id)]
 
 
 def is_visible(name: str, catalog: Catalog) -> bool:
@@ -187,7 +186,7 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
     if node.schema not in (None, TEMPORARY, *catalog.schemas):
         raise InvalidSchemaNameError(f'schema "{node.schema}" does not exist', position=node.position)
     candidates: dict[Function, Choice] = {}
-    for routine in named(node.schema, node.name, catalog):
+    for routine in candidates_for(node, catalog):
         if (choice := arranged(routine, node, given, catalog)) is not None:
             _add_candidate(candidates, choice)
     may_be_built_in = kind == "function" and is_function(node.name, node.schema)

@@ -174,7 +174,7 @@ def _check_transition_tables(trigger: Trigger, relation: Table | View, *, has_co
 def _with_condition(trigger: Trigger, text: str, relation: Table | View) -> Trigger:
     """The trigger with its checked condition, and with the columns that this names."""
     try:
-        tree = parse_stored_expression(text)
+        tree = parse_stored_expression(text, as_written=True)
         with taking_notes() as notes:
             condition, old, new = bind_condition(trigger, relation, tree)
         text = for_storing(ast.StoredExpression(tree, text), lambda node: bind_condition(trigger, relation, node))

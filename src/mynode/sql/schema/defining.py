@@ -7,6 +7,8 @@
 Only the constants and names that depend on the session are replaced. Storing the printed form
 (`binding.definition_text`) would also work, but then a mistake in printing would change what tables accept.
 
+Every call of a routine gets its schema, so a stored call without one always means a built-in function.
+
 A constant such as `'today'` gets its type here and its value when the statement runs (`execution.dependents`), because
 planning has no clock.
 """
@@ -51,7 +53,7 @@ def for_storing(
         new: the relations that the statement creates, which the expression may name.
     """
     bind(written.expression)  # Only this tree has positions in the statement, for errors.
-    tree = parse_stored_expression(written.text)
+    tree = parse_stored_expression(written.text, as_written=not written.is_copy)
     with taking_notes() as notes:
         bind(tree)
     return edited(written.text, dict(fixed_parts(tree, notes, new)))
@@ -81,7 +83,7 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
         elif isinstance(node, ast.TypeName) and can_be_hidden(node):
             yield node.position, f"pg_catalog.{'bit(1)' if node.name == 'bit' else node.name}"
         elif isinstance(node, ast.FunctionCall) and (routine := notes.routine(node)) is not None:
-            yield node.position, str(Name(Kind.FUNCTION, routine.schema, routine.name))
+            yield node.position, Name(Kind.FUNCTION, routine.schema, routine.name).stored(node.routine)
         elif isinstance(node, ast.TypeName | ast.FunctionCall) and node.schema is not None:
             yield node.position, quoted(node.name)  # It belongs to an extension, which can move to another schema.
         elif isinstance(node, ast.CollationName) and not node.is_of_code_points:

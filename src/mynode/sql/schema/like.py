@@ -88,7 +88,7 @@ def _type_name(column: Column) -> ast.TypeName:
 
 
 def _stored(text: str | None) -> ast.StoredExpression | None:
-    return None if text is None else ast.StoredExpression(parse_stored_expression(text), text)
+    return None if text is None else ast.StoredExpression(parse_stored_expression(text), text, is_copy=True)
 
 
 def _options(of: Sequence) -> ast.SequenceOptions:
@@ -104,7 +104,7 @@ def _constraints(source: Table, like: ast.LikeTable) -> Iterator[ast.TableConstr
         return tuple(ast.Identifier(source.columns[ordinal].name, like.position) for ordinal in ordinals)
 
     for check in source.checks if "constraints" in like.including else ():
-        condition = ast.StoredExpression(parse_stored_expression(check.condition), check.condition)
+        condition = ast.StoredExpression(parse_stored_expression(check.condition), check.condition, is_copy=True)
         yield ast.Check(check.name, condition, None, like.position)
     if "indexes" not in like.including:
         return

@@ -98,7 +98,7 @@ def define_view(statement: ast.CreateView, schema: str, catalog: Catalog) -> Vie
     # The statement's own tree is planned first, because its errors have their positions in the statement.
     QueryPlanner(tables, ParameterTypes({}), ids).query(statement.query)
     planner = QueryPlanner(tables, ParameterTypes({}), ids)
-    query = planner.query(parse_stored_query(statement.text))
+    query = planner.query(parse_stored_query(statement.text, as_written=True))
     names = _column_names(statement, query.columns)
     columns = tuple(map(ViewColumn, names, (column.declared_type for column in query.columns)))
     for column in columns:
@@ -126,7 +126,7 @@ def with_options(view: View, options: ast.ViewOptions) -> View:
 
 def _for_storing(text: str, catalog: Catalog) -> str:
     """The query as `defining` describes it. System tables get their schemas, because `uses` does not have them."""
-    tree, tables = parse_stored_query(text), TableNames(catalog, only_defines=True)
+    tree, tables = parse_stored_query(text, as_written=True), TableNames(catalog, only_defines=True)
     with taking_notes() as notes:
         QueryPlanner(tables, ParameterTypes({}), ColumnIds()).query(tree)
     system = {

@@ -19,11 +19,13 @@ class StoredExpression(Frozen):
     """A DEFAULT or CHECK expression, which the schema stores as text. It has no parameters.
 
     Attributes:
-        text: the text in the statement, for `mynode.sql.syntax.parser.parse_stored_expression`.
+        text: the text in the statement.
+        is_copy: the text is from the catalog instead, so its calls keep their functions.
     """
 
     expression: Expression
     text: str
+    is_copy: bool = False
 
 
 # --- sequences ------------------------------------------------------------------------------------------------------

@@ -86,17 +86,19 @@ def _into_table(statement: ast.Statement, select_position: int, table: ast.Table
     return ast.CreateTableAs(table, False, (), statement, True, statement.position)
 
 
-def parse_stored_expression(text: str) -> ast.Expression:
-    """The syntax tree of a DEFAULT or CHECK from the text that the schema stores (`ast.StoredExpression`)."""
+def parse_stored_expression(text: str, *, as_written: bool = False) -> ast.Expression:
+    """The syntax tree of an expression in the catalog. With `as_written`, the text is still the user's own."""
     cursor = Cursor(text, parse_query, parse_expression)
+    cursor.is_stored = not as_written
     expression = parse_expression(cursor)
     cursor.expect(END)
     return expression
 
 
-def parse_stored_query(text: str) -> ast.Query:
-    """The syntax tree of a view's query from the text that the schema stores (`ast.CreateView`)."""
+def parse_stored_query(text: str, *, as_written: bool = False) -> ast.Query:
+    """Like `parse_stored_expression`, for the query of a view."""
     cursor = Cursor(text, parse_query, parse_expression)
+    cursor.is_stored = not as_written
     query = parse_query(cursor)
     cursor.expect(END)
     return query

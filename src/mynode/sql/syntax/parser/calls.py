@@ -88,8 +88,6 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
         return replace(parse_qualified_column(cursor, column, table), position=schema.position)
     if schema is not None:
         return ast.ColumnReference(qualified(schema.value, table.value), column.value, schema.position)
-    if cursor.symbol == "(" and table.value in TYPE_SCHEMAS:
-        return parse_call(cursor, column)
     if cursor.symbol == STRING:
         if table.value in TYPE_SCHEMAS:
             name = _OF_ANY_LENGTH.get(column.value, column.value)
@@ -108,10 +106,12 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
 def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Expression:
     """`(arguments)` after the name of a function."""
     cursor.advance()
+    is_built_in = cursor.is_stored if schema is None else schema in TYPE_SCHEMAS
+    schema = None if is_built_in else schema
     if name.value in _CALLS_WITH_WORDS and schema is None and name.text[0] != '"' and cursor.symbol != ")":
         function, spelled = _CALLS_WITH_WORDS[name.value](cursor)
         cursor.expect(")")
-        return function_call(function, spelled, name.position)
+        return replace(function_call(function, spelled, name.position), is_built_in=is_built_in)
     arguments: list[ast.Expression] = []
     names: list[str] = []
     distinct = star = variadic = False
@@ -157,7 +157,16 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
         within_group,
         schema,
         variadic,
+        is_built_in,
+        _routine_before(name, cursor.text) if schema and cursor.is_stored else None,
     )
+
+
+def _routine_before(name: Token, text: str) -> int | None:
+    """The id in `schema./*id*/name`."""
+    end = name.position - 1
+    digits = text[text.rfind("./*", 0, end) + 3 : end - 2] if text.endswith("*/", 0, end) else ""
+    return int(digits) if digits.isdecimal() else None
 
 
 def _parse_argument(cursor: Cursor, names: list[str]) -> ast.Expression:
@@ -214,8 +223,8 @@ _WITH_PRECISION: Final = {
 
 
 def function_call(name: str, arguments: tuple[ast.Expression, ...], position: int) -> ast.FunctionCall:
-    """A call with arguments alone, without DISTINCT, ORDER BY and the like."""
-    return ast.FunctionCall(name, arguments, distinct=False, star=False, filter=None, order_by=(), position=position)
+    """A call of a built-in function, without DISTINCT, ORDER BY and the like."""
+    return ast.FunctionCall(name, arguments, False, False, None, (), position, is_built_in=True)
 
 
 # --- calls with words between their arguments -----------------------------------------------------------------------

@@ -68,6 +68,7 @@ class Cursor:
         height: the height of the tallest tree parsed since the innermost open level began.
         as_of: the value of AS OF SYSTEM TIME, if the statement had one so far.
         into: the position of the SELECT that has an INTO, and the table after INTO.
+        is_stored: the text is from the catalog, which gives the schema of each routine that it calls.
         query_parser, expression_parser: queries contain expressions, and expressions contain queries. Modules get the
             parser of the other kind from here, because they cannot import each other.
     """
@@ -86,6 +87,7 @@ class Cursor:
         "following",
         "height",
         "into",
+        "is_stored",
         "query_parser",
         "symbol",
         "token",
@@ -106,6 +108,7 @@ class Cursor:
         self.expression_parser = expression_parser
         self.as_of: ast.IntegerLiteral | ast.StringLiteral | None = None
         self.into: tuple[int, ast.TableName] | None = None
+        self.is_stored = False
         self.depth = 0
         self.height = 0
 

@@ -1,0 +1,113 @@
+"""A definition keeps the functions that it calls, whatever routines are created or renamed later."""
+
+import pytest
+
+from mynode.base.sql_errors import DependentObjectsError, FeatureNotSupportedError, UniqueViolationError
+from tests.support.sql_sessions import SessionDatabase
+
+ONE = "length({v}) * length(trim({v})) * int4({a}) * wide({a}) * loose({a}) * exact({a})"
+OF_COLUMNS, OF_CONSTANTS = ONE.format(a="a", v="v"), ONE.format(a="1", v="'A'::varchar")
+
+
+def functions(result, *signatures):
+    return "; ".join(f"CREATE FUNCTION {each} RETURNS INT IMMUTABLE RETURN {result}" for each in signatures)
+
+
+RIVALS = functions(
+    7, "length(VARCHAR)", '"trim"(VARCHAR)', "int4(INT)", "wide(INT)", "loose(INT)", "exact(INT, INT = 0)"
+)
+
+
+@pytest.fixture
+def run():
+    session = SessionDatabase().session()
+
+    def last_rows(*scripts):
+        return [session.execute(statement) for script in scripts for statement in script.split("; ")][-1]
+
+    last_rows(
+        "CREATE TABLE t (a INT, v VARCHAR); INSERT INTO t VALUES (1, 'A')",
+        "CREATE FUNCTION loose(anyelement) RETURNS INT IMMUTABLE LANGUAGE sql AS 'SELECT 1'",
+        functions(1, "wide(BIGINT)", "exact(INT)"),
+    )
+    return last_rows
+
+
+@pytest.mark.parametrize(
+    ("definition", "use"),
+    [
+        (f"CREATE VIEW w AS SELECT {OF_COLUMNS} FROM t", "ALTER SCHEMA public RENAME TO s; TABLE s.w"),
+        (f"CREATE MATERIALIZED VIEW w AS SELECT {OF_COLUMNS} FROM t", "REFRESH MATERIALIZED VIEW w; TABLE w"),
+        (
+            f"ALTER TABLE t ADD x INT GENERATED ALWAYS AS ({OF_COLUMNS}) STORED CHECK ({OF_COLUMNS} = 1)",
+            "CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u VALUES (1, 'A') RETURNING x",
+        ),
+        (
+            f"CREATE TABLE p (LIKE t, CHECK ({OF_COLUMNS} = 1)) PARTITION BY LIST (length(v))",
+            "CREATE TABLE q PARTITION OF p FOR VALUES IN (1); INSERT INTO p TABLE t RETURNING a",
+        ),
+        (f"CREATE DOMAIN d INT DEFAULT {OF_CONSTANTS}", "ALTER TABLE t ADD x d; SELECT x FROM t"),
+        (functions("x", f"f(x INT = {OF_CONSTANTS})"), "SELECT f()"),
+        ("CREATE AGGREGATE g(*) (SFUNC = wide, STYPE = INT, FINALFUNC = exact)", "SELECT g(*) FROM t"),
+    ],
+)
+def test_new_overloads_change_no_definition(run, definition, use):
+    assert run(definition, RIVALS, use) == [(1,)]
+
+
+@pytest.mark.parametrize("key", ["length(v)", OF_COLUMNS])
+def test_an_index_still_finds_its_entries(run, key):
+    run(f"CREATE UNIQUE INDEX ON t (({key}))", RIVALS)
+    with pytest.raises(UniqueViolationError):
+        run("INSERT INTO t TABLE t")
+    assert run("SELECT a FROM t WHERE length(v) = 7") == [(1,)]
+
+
+def test_a_role_cannot_get_past_a_policy_with_its_own_overload(run):
+    run(
+        "CREATE ROLE guest; CREATE SCHEMA guest AUTHORIZATION guest; GRANT SELECT ON t TO guest",
+        "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (length(v) = 7)",
+        "SET ROLE guest; SET search_path = guest, public",
+    )
+    assert run(RIVALS, "TABLE t") == []
+
+
+def test_a_new_aggregate_changes_no_view(run):
+    run("CREATE VIEW w AS SELECT count(*), max(wide(a)) FROM t", functions(7, "step(INT)"))
+    run(*(f"CREATE AGGREGATE {name}(*) (SFUNC = step, STYPE = INT)" for name in ("count", "wide")))
+    assert run("TABLE w") == [(1, 1)]
+
+
+def test_pg_catalog_means_the_built_in_function(run):
+    query = "SELECT length(v) AS own, pg_catalog.length(v) FROM t"
+    assert run(RIVALS, query) == run(f"CREATE VIEW w AS {query}; TABLE w") == [(7, 1)]
+
+
+def test_the_printed_definition_calls_the_same_overload(run):
+    ((text,),) = run("CREATE VIEW w AS SELECT wide(a), length(v) FROM t", RIVALS, "SELECT pg_get_viewdef('w')")
+    assert run(text) == [(1, 1)]
+
+
+def test_only_the_called_overload_is_needed(run):
+    run("CREATE VIEW w AS SELECT exact(a) FROM t", RIVALS)
+    with pytest.raises(DependentObjectsError):
+        run("DROP FUNCTION exact(INT)")
+    assert run("DROP FUNCTION exact(INT, INT); TABLE w") == [(1,)]
+
+
+def test_one_of_two_called_overloads_gets_the_name_of_a_third_function(run):
+    run(
+        functions(2, "wide(TEXT)"), functions(7, "other(INT)"), "CREATE VIEW w (x, y) AS SELECT wide(a), wide(v) FROM t"
+    )
+    assert run("ALTER FUNCTION wide(BIGINT) RENAME TO other; TABLE w") == [(1, 2)]
+
+
+def test_a_new_name_that_would_break_a_view_is_refused(run):
+    with pytest.raises(FeatureNotSupportedError, match="view w"):
+        run("CREATE VIEW w AS SELECT * FROM wide(1); ALTER FUNCTION wide RENAME TO other")
+    run("CREATE OR REPLACE VIEW w AS SELECT * FROM wide(1) AS wide")
+    assert run("ALTER FUNCTION wide RENAME TO other; TABLE w") == [(1,)]
+
+
+def test_a_comment_of_the_user_chooses_no_routine(run):
+    assert run("CREATE VIEW w AS SELECT public./*999*/wide(a) FROM t; TABLE w") == [(1,)]
