@@ -72,6 +72,14 @@ def test_a_role_cannot_get_past_a_policy_with_its_own_overload(run):
     assert run(RIVALS, "TABLE t") == []
 
 
+@pytest.mark.parametrize(
+    "condition", ["v::citext <> 'a'", "citext 'A' <> 'a'", "'a' <> ALL (ARRAY[v]::public.citext[])"]
+)
+def test_a_type_on_the_search_path_does_not_replace_that_of_an_extension(run, condition):
+    run(f"CREATE EXTENSION citext; CREATE VIEW w AS SELECT FROM t WHERE {condition}")
+    assert run("CREATE SCHEMA s; CREATE DOMAIN s.citext TEXT; SET search_path = s, public; TABLE w") == []
+
+
 def test_a_new_aggregate_changes_no_view(run):
     run("CREATE VIEW w AS SELECT count(*), max(wide(a)) FROM t", functions(7, "step(INT)"))
     run(*(f"CREATE AGGREGATE {name}(*) (SFUNC = step, STYPE = INT)" for name in ("count", "wide")))

@@ -427,6 +427,8 @@ def built_in_prefix(type_: SqlType) -> str:
 
 
 def _must_be_built_in(name: ast.TypeName) -> bool:
+    if name.is_stored and extension_type(name):
+        return True
     return name.schema is None and name.name.upper() in TYPE_NAMES and not can_be_hidden(name)
 
 

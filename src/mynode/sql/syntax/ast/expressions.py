@@ -59,6 +59,7 @@ class TypeName(Located):
         schema: given only for user-defined types.
         collation: after COLLATE in a definition, unless that is "C" or an alias of it.
         is_built_in: it has `pg_catalog.` before a name that a user's type could hide; see `is_later_name`.
+        is_stored: it has no schema in a stored text, so an extension's type comes before the search path.
     """
 
     name: str
@@ -68,6 +69,7 @@ class TypeName(Located):
     schema: str | None = None
     collation: CollationName | None = None
     is_built_in: bool = False
+    is_stored: bool = False
 
     @property
     def identifier(self) -> str:

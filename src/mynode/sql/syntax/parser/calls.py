@@ -50,7 +50,7 @@ def parse_name(cursor: Cursor) -> ast.Expression:
     if cursor.symbol == STRING:
         return ast.Cast(
             parse_string(cursor),
-            ast.TypeName(_OF_ANY_LENGTH.get(type_name, type_name), (), token.position),
+            ast.TypeName(_OF_ANY_LENGTH.get(type_name, type_name), (), token.position, is_stored=cursor.is_stored),
             token.position,
         )
     if token.symbol in FUNCTION_ONLY:

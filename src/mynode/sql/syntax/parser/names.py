@@ -186,8 +186,8 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
         arguments = parse_type_arguments(cursor)
     if name in TIMES and cursor.symbol in ("WITH", "WITHOUT") and cursor.following.symbol == "TIME":
         name += parse_time_zone(cursor)
-    is_built_in = is_qualified and is_later_name(name)
-    return ast.TypeName(name, arguments, token.position, _parse_brackets(cursor), is_built_in=is_built_in)
+    is_built_in, is_array = is_qualified and is_later_name(name), _parse_brackets(cursor)
+    return ast.TypeName(name, arguments, token.position, is_array, is_built_in=is_built_in, is_stored=cursor.is_stored)
 
 
 def _parse_brackets(cursor: Cursor) -> bool:
