@@ -21,18 +21,8 @@ from mynode.relation.catalog import (
 from mynode.relation.routines import Routine
 from mynode.relation.schema import Column, Partitioning, Table, View
 from mynode.sql import plan
-from mynode.sql.binding.dependencies import (
-    Change,
-    Definition,
-    Name,
-    changed_routine,
-    changed_schema,
-    changed_table,
-    changed_view,
-    definitions,
-    described,
-    exists,
-)
+from mynode.sql.binding.changed_definitions import Change, changed_routine, changed_schema, changed_table, changed_view
+from mynode.sql.binding.dependencies import Definition, Name, definitions, described, exists
 from mynode.sql.binding.late import held_queries, routines
 from mynode.sql.syntax import ast
 

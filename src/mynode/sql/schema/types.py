@@ -32,16 +32,8 @@ from mynode.relation.routines import Parameter, Trigger
 from mynode.relation.schema import Check, Column, Schema, Table, UserType, View, ViewColumn
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
-from mynode.sql.binding.dependencies import (
-    Definition,
-    Kind,
-    Name,
-    changed_routine,
-    changed_table,
-    changed_view,
-    names_in,
-    renamed,
-)
+from mynode.sql.binding.changed_definitions import changed_routine, changed_table, changed_view
+from mynode.sql.binding.dependencies import Definition, Kind, Name, names_in, renamed
 from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, shown, user_type_with_schema
