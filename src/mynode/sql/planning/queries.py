@@ -235,6 +235,10 @@ class QueryPlanner:
         except SqlError as error:
             error.position = None
             raise
+        if len(node.columns) != len(view.columns):
+            raise InvalidColumnReferenceError(
+                f'view "{view.name}" expands a row whose columns have changed', hint="Drop it and create it again."
+            )
         columns = tuple(
             column.called(known.name, view.name) for column, known in zip(node.columns, view.columns, strict=True)
         )

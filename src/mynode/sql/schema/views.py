@@ -170,7 +170,8 @@ def _written_out(text: str, stars: Mapping[int, Sequence[PlanColumn]]) -> str:
         star = _STAR.match(text, position - 1)
         start, end = (position - 1, position - 1 + len("TABLE")) if star is None else star.span()
         written = f"SELECT {columns} FROM" if star is None else columns
-        text = text[:start] + written + text[end:]
+        before, after = text[:start], text[end:]
+        text = before + " " * before[-1:].isalpha() + written + " " * after[:1].isalpha() + after  # SELECT*FROM
     return text
 
 
