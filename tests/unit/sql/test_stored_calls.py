@@ -119,3 +119,22 @@ def test_a_new_name_that_would_break_a_view_is_refused(run):
 
 def test_a_comment_of_the_user_chooses_no_routine(run):
     assert run("CREATE VIEW w AS SELECT public./*999*/wide(a) FROM t; TABLE w") == [(1,)]
+
+
+def test_each_grouping_set_keeps_its_call(run):
+    run("CREATE VIEW w AS SELECT wide(a) FROM t GROUP BY GROUPING SETS ((wide(a), v), (wide(a)))")
+    assert run("TABLE w") == run(RIVALS, "TABLE w") == [(1,), (1,)]
+
+
+def test_a_call_follows_a_column_that_its_function_cannot_take(run):
+    run("ALTER TABLE t ADD CHECK (wide(a) = 1)", RIVALS, functions(1, "wide(TEXT)"))
+    assert run("ALTER TABLE t ALTER a TYPE TEXT; INSERT INTO t TABLE t RETURNING a") == [("1",)]
+
+
+def test_a_printed_default_has_casts_instead_of_an_id(run):
+    run(functions("x", "f(x INT = wide(1))"), RIVALS)
+    assert run("SELECT pg_get_function_arguments('f'::regproc)") == [("x integer DEFAULT wide((1)::bigint)",)]
+
+
+def test_pg_catalog_does_not_make_a_sub_query_another_one(run):
+    assert run("SELECT (SELECT length(v)) FROM t GROUP BY (SELECT pg_catalog.length(v))") == [(1,)]

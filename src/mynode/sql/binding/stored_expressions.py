@@ -31,6 +31,11 @@ _IS_COMPUTED: Final = Function("is_computed", (ANY,), BOOLEAN, lambda _: True, s
 """A domain raises its own errors, so its rule holds if the value can be computed."""
 
 
+def default_binder() -> Binder:
+    """A binder for the default of a parameter."""
+    return Binder(Scope(), ParameterTypes({}), ColumnIds(), "DEFAULT expressions")
+
+
 def bind_default(node: ast.Expression, type_: SqlType, column_name: str, ids: ColumnIds) -> Expression:
     """The value of a DEFAULT, cast to the type of its column. Raises `SqlError`.
 

@@ -30,6 +30,7 @@ from mynode.relation.routines import Parameter, Routine, TypeReference
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs, current_role, denied, has_privilege, is_member, role_named
+from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.late import BUILT_IN
 from mynode.sql.functions.registry import is_function, resolve_function
@@ -46,7 +47,7 @@ from mynode.sql.routines.data_types import (
 )
 from mynode.sql.routines.dependents import drop_routines
 from mynode.sql.routines.invocation import Instance, body_of
-from mynode.sql.routines.resolution import default_binder, named, result_type
+from mynode.sql.routines.resolution import named, result_type
 from mynode.sql.routines.stored_calls import put_routine
 from mynode.sql.routines.texts import signature_text
 from mynode.sql.schema.defining import for_storing

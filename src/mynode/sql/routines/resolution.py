@@ -33,9 +33,8 @@ from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
-from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.session_context import as_stored
+from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions import ranges
@@ -88,7 +87,7 @@ def named(schema: str | None, name: str, catalog: Catalog) -> list[Routine]:
 
 def candidates_for(node: ast.FunctionCall, catalog: Catalog) -> list[Routine]:
     """The routines that a call can mean, whatever its arguments are."""
-    found = [] if node.is_built_in else named(node.schema, node.name, catalog)
+    found = [] if node.skips_routines else named(node.schema, node.name, catalog)
     return [each for each in found if node.routine in (None, each.id)]
 
 
@@ -194,6 +193,8 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
     best = choose([*built_in, *candidates], given, untyped_parameter=False)
     if may_be_built_in and (not best or best[0] in built_in):
         return None
+    if not best and node.routine:  # A column has changed its type.
+        return chosen(replace(node, routine=None), given, catalog, kind)
     if len(best) != 1:
         _refuse(node, given, kind, is_ambiguous=bool(best))
     choice = candidates[best[0]]
@@ -341,11 +342,6 @@ def _default(parameter: Parameter) -> Expression:
         raise
     except RecursionError:  # CREATE OR REPLACE can make a default call its own function.
         raise DatatypeMismatchError(f'the default of parameter "{parameter.name}" refers to itself') from None
-
-
-def default_binder() -> Binder:
-    """A binder for the default of a parameter."""
-    return Binder(Scope(), ParameterTypes({}), ColumnIds(), "DEFAULT expressions")
 
 
 # --- the call ---------------------------------------------------------------------------------------------------------

@@ -11,7 +11,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import AmbiguousFunctionError, FeatureNotSupportedError, UndefinedFunctionError
+from mynode.base.sql_errors import (
+    AmbiguousFunctionError,
+    FeatureNotSupportedError,
+    UndefinedFunctionError,
+    WrongObjectTypeError,
+)
 from mynode.relation.catalog import Catalog, put_object
 from mynode.relation.routines import Routine
 from mynode.sql.binding.dependencies import Definition, definitions, names_in, renamed
@@ -30,7 +35,9 @@ def put_routine(new: Routine, context: ExecutionContext) -> None:
     old = before.routines.get(new.id, new)
     put_object(context.transaction, new)
     names = {called_as(old), called_as(new)}
-    if len(names) == 1 and all(each.id == new.id for each in before.overloads(new.schema, new.name)):
+    is_alone = all(each.id == new.id for each in before.overloads(new.schema, new.name))
+    takes_same = new.id in before.routines and old.parameters == new.parameters
+    if len(names) == 1 and (is_alone or takes_same):
         return
     after = context.unrecorded_catalog()
     texts = {
@@ -73,11 +80,11 @@ def _new_names(tree: object, notes: Notes, new: Routine, after: Catalog) -> Iter
 
 def _finds(call: ast.FunctionCall, meant: Routine, notes: Notes, catalog: Catalog) -> bool:
     """Whether the call's name and arguments are enough to choose this routine."""
-    if any(each.kind != meant.kind for each in candidates_for(call, catalog)):
+    if meant.aggregation is None and any(each.aggregation for each in candidates_for(call, catalog)):
         return False
     given = [bound.type for each in call.arguments if (bound := notes.bound(each))]
     try:
         choice = chosen(call, given, catalog, meant.kind)
-    except (AmbiguousFunctionError, UndefinedFunctionError):
+    except (AmbiguousFunctionError, UndefinedFunctionError, WrongObjectTypeError):
         return False
     return choice is not None and choice.routine.id == meant.id

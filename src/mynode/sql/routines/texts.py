@@ -10,10 +10,11 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import search_path
 from mynode.relation.routines import BUILT_IN_TRIGGERS, Aggregation, Parameter, Routine, Trigger
 from mynode.relation.schema import Table, View
-from mynode.sql.binding.definition_text import ExpressionPrinter, laid_out
+from mynode.sql.binding.definition_text import ExpressionPrinter, expression_text, laid_out
 from mynode.sql.binding.names import shown, user_type_with_schema
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.session_context import as_stored
+from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.plan.expressions import ColumnValue
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import type_text
@@ -57,7 +58,10 @@ def default_text(parameter: Parameter) -> str | None:
     """The parameter's default. Built-in types have their schema only if they are hidden."""
     if (text := parameter.default) is None:
         return None
-    names = [node for node in ast.walk(parse_stored_expression(text)) if isinstance(node, ast.TypeName)]
+    nodes = list(ast.walk(parse_stored_expression(text)))
+    if any(isinstance(node, ast.FunctionCall) and node.routine for node in nodes):
+        return expression_text(text, default_binder().bind)  # Casts take the place of the routine's id.
+    names = [node for node in nodes if isinstance(node, ast.TypeName)]
     plain = {
         name.position: name.name
         for name in names

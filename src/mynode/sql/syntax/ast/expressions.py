@@ -403,7 +403,7 @@ class FunctionCall(Located):
         within_group: the order comes from `WITHIN GROUP (ORDER BY order_by)`.
         schema: given only for user-defined functions.
         variadic: the last argument is an array with the values of a VARIADIC parameter.
-        is_built_in: no routine is a candidate, because the call has `pg_catalog.`, or no schema in a stored text.
+        skips_routines: it means a built-in function, because it has `pg_catalog.`, or no schema in a stored text.
         routine: the id of the only candidate, which a stored text can have in a comment: `public./*17*/f(x)`.
     """
 
@@ -419,7 +419,7 @@ class FunctionCall(Located):
     within_group: bool = False
     schema: str | None = None
     variadic: bool = False
-    is_built_in: bool = False
+    skips_routines: bool = False
     routine: int | None = None
 
 

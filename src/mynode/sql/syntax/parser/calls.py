@@ -106,12 +106,12 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
 def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Expression:
     """`(arguments)` after the name of a function."""
     cursor.advance()
-    is_built_in = cursor.is_stored if schema is None else schema in TYPE_SCHEMAS
-    schema = None if is_built_in else schema
+    skips_routines = cursor.is_stored if schema is None else schema in TYPE_SCHEMAS
+    schema = None if skips_routines else schema
     if name.value in _CALLS_WITH_WORDS and schema is None and name.text[0] != '"' and cursor.symbol != ")":
         function, spelled = _CALLS_WITH_WORDS[name.value](cursor)
         cursor.expect(")")
-        return replace(function_call(function, spelled, name.position), is_built_in=is_built_in)
+        return replace(function_call(function, spelled, name.position), skips_routines=skips_routines)
     arguments: list[ast.Expression] = []
     names: list[str] = []
     distinct = star = variadic = False
@@ -157,7 +157,7 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
         within_group,
         schema,
         variadic,
-        is_built_in,
+        skips_routines,
         _routine_before(name, cursor.text) if schema and cursor.is_stored else None,
     )
 
@@ -224,7 +224,7 @@ _WITH_PRECISION: Final = {
 
 def function_call(name: str, arguments: tuple[ast.Expression, ...], position: int) -> ast.FunctionCall:
     """A call of a built-in function, without DISTINCT, ORDER BY and the like."""
-    return ast.FunctionCall(name, arguments, False, False, None, (), position, is_built_in=True)
+    return ast.FunctionCall(name, arguments, False, False, None, (), position, skips_routines=True)
 
 
 # --- calls with words between their arguments -----------------------------------------------------------------------

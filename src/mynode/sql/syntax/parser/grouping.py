@@ -25,6 +25,7 @@ def parse_group_by(cursor: Cursor) -> tuple[_Set, tuple[tuple[int, ...], ...]]:
     """`[ALL | DISTINCT] item, ...`.
 
     Returns all expressions, and their numbers in each grouping set. A plain GROUP BY returns no sets.
+    Repetitions come last and are in no set. They stay in the tree because a view must edit their names and constants.
     """
     distinct = cursor.accept("DISTINCT")
     if not distinct:
@@ -43,6 +44,9 @@ def parse_group_by(cursor: Cursor) -> tuple[_Set, tuple[tuple[int, ...], ...]]:
     expressions = tuple(dict.fromkeys(each for grouping_set in sets for each in grouping_set))
     numbers = {expression: number for number, expression in enumerate(expressions)}
     numbered = [tuple(sorted(numbers[each] for each in grouping_set)) for grouping_set in sets]
+    written = {id(each): each for item in items for part in item for each in part}.values()
+    repeated = (each for each in written if each is not expressions[numbers[each]])
+    expressions += tuple(each for each in repeated if not isinstance(each, ast.ColumnReference | ast.IntegerLiteral))
     return expressions, tuple(dict.fromkeys(numbered) if distinct else numbered)
 
 
