@@ -151,6 +151,19 @@ def _converted(
     return _call_or_constant(CASTS.get()(cast), expression)
 
 
+def as_implicit(expression: Expression) -> Expression | None:
+    """What a written cast of a column would be if it were implicit; None unless it keeps all values.
+
+    Dumps spell such casts out, so an index on `lower(name::text)` must serve a statement with `lower(name)`.
+    """
+    match expression:
+        case Call(function, (ColumnValue(column),)) if function.inline == "{0}":
+            cast = find_cast(column.type, function.result, CastLevel.IMPLICIT)
+            if cast is not None and is_same_value(cast) and function is cast_function(cast):
+                return ColumnValue(replace(column, type=cast.target))
+    return None
+
+
 def _constant_name(expression: Expression, level: CastLevel) -> str | None:
     """The text of a constant that names a text search object. It is looked up at once, so that an index can have it."""
     is_text = expression.type is UNKNOWN or (expression.type in TEXTS and level is CastLevel.EXPLICIT)

@@ -140,6 +140,7 @@ _LOADED: Final = (
 )
 _OPERATORS: Final = _by_name(function for function in _LOADED if function.is_operator)
 _FUNCTIONS: Final = _by_name(function for function in _LOADED if not function.is_operator)
+_FUNCTIONS["trim"] = tuple(each for each in _FUNCTIONS["btrim"] if each.result is TEXT)  # Dumps turn it into btrim.
 if TYPE_CHECKING:
     from mynode.sql.functions import ranges
 else:

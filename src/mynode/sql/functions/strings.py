@@ -140,7 +140,7 @@ def _capitalized(text: str) -> str:
 _WORD: Final = re.compile(r"[^\W_]+")
 _WORD_START: Final = re.compile(r"(?<=[\W_])(?=[^\W_])")
 _TRIMS: Final[tuple[tuple[str, Implementation], ...]] = (
-    *((name, strip) for name in ("trim", "btrim")),
+    ("btrim", strip),
     ("ltrim", partial(strip, end=False)),
     ("rtrim", partial(strip, start=False)),
 )

@@ -6,7 +6,7 @@
     WHERE a = 1 AND 1 = 2     becomes  a plan without rows, which reads nothing
     WHERE (a = 1) = true      becomes  WHERE a = 1
     CASE WHEN true THEN a END becomes  a
-    WHERE v::text = 'x'       becomes  WHERE v = 'x'    for a VARCHAR, so that its index can be used
+    WHERE v::text = 'x'       becomes  WHERE v = 'x'    if the cast keeps all values, so that an index can be used
 
 Two kinds of constant expression stay as they are:
 
@@ -22,6 +22,7 @@ from typing import Final
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
+from mynode.sql.binding.coercion import as_implicit
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.rewriting import change_expressions
@@ -71,8 +72,8 @@ def folded(expression: Expression) -> Expression:
 
 def _fold(expression: Expression) -> Expression | None:
     match expression:
-        case Call(function, (ColumnValue(column),)) if column.type is VARCHAR and is_cast_to_text(function):
-            return ColumnValue(replace(column, type=TEXT))
+        case Call(_, (ColumnValue(),)):
+            return as_implicit(expression)
         case Call(function, (operand,)) if is_cast_to_text(function) and (text := text_in(operand)):
             return text
         case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if is_truth_test(function):

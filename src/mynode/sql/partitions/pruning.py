@@ -16,6 +16,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.relation.keys import ABOVE
 from mynode.sql.binding.index_expressions import bound_index
+from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.partitions.tree import Node, Span
 from mynode.sql.plan.expressions import (
     Call,
@@ -59,7 +60,7 @@ class Pruning:
     def __init__(self, node: Node, conditions: Sequence[Expression], columns: Mapping[str, PlanColumn]) -> None:
         self._node = node
         keys = bound_index(node.table, node.key_index, [columns[each.name] for each in node.table.columns]).keys
-        self._tests = [[test for part in conditions if (test := _test(part, key))] for key in keys]
+        self._tests = [[test for part in conditions if (test := _test(part, key))] for key in map(folded, keys)]
         self._alternatives = [
             [Pruning(node, conjuncts(operand), columns) for operand in with_pauses(part.operands)]
             for part in conditions
