@@ -71,6 +71,7 @@ _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
 
 _STAND_INS: Final = {
     "aclitem": TEXT,
+    "unknown": TEXT,
     "sql_identifier": NAME,
     "character_data": VARCHAR,
     "yes_or_no": VARCHAR,

@@ -127,7 +127,7 @@ def _new_forms(catalog: Catalog, other: Catalog) -> Counter[str]:
 
 def _new_syntax(node: object) -> str | None:
     match node:
-        case ast.TypeName(name=name, schema=None) if is_later_name(name):
+        case ast.TypeName(name=name, schema=None) if is_later_name(name) or name == "unknown":
             return f"the type {name}"
         case ast.TypeName(arguments=arguments) if min(arguments, default=0) < 0:
             return "a negative scale"

@@ -50,6 +50,7 @@ MEMBERS: Final = {
         jsonb_path_query_array jsonb_path_query_array_tz jsonb_path_query_first jsonb_path_query_first_tz
         jsonb_path_query_tz""",
     ),
+    "functions.like_escape": (BUILT_IN, "like_escape"),
     "functions.mathematics": (
         BUILT_IN,
         """^ acos asin atan atan2 cbrt cos cosh cot degrees exp ln log log10 pi pow power radians sin sinh tan tanh
@@ -60,7 +61,7 @@ MEMBERS: Final = {
     "functions.regular_expressions": (
         BUILT_IN,
         """!~ !~* regexp_count regexp_instr regexp_like regexp_match regexp_matches regexp_replace regexp_split_to_array
-        regexp_split_to_table regexp_substr similar to substring ~ ~*""",
+        regexp_split_to_table regexp_substr similar to similar_to_escape substring ~ ~*""",
     ),
     "functions.trigonometry": (BUILT_IN, "acosd acosh asind asinh atan2d atand atanh cosd cotd sind tand"),
     "text_search.functions": (

@@ -193,9 +193,13 @@ def matches_with(text: str, pattern: str, letters: str = "") -> bool:
 
 def similar(text: str, pattern: str, escape: str) -> bool:
     """SIMILAR TO: whether the whole text matches a pattern of standard SQL."""
+    return _known(_similar_to_escape(pattern, escape), "", tests=True).first(text) is not None
+
+
+def _similar_to_escape(pattern: str, escape: str = "\\") -> str:
     if len(pattern) > _MOST_PATTERN_CHARS:
         raise ProgramLimitExceededError(f"a regular expression has at most {_MOST_PATTERN_CHARS:,} characters")
-    return _known(_of_standard(pattern, escape), "", tests=True).first(text) is not None
+    return _of_standard(pattern, escape)
 
 
 @lru_cache(_KEPT)
@@ -408,6 +412,7 @@ FUNCTIONS: Final = (
     Function("~*", _TEXTS, BOOLEAN, matches_any_case, is_operator=True),
     Function("!~", _TEXTS, BOOLEAN, lambda text, pattern: not matches(text, pattern), is_operator=True),
     Function("!~*", _TEXTS, BOOLEAN, lambda text, pattern: not matches_any_case(text, pattern), is_operator=True),
+    *(Function("similar_to_escape", (TEXT,) * count, TEXT, _similar_to_escape) for count in (1, 2)),
     Function("similar to", (TEXT, TEXT, TEXT), BOOLEAN, similar),
     Function("substring", _TEXTS, TEXT, _first_part, nullable=True),
     *(Function("regexp_like", (*_TEXTS, *more), BOOLEAN, matches_with) for more in ((), (TEXT,))),

@@ -394,7 +394,7 @@ def _parse_item(cursor: Cursor) -> ast.SelectItem:
         if cursor.symbol != "*" and cursor.following.symbol == ".":
             schema, table = table, cursor.word("a table name")
             cursor.advance()
-        if cursor.accept("*"):
+        if cursor.following.symbol != "::" and cursor.accept("*"):
             return ast.Star(table.value if schema is None else qualified(schema.value, table.value), position)
         left = parse_qualified_column(cursor, table, schema)
     expression = parse_expression(cursor, left=left)

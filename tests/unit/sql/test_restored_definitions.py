@@ -51,3 +51,17 @@ def test_a_partition_key_prunes(written, dumped):
 def test_a_cast_that_changes_values_is_not_the_column():
     database = database_with(TABLE, "CREATE INDEX ON t (x)", "INSERT INTO t (x) VALUES ('1 ')")
     assert database.rows("SELECT x FROM t WHERE x::bpchar = '1' AND x::varchar(1) = '1'") == [("1 ",)]
+
+
+@pytest.mark.parametrize(
+    ("dumped", "value"),
+    [
+        ("x ~ similar_to_escape('(1|2)%'::text)", True),
+        ("x ~ similar_to_escape('!_'::text, '!'::text)", False),
+        (r"like_escape('a!%!!\!\'::text, '!'::text)", r"a\%\!\\\\"),
+        ("json_build_object('k', NULL::unknown)::text", '{"k" : null}'),
+        ("(SELECT (s.whole).a FROM (SELECT t.*::t AS whole FROM t) s)", 1),
+    ],
+)
+def test_a_view_can_have_what_only_dumps_write(dumped, value):
+    assert database_with(TABLE, INSERT, f"CREATE VIEW w AS SELECT {dumped} FROM t").rows("TABLE w") == [(value,)]

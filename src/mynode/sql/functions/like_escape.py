@@ -1,0 +1,29 @@
+"""`like_escape`, which PostgreSQL's dumps write for the ESCAPE of a LIKE."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from mynode.base.sql_errors import InvalidEscapeSequenceError
+from mynode.sql.functions.function import Function
+from mynode.sql.functions.strings import replace
+from mynode.values.types import TEXT
+
+_ESCAPED_ESCAPE: Final = "\ud800"
+"""A lone surrogate, which no text contains."""
+
+
+def _like_escape(pattern: str, escape: str) -> str:
+    """The same pattern with the backslash as its escape character."""
+    if len(escape) > 1:
+        raise InvalidEscapeSequenceError("invalid escape string", hint="Escape string must be empty or one character.")
+    if escape == "\\":
+        return pattern
+    pattern = replace(pattern, "\\", "\\\\")
+    steps = ((escape * 2, _ESCAPED_ESCAPE), (f"{escape}\\", "\\"), (escape, "\\"), (_ESCAPED_ESCAPE, f"\\{escape}"))
+    for old, new in steps if escape else ():
+        pattern = replace(pattern, old, new)
+    return pattern
+
+
+FUNCTIONS: Final = (Function("like_escape", (TEXT, TEXT), TEXT, _like_escape),)
