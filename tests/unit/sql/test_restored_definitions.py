@@ -2,6 +2,7 @@
 
 import pytest
 
+from mynode.base.sql_errors import FeatureNotSupportedError, InvalidColumnReferenceError
 from tests.support.sql_database import SqlDatabase
 
 TABLE = "CREATE TABLE t (n SMALLINT, a INT, b BIGINT, v VARCHAR(9), c CHAR(3), x TEXT)"
@@ -31,6 +32,17 @@ def test_an_index_on_an_expression_finds_rows_and_conflicts(written, dumped):
     query = f"SELECT a FROM t WHERE {written} = '1'"
     assert database.rows(query) == [(1,)]
     assert "Index Cond" in str(database.rows(f"EXPLAIN {query}"))
+
+
+def test_a_cast_that_is_the_whole_key_is_another_conflict_target():
+    with pytest.raises(InvalidColumnReferenceError):
+        database_with(TABLE, "CREATE UNIQUE INDEX ON t ((n::int))", f"{INSERT} ON CONFLICT (n) DO NOTHING")
+
+
+@pytest.mark.parametrize("statement", ["CREATE TABLE u (z unknown)", "CREATE DOMAIN u AS unknown"])
+def test_unknown_is_no_type_for_columns(statement):
+    with pytest.raises(FeatureNotSupportedError):
+        database_with(statement)
 
 
 def test_a_partial_index_finds_conflicts():

@@ -54,6 +54,7 @@ from mynode.values.types import (
     RECORD_ARRAY,
     TEXT,
     TYPE_NAMES,
+    UNKNOWN,
     VARCHAR,
     SqlType,
     array_of,
@@ -406,6 +407,8 @@ def undefined_type(name: str, position: int) -> UndefinedTypeError:
 def resolve_column_type(name: ast.TypeName) -> SqlType:
     """The named type, for use in a column. Raises `FeatureNotSupportedError` for types that only results can have."""
     found = resolve_type(name)
+    if name.name == "unknown" and schema_of_type(name) is None:
+        found = UNKNOWN
     if not is_stored(found):
         raise FeatureNotSupportedError(f"columns of type {found} are not supported", position=name.position)
     return found

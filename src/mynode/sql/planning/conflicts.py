@@ -71,7 +71,8 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
 
 
 def _plain(expression: Expression) -> Expression:
-    return rewrite(expression, as_implicit)
+    """Without written casts that could be implicit. A cast that is the whole key cannot."""
+    return expression if as_implicit(expression) else rewrite(expression, as_implicit)
 
 
 def _is_meant(index: Index, table: Table, clause: ast.OnConflict) -> bool:
