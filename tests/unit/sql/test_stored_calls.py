@@ -126,6 +126,12 @@ def test_each_grouping_set_keeps_its_call(run):
     assert run("TABLE w") == run(RIVALS, "TABLE w") == [(1,), (1,)]
 
 
+def test_a_key_of_several_grouping_sets_is_computed_once(run):
+    key = "(SELECT nextval('s') + a)"
+    run(f"CREATE SEQUENCE s; SELECT count(*) FROM t GROUP BY GROUPING SETS (({key}), ({key}, a))")
+    assert run("SELECT currval('s')") == [(1,)]
+
+
 def test_a_call_follows_a_column_that_its_function_cannot_take(run):
     run("ALTER TABLE t ADD CHECK (wide(a) = 1)", RIVALS, functions(1, "wide(TEXT)"))
     assert run("ALTER TABLE t ALTER a TYPE TEXT; INSERT INTO t TABLE t RETURNING a") == [("1",)]

@@ -73,7 +73,7 @@ class Notes:
         self._kept.append(join)
 
     def add_twin(self, node: ast.Expression, earlier: ast.Expression) -> None:
-        """Note that a sub-query is not bound, because it repeats an earlier one."""
+        """Note that a sub-query or a grouping key is not bound, because it repeats an earlier one."""
         for part, twin in zip(ast.walk(node), ast.walk(earlier), strict=True):
             if part is not twin:
                 self._twins[id(part)] = twin

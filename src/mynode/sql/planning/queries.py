@@ -63,7 +63,7 @@ from mynode.sql.planning.locking import (
     with_clauses,
     with_locks,
 )
-from mynode.sql.planning.select_list import HIDDEN, Output, Selection, grouped_by, ordered_by, outputs_of
+from mynode.sql.planning.select_list import HIDDEN, Output, Selection, grouped_by, ordered_by, outputs_of, written_keys
 from mynode.sql.planning.windows import window_calls, windowed
 from mynode.sql.planning.with_uses import WithUses
 from mynode.sql.syntax import ast
@@ -263,7 +263,7 @@ class QueryPlanner:
         outputs += key_outputs(locked)
         pending = binder.take_pending(remember=True)
         group_binder = self.binder(scope, "GROUP BY").with_results_of(binder)
-        items = [grouped_by(item, outputs, scope, group_binder) for item in select.group_by]
+        items = [grouped_by(item, outputs, scope, group_binder) for item in written_keys(select)]
         group_keys = tuple(dict.fromkeys(items))
         sets: Sequence[Set[int]] = [
             {group_keys.index(items[ordinal]) for ordinal in members} for members in select.grouping_sets

@@ -18,7 +18,7 @@ from mynode.base.sql_errors import (
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.names import resolve_type
-from mynode.sql.binding.notes import note_columns
+from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import Scope
 from mynode.sql.binding.subqueries import Pending, operands
@@ -117,6 +117,17 @@ def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, 
         return selected
     value = binder.value(node)
     return next((output.value for output in outputs if output.value == value), value)  # `random()` is computed once
+
+
+def written_keys(select: ast.Select) -> Sequence[ast.Expression]:
+    """The items of GROUP BY to bind. One that grouping sets repeat means the same as its first use."""
+    if not select.grouping_sets:
+        return select.group_by
+    first: dict[ast.Expression, ast.Expression] = {}
+    for item in select.group_by:
+        if first.setdefault(item, item) is not item and (notes := current_notes()) is not None:
+            notes.add_twin(item, first[item])
+    return list(first)
 
 
 def grouped_by(node: ast.Expression, outputs: Sequence[Output], scope: Scope, binder: Binder) -> Expression:
