@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from mynode.base.sql_errors import InvalidEscapeSequenceError
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.patterns import check_escape
 from mynode.sql.functions.strings import replace
 from mynode.values.types import TEXT
 
@@ -15,8 +15,7 @@ _ESCAPED_ESCAPE: Final = "\ud800"
 
 def _like_escape(pattern: str, escape: str) -> str:
     """The same pattern with the backslash as its escape character."""
-    if len(escape) > 1:
-        raise InvalidEscapeSequenceError("invalid escape string", hint="Escape string must be empty or one character.")
+    check_escape(escape)
     if escape == "\\":
         return pattern
     pattern = replace(pattern, "\\", "\\\\")

@@ -69,6 +69,12 @@ def cannot_fail(pattern: str) -> bool:
     return len(pattern) <= _MOST_PATTERN_CHARS and not pattern.endswith("\\")
 
 
+def check_escape(escape: str) -> None:
+    """Raises `InvalidEscapeSequenceError` unless the text can follow ESCAPE."""
+    if len(escape) > 1:
+        raise InvalidEscapeSequenceError("invalid escape string", hint="Escape string must be empty or one character.")
+
+
 def _matches(text: str, pattern: str, escape: str, folds: bool) -> bool:
     try:
         if len(text) <= _MOST_TEXT_CHARS and len(pattern) <= _MOST_PATTERN_CHARS:
@@ -109,8 +115,7 @@ def _source(segment: _Segment) -> str:
 
 
 def _segments(pattern: str, escape: str, folds: bool) -> Iterator[_Segment]:
-    if len(escape) > 1:
-        raise InvalidEscapeSequenceError("invalid escape string", hint="Escape string must be empty or one character.")
+    check_escape(escape)
     meant: dict[int, str] = {}
     if escape and escape in pattern:
         for stand_in, character in zip(_STANDS_FOR_ITSELF, (escape, "%", "_"), strict=True):

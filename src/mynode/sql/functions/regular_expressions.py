@@ -18,11 +18,11 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import (
     EscapeCharacterError,
-    InvalidEscapeSequenceError,
     InvalidParameterValueError,
     ProgramLimitExceededError,
 )
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.patterns import check_escape
 from mynode.sql.functions.regular_syntax import Flags, invalid, read_flags, translate
 from mynode.sql.functions.series import returning
 from mynode.values.portions import find, too_long
@@ -208,8 +208,7 @@ def _of_standard(pattern: str, escape: str) -> str:
 
     `|*+?{}()[]` mean the same in both, and so do escapes. All other characters stand for themselves.
     """
-    if len(escape) > 1:
-        raise InvalidEscapeSequenceError("invalid escape string", hint="Escape string must be empty or one character.")
+    check_escape(escape)
     output: list[str] = []
     is_escaped = in_brackets = False
     for character in pattern:

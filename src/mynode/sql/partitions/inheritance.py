@@ -36,8 +36,8 @@ from mynode.sql.partitions.tree import Node, ordinals_in
 from mynode.sql.partitions.tree import node_of as node_of
 from mynode.sql.schema.alter_table import OrderedAlterTable
 from mynode.sql.schema.constraint_names import default_names
+from mynode.sql.schema.defining import copied_expression
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_expression
 
 INHERITING: Final = object()
 """A key in `ExecutionContext.kept`: the statement is run for a partition, on behalf of one about its parent."""
@@ -177,7 +177,7 @@ def inherit(table: Table, names: Container[str] | None, context: ExecutionContex
             _add_index(current(table, context), index, parent, context)
     constraints: list[ast.TableConstraint] = []
     for check in filter(is_missing, parent.checks):
-        condition = ast.StoredExpression(parse_stored_expression(check.condition), check.condition, is_copy=True)
+        condition = copied_expression(check.condition)
         constraints.append(ast.Check(check.name, condition, None, 0, check.not_valid))
     for key in filter(is_missing, parent.foreign_keys):
         own_name = None if key.name in node.table.constraint_names() else key.name

@@ -47,9 +47,10 @@ def put_routine(new: Routine, context: ExecutionContext) -> None:
     }
     if any(text != now for (_, text), now in texts.items()):
         change_definitions(context.transaction, lambda each: texts.get((each.identity, each.text), each.text))
-    if old.name != new.name and (broken := _broken(new, context.unrecorded_catalog()) - _broken(old, before)):
+    broken = _broken(new, context.unrecorded_catalog()) if old.name != new.name else set()
+    if broken and (newly_broken := broken - _broken(old, before)):
         raise FeatureNotSupportedError(
-            f"cannot rename function {old.name}, because {min(broken)} names a table or a column after it",
+            f"cannot rename function {old.name}, because {min(newly_broken)} names a table or a column after it",
             hint="Give the call an alias there.",
         )
 

@@ -59,6 +59,11 @@ def for_storing(
     return edited(written.text, dict(fixed_parts(tree, notes, new)))
 
 
+def copied_expression(text: str) -> ast.StoredExpression:
+    """A text from the catalog as a part of a new definition."""
+    return ast.StoredExpression(parse_stored_expression(text), text, is_copy=True)
+
+
 def with_stored_default(column: Column, default: ast.StoredExpression, new: Container[RelationKey] = ()) -> Column:
     """The column with this default. As in PostgreSQL, a plain DEFAULT NULL is the same as none."""
     text = for_storing(default, lambda node: bind_default(node, column.type, column.name, ColumnIds()), new)

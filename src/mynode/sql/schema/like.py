@@ -17,6 +17,7 @@ from mynode.sql.binding.names import TableNames, full_type_name, stored_name
 from mynode.sql.catalog.definitions import default_of
 from mynode.sql.functions.late import current_additions
 from mynode.sql.schema.constraint_names import default_names
+from mynode.sql.schema.defining import copied_expression
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 
@@ -88,7 +89,7 @@ def _type_name(column: Column) -> ast.TypeName:
 
 
 def _stored(text: str | None) -> ast.StoredExpression | None:
-    return None if text is None else ast.StoredExpression(parse_stored_expression(text), text, is_copy=True)
+    return None if text is None else copied_expression(text)
 
 
 def _options(of: Sequence) -> ast.SequenceOptions:
@@ -104,7 +105,7 @@ def _constraints(source: Table, like: ast.LikeTable) -> Iterator[ast.TableConstr
         return tuple(ast.Identifier(source.columns[ordinal].name, like.position) for ordinal in ordinals)
 
     for check in source.checks if "constraints" in like.including else ():
-        condition = ast.StoredExpression(parse_stored_expression(check.condition), check.condition, is_copy=True)
+        condition = copied_expression(check.condition)
         yield ast.Check(check.name, condition, None, like.position)
     if "indexes" not in like.including:
         return
