@@ -7,6 +7,7 @@ names. As in PostgreSQL, nothing depends on what a body mentions.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -14,12 +15,13 @@ from typing import Final
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.relation.catalog import Catalog, drop_routine, put_object
-from mynode.relation.routines import Routine, Trigger, TypeReference
-from mynode.relation.schema import Table, View
+from mynode.relation.routines import Parameter, Routine, Trigger, TypeReference
+from mynode.relation.schema import Check, Column, Index, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.coercion import coerce
 from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, names_in
-from mynode.sql.binding.names import TableNames, shown, use_types
+from mynode.sql.binding.names import TableNames, shown, types_of, use_types
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -34,10 +36,12 @@ from mynode.sql.execution.cascade import (
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.planning.views import bind_view
 from mynode.sql.routines.conditions import bind_condition
-from mynode.sql.routines.data_types import exists, type_text
+from mynode.sql.routines.data_types import POLYMORPHIC, exists, referenced_type, type_text
 from mynode.sql.routines.texts import described
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.values.casts import CastLevel
+from mynode.values.types import BOOLEAN, SqlType
 
 _OF_RESOURCES: Final = "53", "54"
 """The classes of errors that do not show a definition to be broken."""
@@ -126,7 +130,7 @@ def _called_by(definition: Definition, catalog: Catalog) -> set[int]:
 
 
 def notes_of(definition: Definition, catalog: Catalog) -> Notes | None:
-    """What the parts of a definition mean; None if it no longer binds, for example after a new operator."""
+    """What the parts of a definition mean; None if it no longer binds."""
     meaning = meaning_of(definition, catalog)
     return None if meaning is None else meaning[1]
 
@@ -156,12 +160,28 @@ def _bound(definition: Definition, catalog: Catalog) -> tuple[ast.Expression | a
         columns = () if isinstance(owner, Routine) else (ids.column("value", owner.type.base, nullable=True),)
     use_types(catalog)
     tree = parse_stored_expression(definition.text)
-    with as_stored(), taking_notes() as notes:
+    in_index = types_of(owner) if isinstance(definition.part, Index) and isinstance(owner, Table) else nullcontext()
+    with in_index, as_stored(), taking_notes() as notes:
         if isinstance(definition.part, Trigger) and isinstance(owner, Table):
             bind_condition(definition.part, owner, tree)
         else:
-            Binder(Scope((Source(owner.name, columns),)), ParameterTypes({}), ids, "stored expressions").bind(tree)
+            parameters = ParameterTypes({})
+            value = Binder(Scope((Source(owner.name, columns),)), parameters, ids, "stored expressions").bind(tree)
+            if (target := _target(definition, catalog)) is not None:
+                coerce(value, target.base, CastLevel.ASSIGNMENT, parameters, 0)
     return tree, notes
+
+
+def _target(definition: Definition, catalog: Catalog) -> SqlType | None:
+    """The type to which the value of a check, a default or a generated column is converted."""
+    match definition.part or definition.owner:
+        case Check():
+            return BOOLEAN
+        case Column(type=type_) | UserType(type=type_):
+            return type_
+        case Parameter(type=reference) if reference not in POLYMORPHIC:
+            return referenced_type(reference, catalog).type
+    return None
 
 
 def _drop_triggers(triggers: Sequence[tuple[Table | View, Trigger]], context: ExecutionContext) -> None:

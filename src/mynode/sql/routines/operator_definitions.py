@@ -6,7 +6,9 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from mynode.base.frozen import Frozen
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
+    DependentObjectsError,
     DuplicateFunctionError,
     DuplicateObjectError,
     FeatureNotSupportedError,
@@ -23,6 +25,7 @@ from mynode.relation.names import PUBLIC, is_temporary
 from mynode.relation.roles import EXECUTE, OWNERSHIP
 from mynode.relation.routines import Parameter, Routine, TypeReference
 from mynode.relation.schema import Database, UserType
+from mynode.sql.binding.dependencies import definitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import current_role, has_privilege
 from mynode.sql.catalog.fixed_tables import built_in_oid
@@ -32,7 +35,7 @@ from mynode.sql.functions.registry import resolve_function
 from mynode.sql.routines import texts
 from mynode.sql.routines.data_types import POLYMORPHIC, reference_to, referenced_type, user_type
 from mynode.sql.routines.definitions import check_needs, with_new_owner
-from mynode.sql.routines.dependents import drop_routines
+from mynode.sql.routines.dependents import drop_routines, notes_of
 from mynode.sql.routines.resolution import named
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
@@ -164,7 +167,9 @@ def change_operator(statement: OperatorChange, tables: TableNames, context: Exec
     tag = "COMMENT" if statement.verb == "comment" else f"{statement.verb} {statement.kind}".upper()
     if statement.verb == "create":
         context.require_upgrade("operators and casts")
-        put_object(context.transaction, replace(_created(statement, tables), id=new_id(context.transaction)))
+        new = replace(_created(statement, tables), id=new_id(context.transaction))
+        put_object(context.transaction, new)
+        _check_definitions(new, tables.catalog, context.unrecorded_catalog())
         return tag
     try:
         found = _owned(statement, tables)
@@ -180,6 +185,17 @@ def change_operator(statement: OperatorChange, tables: TableNames, context: Exec
     else:
         put_object(context.transaction, replace(found, comment=statement.comment))
     return tag
+
+
+def _check_definitions(new: Routine, before: Catalog, after: Catalog) -> None:
+    """Raises `DependentObjectsError` if a definition would use the new operator or cast, or fail because of it."""
+    for definition in with_pauses(definitions(before)):
+        notes = notes_of(definition, after)
+        if any(each.id == new.id for each in notes.routines.values()) if notes else notes_of(definition, before):
+            raise DependentObjectsError(
+                f"{texts.described(new, after)} would change the meaning of {definition}",
+                hint=f"Drop that, create the {new.kind}, then recreate what you dropped.",
+            )
 
 
 def _draft(statement: OperatorChange, catalog: Catalog) -> Routine:

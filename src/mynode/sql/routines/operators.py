@@ -3,7 +3,8 @@
 A cast has no name. Like the operators of extensions, these can be used even if their schema is not on the search path.
 So an operator applies only where no built-in one fits, or where its schema is named. Otherwise it could take over the
 queries of other roles.
-No stored text names them, so what depends on them is found by binding it (`dependents`).
+No stored text names them, so what depends on them is found by binding it (`dependents`). For the same reason, a new
+operator or cast is refused if a definition would start to use it.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from mynode.sql.routines.data_types import referenced_type
 from mynode.sql.routines.resolution import arranged, call_of
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel, find_cast
-from mynode.values.types import CITEXT, TEXT, UNKNOWN, SqlType
+from mynode.values.types import CITEXT, TEXT, UNKNOWN, SqlType, is_user_defined
 
 LEVELS: Final = {"i": CastLevel.IMPLICIT, "a": CastLevel.ASSIGNMENT, "e": CastLevel.EXPLICIT}
 """The levels of casts, by their letters in `pg_cast`, from the widest use to the narrowest."""
@@ -57,6 +58,12 @@ def _called(routine: Routine, operands: Sequence[Expression], calls: TypedCalls,
     return call_of(choice or unreachable("its types were checked"), node, operands, calls, catalog, in_from=False)
 
 
+def _adds_type(wanted: Sequence[SqlType], given: Sequence[SqlType]) -> bool:
+    """Whether a user's type is wanted that no operand has. Its owner must not take over unrelated expressions."""
+    present = {each.element or each for each in given}
+    return any(map(is_user_defined, {each.element or each for each in wanted} - present))
+
+
 # --- operators --------------------------------------------------------------------------------------------------------
 
 
@@ -71,7 +78,10 @@ def _fitting(symbol: str, schema: str | None, types: Sequence[SqlType]) -> list[
     known = next((each for each in types if each is not UNKNOWN), UNKNOWN)
     assumed = tuple(known if each is UNKNOWN else each for each in types)
     exact = [each for each in candidates if each.parameters == assumed]
-    return [(each, candidates[each]) for each in exact or choose(candidates, types, untyped_parameter=False)]
+    related = [each for each in candidates if not _adds_type(each.parameters, types)]
+    homes = {candidates[each].schema for each in choose(related, types, untyped_parameter=False)}
+    rivals = [each for each, routine in candidates.items() if not homes or each in related or routine.schema in homes]
+    return [(each, candidates[each]) for each in exact or choose(rivals, types, untyped_parameter=False)]
 
 
 def names_operator(
@@ -124,7 +134,7 @@ def bind_cast(value: Expression, target: SqlType, level: CastLevel, parameters: 
         return None
     catalog = current_catalog()
     cast = next((each for each, type_ in _casts_from(value.type, level, catalog) if type_ is target), None)
-    if cast is None:
+    if cast is None or (cast.function is None and find_cast(value.type, target, level)):  # Both go through text.
         return None
     _note(cast, cast)
     if cast.function is None:
@@ -146,9 +156,10 @@ def with_implicit_casts(
     resolve: Callable[[Sequence[SqlType]], object], operands: Sequence[Expression], calls: TypedCalls
 ) -> list[Expression] | None:
     """The operands after the fewest user-defined implicit casts for which `resolve` finds a function, if any."""
-    catalog = current_catalog()
+    catalog, given = current_catalog(), [each.type for each in operands]
     options = [
-        [each.type, *(target for _, target in _casts_from(each.type, CastLevel.IMPLICIT, catalog))] for each in operands
+        [each, *(to for _, to in _casts_from(each, CastLevel.IMPLICIT, catalog) if not _adds_type((to,), given))]
+        for each in given
     ]
     if sum(len(types) > 1 for types in options) > _MOST_TRIED_ARGUMENTS:
         return None

@@ -9,12 +9,10 @@ from typing import TypeAlias
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import DependentObjectsError
 from mynode.relation.catalog import Catalog
-from mynode.relation.routines import Parameter
-from mynode.relation.schema import Column, Policy, Table, UserType
+from mynode.relation.schema import Policy, Table, UserType
 from mynode.sql.binding.dependencies import Definition, definitions, names_in
 from mynode.sql.binding.notes import Notes
 from mynode.sql.plan.expressions import Expression
-from mynode.sql.routines.data_types import POLYMORPHIC, referenced_type
 from mynode.sql.routines.dependents import meaning_of
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import edited, parse_stored
@@ -37,7 +35,7 @@ def with_renamed_label(definition: Definition, enum: int, action: ast.RenameLabe
     edits: dict[int, str] = {}
     for node in ast.walk(tree):
         if isinstance(node, ast.StringLiteral) and label.search(node.value):
-            types = [each.type for each in notes.casts(node)] or (_targets(definition, catalog) if node is tree else [])
+            types = [each.type for each in notes.casts(node)]
             if not types or not _contains(types[0], enum):
                 continue
             if types[0].oid != enum:
@@ -62,13 +60,12 @@ def broken_by(old: UserType, change: ast.ChangeAttributes, catalog: Catalog) -> 
     for definition in with_pauses(definitions(catalog) if actions else ()):
         tree, notes = (_may_have_rows(definition) and meaning_of(definition, catalog)) or (None, Notes())
         for node in ast.walk(tree):
-            targets = _targets(definition, catalog) if node is tree else []
             match node:
                 case ast.Field(row, name) if (name is None or name in names) and _has_type(notes.bound(row), old.oid):
                     yield definition, name
                 case ast.FunctionTable() if _expands(node, notes, old.oid) and _affects(actions, node, tree):
                     yield definition, None
-                case _ if not only_renames and _builds(node, notes, targets, old.oid):
+                case _ if not only_renames and _builds(node, notes, old.oid):
                     yield definition, None
 
 
@@ -111,24 +108,13 @@ def _affects(actions: Sequence[_Action], table: ast.FunctionTable, query: object
     return False
 
 
-def _builds(node: object, notes: Notes, targets: list[SqlType], oid: int) -> bool:
+def _builds(node: object, notes: Notes, oid: int) -> bool:
     """Whether the node gives the attributes of the type by position: `ROW(1, 2)` or `'(1,2)'`."""
     if not isinstance(node, ast.Expression) or (value := notes.bound(node)) is None:
         return False
     if not ("(" in node.value if isinstance(node, ast.StringLiteral) else has_rows(value.type)):
         return False
-    types = (*(each.type for each in notes.casts(node)), *targets)
-    return any(each.oid != value.type.oid and _contains(each, oid) for each in types)
-
-
-def _targets(definition: Definition, catalog: Catalog) -> list[SqlType]:
-    """The type to which the value of a default or a generated column is assigned; empty for other definitions."""
-    match definition.part or definition.owner:
-        case Column(type=type_) | UserType(type=type_):
-            return [type_]
-        case Parameter(type=reference) if reference not in POLYMORPHIC:
-            return [referenced_type(reference, catalog).type]
-    return []
+    return any(each.type.oid != value.type.oid and _contains(each.type, oid) for each in notes.casts(node))
 
 
 def _has_type(value: Expression | None, oid: int) -> bool:

@@ -1,0 +1,87 @@
+"""No later operator or cast changes the meaning of a definition."""
+
+import pytest
+
+from mynode.base.sql_errors import DependentObjectsError, UniqueViolationError
+from tests.support.sql_sessions import SessionDatabase
+
+OWN_CAST = "CREATE CAST (guest.e AS TEXT) WITH FUNCTION guest.label"
+
+
+@pytest.fixture
+def run():
+    session = SessionDatabase().session()
+
+    def last_rows(*scripts):
+        return [session.execute(statement) for script in scripts for statement in script.split("; ")][-1]
+
+    last_rows(
+        "CREATE ROLE guest; CREATE SCHEMA guest AUTHORIZATION guest; SET ROLE guest",
+        "CREATE TYPE guest.e AS ENUM ('7'); CREATE FUNCTION guest.label(guest.e) RETURNS TEXT IMMUTABLE RETURN 'x'",
+        "CREATE FUNCTION guest.yes(INT, guest.e) RETURNS BOOL RETURN true",
+        "CREATE FUNCTION guest.seven(INT) RETURNS guest.e RETURN '7'::guest.e",
+        "CREATE FUNCTION guest.seven(TEXT) RETURNS guest.e RETURN '7'::guest.e; RESET ROLE",
+        "CREATE TABLE t (a INT, v TEXT, e guest.e); INSERT INTO t VALUES (1, 'A', '7')",
+        "GRANT SELECT ON t TO guest; ALTER TABLE t ENABLE ROW LEVEL SECURITY",
+        "CREATE FUNCTION same(BIGINT, TEXT) RETURNS BOOL RETURN $1::text = $2",
+        *(f"CREATE OPERATOR {each} (FUNCTION = same, LEFTARG = BIGINT, RIGHTARG = TEXT)" for each in ("=", "~=")),
+    )
+    return last_rows
+
+
+@pytest.mark.parametrize(
+    ("condition", "rival"),
+    [
+        ("a ~= '7'", "CREATE OPERATOR guest.~= (FUNCTION = guest.yes, LEFTARG = INT, RIGHTARG = guest.e)"),
+        (
+            "a = v",
+            "; ".join(f"CREATE CAST ({x} AS guest.e) WITH FUNCTION guest.seven AS IMPLICIT" for x in ("INT", "TEXT")),
+        ),
+    ],
+)
+def test_an_unrelated_type_takes_over_no_policy_or_query(run, condition, rival):
+    assert run(f"CREATE POLICY p ON t USING ({condition}); SET ROLE guest", rival, "TABLE t") == []
+    assert run(f"RESET ROLE; SELECT {condition} FROM t") == [(False,)]
+
+
+@pytest.mark.parametrize(
+    "definition",
+    [
+        "CREATE POLICY p ON t USING (e::text = 'x')",
+        "CREATE VIEW w AS SELECT e || '' FROM t",
+        "ALTER TABLE t ADD CHECK (e::text <> '')",
+        "ALTER TABLE t ALTER v SET DEFAULT '7'::guest.e",
+        "ALTER TABLE t ADD g TEXT GENERATED ALWAYS AS (e) STORED",
+        "CREATE DOMAIN d TEXT DEFAULT '7'::guest.e",
+        "CREATE FUNCTION f(x TEXT = '7'::guest.e) RETURNS TEXT RETURN x",
+        "CREATE TABLE p (LIKE t) PARTITION BY LIST ((e::text))",
+    ],
+)
+def test_a_cast_that_would_change_a_definition_is_refused(run, definition):
+    run(definition, "SET ROLE guest")
+    with pytest.raises(DependentObjectsError, match="would change the meaning"):
+        run(f"{OWN_CAST} AS ASSIGNMENT")
+    run("CREATE CAST (guest.e AS TEXT) WITH INOUT AS IMPLICIT; DROP CAST (guest.e AS TEXT)")
+
+
+@pytest.mark.parametrize("left", ["INT", "BIGINT"])
+def test_an_operator_that_fits_a_definition_as_well_is_refused(run, left):
+    run("CREATE VIEW w AS SELECT a ~= v FROM t", f"CREATE FUNCTION f({left}, TEXT) RETURNS BOOL RETURN true")
+    with pytest.raises(DependentObjectsError, match="view w"):
+        run(f"CREATE OPERATOR guest.~= (FUNCTION = f, LEFTARG = {left}, RIGHTARG = TEXT)")
+
+
+@pytest.mark.parametrize("part", ["CHECK (e)", "b BOOL DEFAULT '7'::guest.e"])
+def test_the_cast_of_a_whole_definition_cannot_be_dropped(run, part):
+    run("CREATE FUNCTION f(guest.e) RETURNS BOOL RETURN true")
+    run(f"CREATE CAST (guest.e AS BOOL) WITH FUNCTION f AS IMPLICIT; ALTER TABLE t ADD {part}")
+    with pytest.raises(DependentObjectsError):
+        run("DROP CAST (guest.e AS BOOL)")
+
+
+def test_an_index_ignores_a_later_cast(run):
+    run("CREATE UNIQUE INDEX ON t ((e::text))", OWN_CAST)
+    with pytest.raises(UniqueViolationError):
+        run("INSERT INTO t TABLE t")
+    assert run("SELECT a FROM t WHERE e::text = 'x'") == [(1,)]
+    run("DROP CAST (guest.e AS TEXT)")
