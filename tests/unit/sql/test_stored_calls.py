@@ -144,3 +144,25 @@ def test_a_printed_default_has_casts_instead_of_an_id(run):
 
 def test_pg_catalog_does_not_make_a_sub_query_another_one(run):
     assert run("SELECT (SELECT length(v)) FROM t GROUP BY (SELECT pg_catalog.length(v))") == [(1,)]
+
+
+@pytest.mark.parametrize(
+    ("query", "rows"),
+    [
+        ("SELECT (SELECT {0}) x, (SELECT {1}) y FROM t", [(7, 1)]),
+        ("SELECT {0} x, {1} y FROM t GROUP BY {0}, {1}", [(7, 1)]),
+        (
+            "SELECT {0} x, {1} y FROM t GROUP BY DISTINCT GROUPING SETS ({0}, {1}, {0}) ORDER BY x",
+            [(7, None), (None, 1)],
+        ),
+        ("SELECT max({0}) OVER () x, max({1}) OVER () y FROM t", [(7, 1)]),
+    ],
+)
+def test_pg_catalog_tells_expressions_apart_beside_an_overload(run, query, rows):
+    query = query.format("length(v)", "pg_catalog.length(v)")
+    ((printed,),) = run(RIVALS, f"CREATE VIEW w AS {query}; SELECT pg_get_viewdef('w')")
+    assert run(query) == run("TABLE w") == run(printed) == rows
+
+
+def test_distinct_grouping_sets_ignore_spelling(run):
+    assert run("SELECT 1 FROM t GROUP BY DISTINCT GROUPING SETS (length(v), pg_catalog.length(t.v))") == [(1,)]

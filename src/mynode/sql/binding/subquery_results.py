@@ -14,6 +14,7 @@ from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import EachRow, Pending, parted
+from mynode.sql.binding.twins import Twins
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.plan import expression_text
 from mynode.sql.plan.expressions import (
@@ -47,7 +48,7 @@ class SubqueryResults:
     The same sub-query, written again, has the same column. So `SELECT (SELECT …) FROM t GROUP BY (SELECT …)` works.
     """
 
-    __slots__ = ("_calls", "_conditional", "_ids", "_in_branch", "_known", "_made", "_pending")
+    __slots__ = ("_calls", "_conditional", "_ids", "_in_branch", "_known", "_made", "_pending", "_twins")
 
     def __init__(self, ids: ColumnIds, calls: TypedCalls) -> None:
         self._ids = ids
@@ -55,11 +56,12 @@ class SubqueryResults:
         self._pending: list[Pending] = []
         self._made: list[Pending] = []
         self._known: dict[Hashable, Expression] = {}
+        self._twins = Twins()
         self._conditional = self._in_branch = False
 
     def share_with(self, other: SubqueryResults) -> None:
         """Share the known sub-queries with `other` from now on."""
-        self._known = other._known
+        self._known, self._twins = other._known, other._twins
 
     @contextmanager
     def apart(self, shared: Collection[Expression]) -> Iterator[None]:
@@ -106,7 +108,7 @@ class SubqueryResults:
 
     def reused(self, node: SubqueryNode, in_aggregate: bool, create: Callable[[], Expression]) -> Expression:
         """The value of an equal sub-query, or a new one from `create`. Volatile sub-queries are never reused."""
-        key = (node, in_aggregate)
+        key = (node, in_aggregate, id(self._twins.first(node)))
         found = self._known.get(key)
         if found is not None and (notes := current_notes()) is not None:
             notes.add_twin(node, next(known[0] for known in self._known if isinstance(known, tuple) and known == key))

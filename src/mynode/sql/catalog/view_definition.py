@@ -214,7 +214,7 @@ class _QueryPrinter(ExpressionPrinter):
         if select.where is not None:
             text += self._clause(" WHERE ", 1) + self.piece(select.where).text
         if select.group_by or select.grouping_sets:
-            text += self._clause(" GROUP BY ", 1) + self._groups(select)
+            text += self._clause(" GROUP BY ", 1) + "DISTINCT " * select.distinct_sets + self._groups(select)
         if select.having is not None:
             text += self._clause(" HAVING ") + self.piece(select.having).text
         if select.windows:

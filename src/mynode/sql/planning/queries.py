@@ -63,7 +63,7 @@ from mynode.sql.planning.locking import (
     with_clauses,
     with_locks,
 )
-from mynode.sql.planning.select_list import HIDDEN, Output, Selection, grouped_by, ordered_by, outputs_of, written_keys
+from mynode.sql.planning.select_list import HIDDEN, Output, Selection, group_items, ordered_by, outputs_of
 from mynode.sql.planning.windows import window_calls, windowed
 from mynode.sql.planning.with_uses import WithUses
 from mynode.sql.syntax import ast
@@ -263,11 +263,12 @@ class QueryPlanner:
         outputs += key_outputs(locked)
         pending = binder.take_pending(remember=True)
         group_binder = self.binder(scope, "GROUP BY").with_results_of(binder)
-        items = [grouped_by(item, outputs, scope, group_binder) for item in written_keys(select)]
+        items = group_items(select, outputs, scope, group_binder)
         group_keys = tuple(dict.fromkeys(items))
         sets: Sequence[Set[int]] = [
             {group_keys.index(items[ordinal]) for ordinal in members} for members in select.grouping_sets
         ]
+        sets = list(dict.fromkeys(map(frozenset, sets))) if select.distinct_sets else sets
         pending += group_binder.take_pending()
         having = None
         if select.having is not None:

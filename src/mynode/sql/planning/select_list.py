@@ -22,6 +22,7 @@ from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import Scope
 from mynode.sql.binding.subqueries import Pending, operands
+from mynode.sql.binding.twins import Twins
 from mynode.sql.plan.expressions import ColumnValue, Expression, SortKey, columns_in
 from mynode.sql.planning.grouping import aggregate_calls
 from mynode.sql.planning.windows import window_calls
@@ -119,18 +120,19 @@ def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, 
     return next((output.value for output in outputs if output.value == value), value)  # `random()` is computed once
 
 
-def written_keys(select: ast.Select) -> Sequence[ast.Expression]:
-    """The items of GROUP BY to bind. One that grouping sets repeat means the same as its first use."""
-    if not select.grouping_sets:
-        return select.group_by
-    first: dict[ast.Expression, ast.Expression] = {}
-    for item in select.group_by:
-        if first.setdefault(item, item) is not item and (notes := current_notes()) is not None:
-            notes.add_twin(item, first[item])
-    return list(first)
+def group_items(select: ast.Select, outputs: Sequence[Output], scope: Scope, binder: Binder) -> list[Expression]:
+    """The values of the items of GROUP BY. A repeated item is bound only once."""
+    twins, values = Twins(), dict[int, Expression]()
+    firsts = list(map(twins.first, select.group_by))
+    for item, first in zip(select.group_by, firsts, strict=True):
+        if item is first:
+            values[id(item)] = _grouped_by(item, outputs, scope, binder)
+        elif (notes := current_notes()) is not None:
+            notes.add_twin(item, first)
+    return [values[id(first)] for first in firsts]
 
 
-def grouped_by(node: ast.Expression, outputs: Sequence[Output], scope: Scope, binder: Binder) -> Expression:
+def _grouped_by(node: ast.Expression, outputs: Sequence[Output], scope: Scope, binder: Binder) -> Expression:
     """The value of a GROUP BY item. A name is looked up in the tables first, then in the select list."""
     selected = _by_position(node, outputs, "GROUP BY")
     if selected is None and isinstance(node, ast.ColumnReference) and node.table is None and not scope.has(node.column):

@@ -25,6 +25,7 @@ from mynode.sql.routines.operators import bind_operator as bind_operator
 from mynode.sql.routines.operators import names_operator as names_operator
 from mynode.sql.routines.operators import with_implicit_casts as with_implicit_casts
 from mynode.sql.routines.resolution import bind_call as bind_call
+from mynode.sql.routines.resolution import candidates_for as candidates_for
 from mynode.sql.routines.resolution import is_visible as is_visible
 from mynode.sql.routines.resolution import takes_row as takes_row
 from mynode.sql.routines.resolution import with_columns as with_columns

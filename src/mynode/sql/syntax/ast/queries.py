@@ -135,6 +135,7 @@ class Select(Located):
         sources: the comma-separated tables and joins of FROM.
         grouping_sets: for ROLLUP, CUBE and GROUPING SETS, the lists by which the rows are grouped. Each consists of
             numbers of expressions in `group_by`.
+        distinct_sets: GROUP BY DISTINCT.
     """
 
     items: tuple[SelectItem, ...]
@@ -147,6 +148,7 @@ class Select(Located):
     distinct_on: tuple[Expression, ...] = ()
     windows: tuple[NamedWindow, ...] = ()
     grouping_sets: tuple[tuple[int, ...], ...] = ()
+    distinct_sets: bool = False
 
 
 class Values(Located):

@@ -21,11 +21,11 @@ _Set: TypeAlias = tuple[ast.Expression, ...]
 _WIDEST_CUBE: Final = 12
 
 
-def parse_group_by(cursor: Cursor) -> tuple[_Set, tuple[tuple[int, ...], ...]]:
+def parse_group_by(cursor: Cursor) -> tuple[_Set, tuple[tuple[int, ...], ...], bool]:
     """`[ALL | DISTINCT] item, ...`.
 
-    Returns all expressions, and their numbers in each grouping set. A plain GROUP BY returns no sets.
-    Repetitions come last and are in no set. They stay in the tree because a view must edit their names and constants.
+    Returns all expressions, their numbers in each grouping set, and whether DISTINCT applies to the sets. A plain
+    GROUP BY returns no sets. Repetitions stay, because only the planner knows which expressions mean the same.
     """
     distinct = cursor.accept("DISTINCT")
     if not distinct:
@@ -34,20 +34,16 @@ def parse_group_by(cursor: Cursor) -> tuple[_Set, tuple[tuple[int, ...], ...]]:
     while cursor.accept(","):
         items.append(_parse_item(cursor))
     if all(len(item) == 1 for item in items):
-        return tuple(each for (part,) in items for each in part), ()
+        return tuple(each for (part,) in items for each in part), (), False
     count = 1
     for item in items:
         count *= len(item)
         if count > MAX_GROUPING_SETS:
             raise StatementTooComplexError(f"too many grouping sets present (maximum {MAX_GROUPING_SETS})")
-    sets = [tuple(dict.fromkeys(each for part in parts for each in part)) for parts in product(*items)]
-    expressions = tuple(dict.fromkeys(each for grouping_set in sets for each in grouping_set))
-    numbers = {expression: number for number, expression in enumerate(expressions)}
-    numbered = [tuple(sorted(numbers[each] for each in grouping_set)) for grouping_set in sets]
-    written = {id(each): each for item in items for part in item for each in part}.values()
-    repeated = (each for each in written if each is not expressions[numbers[each]])
-    expressions += tuple(each for each in repeated if not isinstance(each, ast.ColumnReference | ast.IntegerLiteral))
-    return expressions, tuple(dict.fromkeys(numbered) if distinct else numbered)
+    written = {id(each): each for item in items for part in item for each in part}
+    numbers = {key: number for number, key in enumerate(written)}
+    sets = tuple(tuple(numbers[id(each)] for part in parts for each in part) for parts in product(*items))
+    return tuple(written.values()), sets, distinct
 
 
 def _parse_item(cursor: Cursor) -> list[_Set]:

@@ -299,17 +299,17 @@ def _parse_select(cursor: Cursor) -> ast.Select:
     if cursor.symbol == "AS":
         _parse_as_of(cursor)
     where = parse_expression(cursor) if cursor.accept("WHERE") else None
-    is_one_group = False
+    is_one_group = once = False
     group_by: tuple[ast.Expression, ...] = ()
     sets: tuple[tuple[int, ...], ...] = ()
     if cursor.accept_words("GROUP", "BY"):
-        group_by, sets = grouping.parse_group_by(cursor)
+        group_by, sets, once = grouping.parse_group_by(cursor)
         is_one_group = not (group_by or sets)
     having = parse_expression(cursor) if cursor.accept("HAVING") else None
     if is_one_group and having is None:
         having = ast.BooleanLiteral(True, position)  # HAVING also makes one group of all rows
     named = windows.parse_named_windows(cursor) if cursor.symbol == "WINDOW" else ()
-    return ast.Select(items, sources, where, group_by, having, distinct, position, distinct_on, named, sets)
+    return ast.Select(items, sources, where, group_by, having, distinct, position, distinct_on, named, sets, once)
 
 
 _AFTER_NO_COLUMNS: Final = frozenset(
