@@ -166,3 +166,19 @@ def test_pg_catalog_tells_expressions_apart_beside_an_overload(run, query, rows)
 
 def test_distinct_grouping_sets_ignore_spelling(run):
     assert run("SELECT 1 FROM t GROUP BY DISTINCT GROUPING SETS (length(v), pg_catalog.length(t.v))") == [(1,)]
+
+
+@pytest.mark.parametrize(
+    ("signature", "call", "result"),
+    [
+        ("count(*)", "count(*)", 1),
+        ("sum(INT)", "sum(a)", 1),
+        ("count(INT)", "count(a)", 7),
+        ("max(BOOL)", "max(true)", 7),
+    ],
+)
+def test_an_aggregate_of_postgresql_comes_before_one_with_the_same_types(run, signature, call, result):
+    run(functions(7, "step(INT)", "step(INT, INT)", "step(INT, BOOL)"))
+    query = f"SELECT {call} x, public.{call} y FROM t"
+    run(f"CREATE AGGREGATE {signature} (SFUNC = step, STYPE = INT); CREATE VIEW w AS {query}")
+    assert run(query) == run("TABLE w") == run(*run("SELECT pg_get_viewdef('w')")[0]) == [(result, 7)]

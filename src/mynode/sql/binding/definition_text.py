@@ -36,7 +36,7 @@ from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import owners, schema_prefix
 from mynode.sql.functions.object_names import read_name
-from mynode.sql.functions.registry import is_function, resolve_operator
+from mynode.sql.functions.registry import is_aggregate, is_function, resolve_operator
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, OuterValue
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.windows import Exclusion, FrameBound
@@ -491,7 +491,9 @@ class ExpressionPrinter:
         for ordinal, name in enumerate(node.names, len(arguments) - len(node.names)):
             arguments[ordinal] = f"{quote_identifier(name)} => {arguments[ordinal]}"
         name = node.name.upper() if node.name in _KEYWORD_CALLS else quote_identifier(node.name)
-        if node.schema is not None and (node.schema != _first_schema_with(node.name) or is_function(node.name)):
+        if node.schema and (
+            is_function(node.name) or is_aggregate(node.name) or node.schema != _first_schema_with(node.name)
+        ):
             name = f"{quote_identifier(node.schema)}.{name}"
         elif isinstance(bound := self.notes.bound(node), Call):
             name = schema_prefix(bound.function.extension) + name

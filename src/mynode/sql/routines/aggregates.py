@@ -27,7 +27,7 @@ from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Aggregate, Function
-from mynode.sql.functions.registry import is_aggregate
+from mynode.sql.functions.registry import is_aggregate, resolve_aggregate
 from mynode.sql.plan.expressions import Call, Expression
 from mynode.sql.routines import syntax
 from mynode.sql.routines.data_types import (
@@ -42,17 +42,31 @@ from mynode.sql.routines.resolution import Choice, arguments_of, candidates_for,
 from mynode.sql.syntax import ast
 from mynode.values.records import Record
 from mynode.values.text import parse_text
-from mynode.values.types import ANY_ARRAY, INET, SqlType, Value, array_of
+from mynode.values.types import ANY_ARRAY, INET, Category, SqlType, Value, array_of
 
 _NO_VALUE: Final = ()
 """The state before the first row, without INITCOND. Other states are tuples of one value."""
 _STAND_IN: Final = INET
 """Stands for `anyelement` while a definition is checked. Only a polymorphic function is likely to accept it."""
+_WITH_EXTREMES: Final = (Category.NUMBER, Category.STRING, Category.TIME, Category.INTERVAL, Category.NETWORK)
 
 
 def names_aggregate(node: ast.FunctionCall) -> bool:
     """Whether a user-defined aggregate is among the candidates for the call."""
     return any(each.aggregation is not None for each in candidates_for(node, current_catalog()))
+
+
+def _is_taken(name: str, given: Sequence[SqlType]) -> bool:
+    """Whether PostgreSQL has an aggregate for exactly these types. Only such an aggregate comes before a user's."""
+    if not given:
+        return name == "count"
+    if name in ("array_agg", "any_value") or (name in ("min", "max") and given[0].category not in _WITH_EXTREMES):
+        return False
+    try:
+        found = resolve_aggregate(name, given, 0)
+    except UndefinedFunctionError:
+        return False
+    return list(filter(None, (found.parameter, found.second))) == given
 
 
 def bind_aggregate(
@@ -61,6 +75,8 @@ def bind_aggregate(
     """The aggregate and its converted arguments; None if the call is for a built-in one. Raises `SqlError`."""
     catalog, given = current_catalog(), [argument.type for argument in arguments]
     has_namesake = node.schema is None and is_aggregate(node.name)  # such as max(uuid)
+    if has_namesake and _is_taken(node.name, given):
+        return None
     try:
         choice = chosen(node, given, catalog, "aggregate") or unreachable("none is built in")
     except UndefinedFunctionError:
