@@ -182,3 +182,20 @@ def test_an_aggregate_of_postgresql_comes_before_one_with_the_same_types(run, si
     query = f"SELECT {call} x, public.{call} y FROM t"
     run(f"CREATE AGGREGATE {signature} (SFUNC = step, STYPE = INT); CREATE VIEW w AS {query}")
     assert run(query) == run("TABLE w") == run(*run("SELECT pg_get_viewdef('w')")[0]) == [(result, 7)]
+
+
+@pytest.mark.parametrize("name", ["unknown", "sql_identifier", "information_schema.yes_or_no"])
+@pytest.mark.parametrize("rival", ["DOMAIN {} CHAR(1)", "TABLE {} (x INT)"])
+def test_a_later_type_does_not_replace_a_stand_in(run, name, rival):
+    run(f"CREATE UNIQUE INDEX ON t (((v || 'b')::{name})); CREATE VIEW w AS SELECT 'ab'::{name} x, {name} 'ab' y")
+    assert run(f"CREATE {rival.format(name.rpartition('.')[2])}; TABLE w") == [("ab", "ab")]
+    with pytest.raises(UniqueViolationError):
+        run("INSERT INTO t TABLE t")
+
+
+def test_pg_catalog_tells_types_and_calls_apart_in_a_routine(run):
+    body = """DECLARE x yes_or_no = 1;y pg_catalog.yes_or_no = 1;v VARCHAR = 'A';BEGIN
+        RETURN NEXT pg_typeof(x);RETURN NEXT pg_typeof(y);RETURN NEXT length(v);RETURN NEXT pg_catalog.length(v);END"""
+    run(RIVALS, f"CREATE DOMAIN yes_or_no INT; CREATE FUNCTION f() RETURNS SETOF TEXT LANGUAGE plpgsql AS $${body}$$")
+    assert run("SELECT f()") == [("integer",), ("character varying",), ("7",), ("1",)]
+    assert run("SELECT (SELECT '1'::yes_or_no), (SELECT '1'::pg_catalog.yes_or_no)") == [(1, "1")]

@@ -753,7 +753,7 @@ def _may_be_routine(node: ast.FunctionCall) -> bool:
     if node.schema is not None or node.variadic:
         return True
     catalog = current_catalog()
-    return bool(catalog.routines) and not node.skips_routines and routines.is_visible(node.name, catalog)
+    return bool(catalog.routines) and not node.is_built_in and routines.is_visible(node.name, catalog)
 
 
 def _positions(nodes: Iterable[ast.Expression]) -> list[int]:

@@ -70,7 +70,7 @@ VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
 
 
-_STAND_INS: Final = {
+STAND_INS: Final = {
     "aclitem": TEXT,
     "unknown": TEXT,
     "sql_identifier": NAME,
@@ -431,7 +431,7 @@ def built_in_prefix(type_: SqlType) -> str:
 
 
 def _must_be_built_in(name: ast.TypeName) -> bool:
-    if name.is_stored and extension_type(name):
+    if name.is_built_in and (name.name in STAND_INS or extension_type(name)):
         return True
     return name.schema is None and name.name.upper() in TYPE_NAMES and not can_be_hidden(name)
 
@@ -542,6 +542,8 @@ def _row_type(name: ast.TypeName) -> SqlType | None:
 
 
 def _table_named(name: ast.TypeName) -> Table | None:
+    if name.is_built_in and name.name in STAND_INS:
+        return None
     found = map(current_catalog().tables.get, _keys_of(name, search_path()))
     return next((table for table in found if table and table.columns), None)
 
@@ -566,7 +568,7 @@ def resolve_type(name: ast.TypeName) -> SqlType:
         if found is None:
             own = _user_type(name)
             found = (extension_type(name) or _row_type(name)) if own is None else own.type
-        found = found or (None if name.schema else _STAND_INS.get(name.name))
+        found = found or (None if name.schema else STAND_INS.get(name.name))
         if found is not None and name.is_array:
             found = RECORD_ARRAY if found is RECORD else array_of(found)
     except SqlError as error:

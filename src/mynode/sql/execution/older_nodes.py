@@ -18,6 +18,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.sql.binding.dependencies import Definition, definitions, definitions_in
 from mynode.sql.binding.late import routines
+from mynode.sql.binding.names import STAND_INS
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call
@@ -127,7 +128,7 @@ def _new_forms(catalog: Catalog, other: Catalog) -> Counter[str]:
 
 def _new_syntax(node: object) -> str | None:
     match node:
-        case ast.TypeName(name=name, schema=None) if is_later_name(name) or name == "unknown":
+        case ast.TypeName(name=name, schema=None) if is_later_name(name) or name in STAND_INS:
             return f"the type {name}"
         case ast.TypeName(arguments=arguments) if min(arguments, default=0) < 0:
             return "a negative scale"

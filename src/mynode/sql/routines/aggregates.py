@@ -148,7 +148,7 @@ class _Step:
         self._columns = tuple(ids.column(f"a{ordinal}", type_, nullable=True) for ordinal, type_ in enumerate(types))
         arguments = tuple(ast.ColumnReference(None, column.name, 0) for column in self._columns)
         node = ast.FunctionCall(name.name, arguments, False, False, None, (), 0, routine=routine)
-        node = replace(node, skips_routines=True) if name.schema == "pg_catalog" else replace(node, schema=name.schema)
+        node = replace(node, is_built_in=True) if name.schema == "pg_catalog" else replace(node, schema=name.schema)
         call = Binder(Scope((Source("", self._columns),)), ParameterTypes({}), ids, "aggregates").bind(node)
         if not isinstance(call, Call):
             raise InvalidFunctionDefinitionError(f"{name} cannot be a part of an aggregate")

@@ -268,7 +268,7 @@ def _of_column(column: Column | ViewColumn) -> DataType:
 
 def written_type(written: WrittenType, catalog: Catalog) -> DataType:
     """The type of a variable. Raises `SqlError` if there is no such type."""
-    key = (DataType, written, search_path())
+    key = (DataType, written, isinstance(written, ast.TypeName) and written.is_built_in, search_path())
     found: DataType | None = plans_of(catalog).get(key)
     if found is None:
         use_types(catalog)

@@ -87,7 +87,7 @@ def named(schema: str | None, name: str, catalog: Catalog) -> list[Routine]:
 
 def candidates_for(node: ast.FunctionCall, catalog: Catalog) -> list[Routine]:
     """The routines that a call can mean, whatever its arguments are."""
-    found = [] if node.skips_routines else named(node.schema, node.name, catalog)
+    found = [] if node.is_built_in else named(node.schema, node.name, catalog)
     return [each for each in found if node.routine in (None, each.id)]
 
 

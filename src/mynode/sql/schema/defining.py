@@ -25,7 +25,7 @@ from mynode.relation.names import RelationKey, real_schema, relation_key, search
 from mynode.relation.schema import Column
 from mynode.sql.binding.dependencies import Kind, Name
 from mynode.sql.binding.late import collations
-from mynode.sql.binding.names import can_be_hidden, current_catalog, schema_of_type, stored_name
+from mynode.sql.binding.names import STAND_INS, can_be_hidden, current_catalog, schema_of_type, stored_name
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import as_stored
@@ -85,7 +85,7 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
     for node in with_pauses(nodes):
         if isinstance(node, ast.TypeName) and (schema := schema_of_type(node)) is not None:
             yield node.position, str(Name(Kind.TYPE, schema, node.identifier))
-        elif isinstance(node, ast.TypeName) and can_be_hidden(node):
+        elif isinstance(node, ast.TypeName) and (can_be_hidden(node) or node.name in STAND_INS):
             yield node.position, f"pg_catalog.{'bit(1)' if node.name == 'bit' else node.name}"
         elif isinstance(node, ast.FunctionCall) and (routine := notes.routine(node)) is not None:
             yield node.position, Name(Kind.FUNCTION, routine.schema, routine.name).stored(node.routine)

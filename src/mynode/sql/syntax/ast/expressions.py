@@ -58,8 +58,7 @@ class TypeName(Located):
         is_array: whether it is an array of this type, as in `INTEGER[]`.
         schema: given only for user-defined types.
         collation: after COLLATE in a definition, unless that is "C" or an alias of it.
-        is_built_in: it has `pg_catalog.` before a name that a user's type could hide; see `is_later_name`.
-        is_stored: it has no schema in a stored text, so an extension's type comes before the search path.
+        is_built_in: it has `pg_catalog.`, or names an extension's type in a stored text. No user's type hides it.
     """
 
     name: str
@@ -69,7 +68,6 @@ class TypeName(Located):
     schema: str | None = None
     collation: CollationName | None = None
     is_built_in: bool = False
-    is_stored: bool = False
 
     @property
     def identifier(self) -> str:
@@ -403,7 +401,7 @@ class FunctionCall(Located):
         within_group: the order comes from `WITHIN GROUP (ORDER BY order_by)`.
         schema: given only for user-defined functions.
         variadic: the last argument is an array with the values of a VARIADIC parameter.
-        skips_routines: it means a built-in function, because it has `pg_catalog.`, or no schema in a stored text.
+        is_built_in: it means a built-in function, because it has `pg_catalog.`, or no schema in a stored text.
         routine: the id of the only candidate, which a stored text can have in a comment: `public./*17*/f(x)`.
     """
 
@@ -419,7 +417,7 @@ class FunctionCall(Located):
     within_group: bool = False
     schema: str | None = None
     variadic: bool = False
-    skips_routines: bool = False
+    is_built_in: bool = False
     routine: int | None = None
 
 

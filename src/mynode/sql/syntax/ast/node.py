@@ -10,7 +10,7 @@ from mynode.base.frozen import Frozen
 
 
 class Located(Frozen):
-    """A node whose positions are ignored, like the `pg_catalog.` of a call, when it is compared or hashed."""
+    """A node that is compared and hashed without its positions and `pg_catalog.`; see `binding.twins`."""
 
     def __eq__(self, other: object) -> bool:
         meaning = _meaning_of(type(self))
@@ -25,5 +25,5 @@ class Located(Frozen):
 
 @cache
 def _meaning_of(kind: type[Located]) -> Callable[[object], object]:
-    compared = [name for name in kind.__struct_fields__ if name not in ("position", "query_position", "skips_routines")]
+    compared = [name for name in kind.__struct_fields__ if name not in ("position", "query_position", "is_built_in")]
     return attrgetter("__class__", *compared)

@@ -19,13 +19,13 @@ from mynode.sql.syntax.parser.literals import parse_string
 from mynode.sql.syntax.parser.names import (
     TIMES,
     TYPE_SCHEMAS,
+    is_of_extension,
     parse_interval_fields,
     parse_time_zone,
     parse_type_arguments,
 )
 from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.tokens import STRING, Token
-from mynode.values.types import is_later_name
 
 _OF_ANY_LENGTH: Final = {"bit": '"bit"'}
 """Before a string, `bit` does not mean a length of 1. `char` does, since stored indexes may rely on that."""
@@ -48,14 +48,15 @@ def parse_name(cursor: Cursor) -> ast.Expression:
     if cursor.symbol == STRING and type_name == "n":
         return parse_string(cursor)  # N'...', the standard's text in a national character set
     if cursor.symbol == STRING:
-        return ast.Cast(
-            parse_string(cursor),
-            ast.TypeName(_OF_ANY_LENGTH.get(type_name, type_name), (), token.position, is_stored=cursor.is_stored),
-            token.position,
-        )
+        return _typed_string(cursor, _OF_ANY_LENGTH.get(type_name, type_name), (), token.position)
     if token.symbol in FUNCTION_ONLY:
         raise cursor.error("(")
     return ast.ColumnReference(None, token.value, token.position)
+
+
+def _typed_string(cursor: Cursor, name: str, arguments: tuple[int, ...], position: int) -> ast.Cast:
+    type_ = ast.TypeName(name, arguments, position, is_built_in=is_of_extension(name, cursor))
+    return ast.Cast(parse_string(cursor), type_, position)
 
 
 def parse_interval(cursor: Cursor) -> ast.Expression:
@@ -91,7 +92,7 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
     if cursor.symbol == STRING:
         if table.value in TYPE_SCHEMAS:
             name = _OF_ANY_LENGTH.get(column.value, column.value)
-            type_ = ast.TypeName(name, (), column.position, is_built_in=is_later_name(column.value))
+            type_ = ast.TypeName(name, (), column.position, is_built_in=True)
         else:
             type_ = ast.TypeName(column.value, (), column.position, schema=table.value)
         return ast.Cast(parse_string(cursor), type_, column.position)
@@ -106,12 +107,12 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
 def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Expression:
     """`(arguments)` after the name of a function."""
     cursor.advance()
-    skips_routines = cursor.is_stored if schema is None else schema in TYPE_SCHEMAS
-    schema = None if skips_routines else schema
+    is_built_in = cursor.is_stored if schema is None else schema in TYPE_SCHEMAS
+    schema = None if is_built_in else schema
     if name.value in _CALLS_WITH_WORDS and schema is None and name.text[0] != '"' and cursor.symbol != ")":
         function, spelled = _CALLS_WITH_WORDS[name.value](cursor)
         cursor.expect(")")
-        return replace(function_call(function, spelled, name.position), skips_routines=skips_routines)
+        return replace(function_call(function, spelled, name.position), is_built_in=is_built_in)
     arguments: list[ast.Expression] = []
     names: list[str] = []
     distinct = star = variadic = False
@@ -136,7 +137,7 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
         type_name += parse_time_zone(cursor)
     if cursor.symbol == STRING and all(isinstance(argument, ast.IntegerLiteral) for argument in arguments):
         modifiers = tuple(argument.value for argument in arguments if isinstance(argument, ast.IntegerLiteral))
-        return ast.Cast(parse_string(cursor), ast.TypeName(type_name, modifiers, name.position), name.position)
+        return _typed_string(cursor, type_name, modifiers, name.position)
     within_group = cursor.token.text.lower() == "within" and cursor.following.symbol == "GROUP"
     if within_group:
         if order_by:
@@ -157,7 +158,7 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
         within_group,
         schema,
         variadic,
-        skips_routines,
+        is_built_in,
         _routine_before(name, cursor.text) if schema and cursor.is_stored else None,
     )
 
@@ -224,7 +225,7 @@ _WITH_PRECISION: Final = {
 
 def function_call(name: str, arguments: tuple[ast.Expression, ...], position: int) -> ast.FunctionCall:
     """A call of a built-in function, without DISTINCT, ORDER BY and the like."""
-    return ast.FunctionCall(name, arguments, False, False, None, (), position, skips_routines=True)
+    return ast.FunctionCall(name, arguments, False, False, None, (), position, is_built_in=True)
 
 
 # --- calls with words between their arguments -----------------------------------------------------------------------

@@ -16,7 +16,7 @@ from mynode.sql.syntax.keywords import FUNCTION_ONLY, UNRESERVED
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER
 from mynode.values.intervals import FIELDS
-from mynode.values.types import is_later_name
+from mynode.values.types import EXTENSION_TYPES
 
 ROLE_WORDS: Final = frozenset({"role", "user", "group"})
 _TYPE_NAMES: Final = UNRESERVED | FUNCTION_ONLY | {IDENTIFIER, "INTERVAL"}
@@ -186,8 +186,13 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
         arguments = parse_type_arguments(cursor)
     if name in TIMES and cursor.symbol in ("WITH", "WITHOUT") and cursor.following.symbol == "TIME":
         name += parse_time_zone(cursor)
-    is_built_in, is_array = is_qualified and is_later_name(name), _parse_brackets(cursor)
-    return ast.TypeName(name, arguments, token.position, is_array, is_built_in=is_built_in, is_stored=cursor.is_stored)
+    is_built_in = is_qualified or is_of_extension(name, cursor)
+    return ast.TypeName(name, arguments, token.position, _parse_brackets(cursor), is_built_in=is_built_in)
+
+
+def is_of_extension(name: str, cursor: Cursor) -> bool:
+    """Whether a stored text means the type of an extension. It has no schema there, because extensions can move."""
+    return cursor.is_stored and name in EXTENSION_TYPES
 
 
 def _parse_brackets(cursor: Cursor) -> bool:
