@@ -96,7 +96,8 @@ def drop_definitions(transaction: Transaction, losses: Sequence[Loss], intact: C
     """
     before, dropped = Catalog.load(transaction), {each.dependent for each in losses}
     if functions := [each for each in before.routines.values() if each.id in dropped]:
-        functions, further = routines.with_users(functions, before, intact)
+        gone, further = routines.with_users(functions, before, intact)
+        functions = [before.routines[id_] for id_ in gone]
         dropped.update(each.dependent for each in further)
     if not (broken := [each for each in definitions(before) if each.identity in dropped]):
         return []

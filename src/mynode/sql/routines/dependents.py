@@ -68,39 +68,37 @@ def drop_routines(
     """
     catalog, named = context.unrecorded_catalog(), {each.id for each in routines}
     intact = intact or catalog
-    gone, losses = with_users(routines, catalog, intact)
-    names = {each.id: described(each, intact) for each in gone}
+    names, losses = with_users(routines, catalog, intact)
     triggers = [each for each in all_triggers(catalog) if each[1].function in names]
     of_triggers = [Loss(each.id, _trigger(table, each), None, names[each.function]) for table, each in triggers]
     losses = [each for each in losses if each.dependent not in named]
     if (of_triggers or losses) and not cascade:
         raise refusal([*of_triggers, *losses])
     _drop_triggers(triggers, context)
-    for routine in gone:
-        drop_routine(context.transaction, routine)
+    for id_ in names:
+        drop_routine(context.transaction, catalog.routines[id_])
     dropped = [name for id_, name in names.items() if id_ not in named] + [each.dependent_name for each in of_triggers]
     if losses:
         dropped += drop_definitions(context.transaction, losses, intact)
     tables.cascade(dropped)
 
 
-def with_users(routines: Sequence[Routine], catalog: Catalog, intact: Catalog) -> tuple[list[Routine], list[Loss]]:
-    """These routines and those that need them, and what routines and definitions lose with them.
+def with_users(routines: Sequence[Routine], catalog: Catalog, intact: Catalog) -> tuple[dict[int, str], list[Loss]]:
+    """The descriptions of these routines and of those that need them, by id, and what their users lose.
 
     The users are those in `catalog`, but their names are resolved in `intact`.
     """
-    found: dict[int, Routine] = {}
+    names: dict[int, str] = {}
     losses: list[Loss] = []
-    while new := {each.id: each for each in routines if each.id not in found}:
-        found |= new
-        names = {id_: described(each, intact) for id_, each in new.items()}
+    while new := {each.id: each for each in routines if each.id not in names}:
+        names |= {id_: described(each, intact) for id_, each in new.items()}
         users = [(each, names[id_]) for each in catalog.routines.values() for id_ in each.parts if id_ in new]
         calls = _callers(new.values(), catalog, intact)
         callers = [(each, names[id_]) for each, called in calls for id_ in sorted(called) if id_ in new]
         losses += [Loss(each.id, described(each, intact), None, what) for each, what in users]
         losses += [Loss.of(each, what) for each, what in callers]
         routines = [each for each, _ in users] + [each.owner for each, _ in callers if isinstance(each.owner, Routine)]
-    return list(found.values()), losses
+    return names, losses
 
 
 def called_as(routine: Routine) -> Name:
