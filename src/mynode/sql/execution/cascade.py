@@ -58,7 +58,7 @@ CheckCascade: TypeAlias = Callable[[Sequence[Loss]], None]
 """`check_cascade` for one statement."""
 
 
-def has_cascade(statement: ast.Statement) -> bool:
+def has_cascade(statement: ast.Statement | ast.TableAlteration) -> bool:
     """Whether the statement, or any of its actions, says CASCADE."""
     return any(getattr(part, "cascade", False) for part in ast.walk(statement))
 

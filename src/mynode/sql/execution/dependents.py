@@ -31,6 +31,7 @@ from mynode.sql.binding.dependencies import (
     named_objects,
     renamed,
 )
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import cascade_notices, resolve_type
 from mynode.sql.execution import cascade, older_nodes
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
@@ -43,6 +44,7 @@ from mynode.values.datetime_texts import names_now
 from mynode.values.text import parse_text
 
 _Renaming: TypeAlias = Callable[[Name], Name | None]
+_RESHAPING = (plan.AlterTable, plan.ChangeTypes, plan.Move)
 
 
 def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan, before: Catalog) -> Execute:
@@ -74,6 +76,8 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         kept = {name for name in named if new_name(name) is None and exists(name, before)}
         check = partial(cascade.check_cascade, statement, node)
         dropped = list(cascade.drop_dependents(transaction, before, kept, check))
+        if isinstance(node, _RESHAPING) and any(name.kind is not Kind.RELATION for name in named):
+            dropped += routines.drop_disturbed(statement, named, before, context)
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
 
     return run

@@ -29,6 +29,7 @@ from mynode.sql.routines.resolution import candidates_for as candidates_for
 from mynode.sql.routines.resolution import is_visible as is_visible
 from mynode.sql.routines.resolution import takes_row as takes_row
 from mynode.sql.routines.resolution import with_columns as with_columns
+from mynode.sql.routines.row_uses import drop_disturbed as drop_disturbed
 from mynode.sql.routines.statements import plan_call as plan_call
 from mynode.sql.routines.statements import plan_statement as plan_statement
 from mynode.sql.routines.texts import default_text as default_text
