@@ -133,12 +133,11 @@ def _tag_only(tag: str, rows_affected: int) -> bytes:
 
 def decode_result(result: bytes) -> WriteResult | MyNodeError:
     """Decodes what `encode_result` returns."""
-    match msgpack.unpackb(result):
+    match msgpack.unpackb(result, use_list=False):
         case [tag, counts]:
             return WriteResult(_completion(tag, counts))
         case [tag, counts, shape, records]:
-            columns = tuple(ColumnInfo(name, type_name) for name, type_name in shape)
-            return WriteResult(_completion(tag, counts), columns, list(map(decode_record, records)))
+            return WriteResult(_completion(tag, counts), _columns(shape), list(map(decode_record, records)))
         case [sqlstate, message, position, hint, detail, *more]:
             about = ErrorSubject(*more[0]) if more and any(more[0]) else None
             error = error_from_wire(sqlstate, message, position=position, hint=hint, detail=detail, subject=about)
@@ -153,11 +152,16 @@ def decode_result(result: bytes) -> WriteResult | MyNodeError:
             raise AssertionError(f"an outcome of {len(other)} elements")
 
 
+@lru_cache(64)  # A connection keeps its encoders for as long as it gets the same object.
+def _columns(shape: tuple[tuple[str, str], ...]) -> tuple[ColumnInfo, ...]:
+    return tuple(ColumnInfo(name, type_name) for name, type_name in shape)
+
+
 def _packable(notices: tuple[Notice, ...]) -> tuple[list[tuple[str | None, ...]], ...]:
     return ([notice.packed() for notice in notices],) if notices else ()
 
 
-def _completion(tag: str, counts: int | tuple[int, int] | tuple[int, int, list[list[str]]]) -> Completion:
+def _completion(tag: str, counts: int | tuple[int, int] | tuple[int, int, tuple[tuple[str, ...], ...]]) -> Completion:
     match counts:
         case int():
             return Completion(tag, counts)
