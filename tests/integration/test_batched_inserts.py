@@ -3,8 +3,12 @@
 import pytest
 from trio.testing import wait_all_tasks_blocked
 
+from mynode.base.limits import SHORT_RESULT_BYTES
+from mynode.base.pausing import pause_if_due
+from mynode.relation.rows import TableRows
 from mynode.session.batch import Batch
 from mynode.sql.execution.build import Builder
+from tests.conftest import CALLS_PER_TURN
 from tests.support.crowd import crowd_on, watch_shortcut
 
 SESSIONS = 12
@@ -18,7 +22,7 @@ def joint(monkeypatch):
     counts, repeat = [], Batch.repeat
 
     def counted(self, jobs):
-        counts.append(len(members := repeat(self, jobs)))
+        counts.append(len(members := (yield from repeat(self, jobs))))
         return members
 
     monkeypatch.setattr(Batch, "repeat", counted)
@@ -115,3 +119,63 @@ async def test_jobs_run_one_by_one_after_an_internal_error(joint, monkeypatch, a
         await crowd.open(SESSIONS)
         assert await crowd.run(crowd.inserts(*range(SESSIONS))) == [[]] * SESSIONS
         assert joint == [0]
+
+
+@pytest.mark.parametrize(
+    ("returning", "expected", "is_joint"),
+    [
+        ("*", lambda v: (v + 2, v, 2 * v), True),
+        ("w, v AS id, w", lambda v: (2 * v, v, 2 * v), True),
+        ("$1", lambda v: (v,), False),
+        ("lastval()", lambda v: (v + 2,), False),
+        ("(SELECT count(*) FROM u)", lambda v: (v + 1,), False),
+    ],
+)
+async def test_each_session_gets_its_own_returned_row(returning, expected, is_joint, joint, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, "CREATE TABLE u (id SERIAL, v INTEGER, w INTEGER GENERATED ALWAYS AS (v * 2) STORED)")
+        await crowd.other.execute("INSERT INTO u (v) VALUES (-1)")
+        await crowd.open(SESSIONS)
+        values = range(SESSIONS)
+        answers = await together(crowd, f"INSERT INTO u (v) VALUES ($1) RETURNING {returning}", values)
+        assert answers == [[expected(v)] for v in values]
+        assert joint == [SESSIONS - 1 if is_joint else 0]
+
+
+async def test_a_long_returned_row_stays_out_of_the_batch(joint, autojump_clock):
+    async with crowd_on(1) as crowd:
+        await crowd.script(0, "CREATE TABLE u (v TEXT)")
+        await crowd.open(SESSIONS)
+        values = ["a", "b", "c" * SHORT_RESULT_BYTES, "d"]
+        assert await together(crowd, "INSERT INTO u VALUES (?) RETURNING v", values) == [[(v,)] for v in values]
+        assert joint == [0]
+        assert await crowd.other.execute("SELECT v FROM u ORDER BY v") == [(v,) for v in values]
+
+
+@pytest.mark.parametrize(("turns", "expected"), [(8, SESSIONS - 1), (40, 0)])
+async def test_joint_rows_may_take_several_turns_but_not_many(turns, expected, joint, monkeypatch, autojump_clock):
+    insert_all = TableRows.insert_all
+
+    def slowly(*arguments):
+        keys = insert_all(*arguments)
+        for _ in range(turns * CALLS_PER_TURN):
+            pause_if_due()
+        return keys
+
+    async with crowd_on(1) as crowd:
+        await crowd.open(SESSIONS)
+        monkeypatch.setattr(TableRows, "insert_all", slowly)
+        assert await crowd.run(crowd.inserts(*range(SESSIONS))) == [[]] * SESSIONS
+        assert joint == [expected]
+        assert await crowd.other.execute("SELECT count(*) FROM t") == [(SESSIONS,)]
+
+
+@pytest.mark.parametrize(("failing", "attempts"), [(range(20), 4), ((10,), 20)], ids=["often", "once"])
+async def test_an_insert_that_often_fails_is_seldom_tried_jointly(failing, attempts, joint, autojump_clock):
+    async with crowd_on(1) as crowd:
+        await crowd.open(SESSIONS)
+        for turn in range(20):
+            keys = list(range(turn * SESSIONS, (turn + 1) * SESSIONS))
+            keys[-1] -= turn in failing
+            assert (await crowd.run(crowd.inserts(*keys))).count("23505") == (turn in failing)
+        assert len(joint) == attempts

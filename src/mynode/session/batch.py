@@ -27,7 +27,7 @@ member gets an outcome even if it fails or writes nothing, because what it read 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator
 from datetime import datetime
 from functools import cached_property, partial
 from itertools import islice
@@ -49,7 +49,7 @@ from mynode.base.limits import (
     BATCH_READS,
     SHORT_RESULT_BYTES,
 )
-from mynode.base.pausing import TooLongError
+from mynode.base.pausing import Pause, TooLongError, paced
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
@@ -65,12 +65,13 @@ from mynode.mvcc.writeset import WriteSet
 from mynode.relation.counters import Numbers
 from mynode.relation.databases import find_database
 from mynode.relation.keys import changed_key
-from mynode.session.api import Completion, StatementRequest
+from mynode.session.api import StatementRequest
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
 from mynode.session.data import SessionData
+from mynode.session.effects import Answer, SessionEffect
 from mynode.session.explicit import ENCODED_COMMIT
-from mynode.session.short import NeedsSessionError, Shared, Shortcut
-from mynode.session.steps import Steps, WriteResult, encode_result
+from mynode.session.short import INSERTED, NeedsSessionError, Shared, Shortcut
+from mynode.session.steps import Steps, encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.similar import without_literals
 from mynode.transactions.gate import implied_locks, keys_for_asked, locks_are_implied, with_asked
@@ -82,14 +83,12 @@ from mynode.values.types import Row, python_types
 log = structlog.get_logger(__name__)
 
 _MOST: Final = 2**63 - 1
-_MOST_REPEATS: Final = 32
-"""So many rows are inserted well within the time of a short statement."""
+_MOST_REPEATS: Final = 64
 _ASKED_BYTES: Final = 12
 """What an asked lock takes in an entry, beside its key."""
 _UNFIT: Final = Returned(is_unsure=False, is_unfit=True)
 TOO_LONG: Final = Returned(is_unsure=False, is_unfit=True)
 """The answer to a job that needed a pause."""
-_INSERTED: Final = encode_result(WriteResult(Completion("INSERT 0 1", 1)))
 _request_of: Final = attrgetter("request")
 _session_of: Final = attrgetter("session")
 
@@ -172,7 +171,7 @@ class Batch:
         self._data: SessionData | None = None
         """That of the last statement's context, which the next one often shares."""
         self._repeatable: StatementRequest | None = None
-        """The general form of the last job, if it has inserted a row."""
+        """The general form of the last job, if it has inserted a row and is worth repeating."""
         self._may_repeat = True
         """False after `repeat` has failed, or it would try the same jobs again after each of them."""
 
@@ -232,31 +231,38 @@ class Batch:
         """Whether the job of the last `add` has inserted a row, and others may follow it."""
         return self._repeatable is not None and not self.is_full
 
-    def repeat(self, jobs: Iterable[Job]) -> list[Member]:
+    def repeat(self, jobs: Iterable[Job]) -> Generator[SessionEffect | Pause, Answer, list[Member]]:
         """If `can_repeat`: run those of the first jobs that are the same INSERT. They must be first attempts."""
         last, data, transaction = self._repeatable, self._data, self._transaction
         if last is None or data is None:
             unreachable("a statement has run")
-        runs: dict[Request, tuple[Row, Numbers]] = {}
+        similar: list[BatchedStatement] = []
+        runs: list[tuple[Row, Numbers]] = []
+        results: list[bytes] = []
         savepoint, transaction.notes = transaction.writes.savepoint(), LockNotes()
         try:
-            if self._shortcut.can_repeat(data, last) and (runs := self._similar(last, jobs)):
-                self._shortcut.repeat(data, last, list(runs.values()), transaction, self._now)
+            for job, parameters in self._similar(last, jobs):
+                similar.append(job)
+                runs.append((parameters, Numbers(self._engine.numbers)))
+            if len(runs) > 1:
+                results = yield from paced(self._shortcut.repeat(data, last, runs, transaction, self._now))
         except Exception as error:
             if not isinstance(error, MyNodeError):
                 log.error("internal error in a batch", sql=without_literals(last.sql), exception=without_message(error))
             transaction.writes.rollback_to(savepoint)
-            for _, numbers in reversed(runs.values()):
+            for _, numbers in reversed(runs):
                 numbers.give_back()
-            runs, self._may_repeat = {}, False
+            self._may_repeat = False
         finally:
             transaction.writes.release(savepoint)
-        return [self._join(Member(request, (), (), numbers)) for request, (_, numbers) in runs.items()]
+        return [
+            self._join(Member(Request(job.session, job.sequence, job.floor, result), (), (), numbers))
+            for job, (_, numbers), result in zip(similar, runs, results, strict=bool(results))
+        ]
 
-    def _similar(self, last: StatementRequest, jobs: Iterable[Job]) -> dict[Request, tuple[Row, Numbers]]:
+    def _similar(self, last: StatementRequest, jobs: Iterable[Job]) -> Iterator[tuple[BatchedStatement, Row]]:
         """The first jobs that have the plan of `last`, each with its parameters."""
         plan, sessions = _plan_of(last), set(self._members)
-        runs: dict[Request, tuple[Row, Numbers]] = {}
         for job in islice(jobs, min(_MOST_REPEATS, BATCH_JOBS - len(sessions))):
             if type(job) is not BatchedStatement or job.context != self._context or job.session in sessions:
                 break
@@ -264,9 +270,7 @@ class Batch:
             if _plan_of(general) != plan or self._earlier(job.session, job.sequence, job.floor, False) is not None:
                 break
             sessions.add(job.session)
-            request = Request(job.session, job.sequence, job.floor, _INSERTED)
-            runs[request] = general.parameters, Numbers(self._engine.numbers)
-        return runs
+            yield job, general.parameters
 
     def command(self) -> BatchCommand:
         """The entry to propose."""
@@ -399,7 +403,7 @@ class Batch:
                 raise _OnlyReadError("its routines have only read, so it needs no batch")
             if any(notice.hint for notice in answer.completion.notices):
                 raise NeedsSessionError("a stored notice has no hint")
-            result = encode_result(answer)
+            result, has_inserted = encode_result(answer), answer.completion == INSERTED
         except SqlError as error:
             # Only the exact text can say where an invalid literal is.
             is_of_literal = general is not request and error.sqlstate[:2] == "22" and error.context is None
@@ -411,13 +415,13 @@ class Batch:
                     transaction.notes.need(key, modes)
             transaction.notes.is_explicit = True
             transaction.writes.rollback_to(savepoint)
-            result = encode_result(error)
+            result, has_inserted = encode_result(error), False
         if len(result) > SHORT_RESULT_BYTES:
             raise NeedsSessionError("the statement returns too much")
         if not locks_are_implied(transaction) and transaction.writes.written_since(savepoint):
             transaction.notes.is_explicit = True
-        if result == _INSERTED and self._may_repeat and not transaction.notes.is_explicit:
-            self._repeatable = general
+        if has_inserted and self._may_repeat and not transaction.notes.is_explicit:
+            self._repeatable = general if self._shortcut.wants_repeat(general) else None
         return result
 
     def _join(self, member: Member) -> Member:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from math import inf
 from random import Random
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 from weakref import proxy
@@ -17,7 +18,7 @@ from weakref import proxy
 from msgspec.structs import replace
 
 from mynode.base.errors import MyNodeError
-from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
+from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_RESULT_BYTES, SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
 from mynode.base.pausing import without_pause
 from mynode.base.sql_errors import UndefinedSettingError
 from mynode.mvcc.transaction import Transaction
@@ -25,7 +26,7 @@ from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
 from mynode.session.api import Completion, Row, StatementRequest, check_columns
 from mynode.session.settings import IN_HOT_STANDBY, ISOLATION, READ_ONLY
-from mynode.session.steps import WriteResult
+from mynode.session.steps import Steps, WriteResult, encode_result
 from mynode.sql.engine import PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.functions.system import SessionSettings
@@ -42,6 +43,9 @@ if TYPE_CHECKING:
 
 
 _CHANGES: Final = ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges, ast.Call
+INSERTED: Final = Completion("INSERT 0 1", 1)
+_FAILURE_COST: Final = 8
+_MOST_CREDIT: Final = 1_024
 
 
 class NeedsSessionError(MyNodeError):
@@ -100,6 +104,8 @@ class ShortPlan:
         records: the keys of the definitions on which it relies.
         is_lossy: whether it is a write that returns values which a stored outcome would change.
         valid: versions of the data for which it is known to be valid, unless a transaction changes the catalog.
+        credit: `Shortcut.repeat` is tried unless this is negative. Each row earns one, and costs `_FAILURE_COST` if
+            its attempt fails. So failures waste little time, however common they are.
     """
 
     key: object
@@ -108,6 +114,7 @@ class ShortPlan:
     records: tuple[bytes, ...]
     is_lossy: bool
     valid: range = range(0)
+    credit: float = 0
 
 
 class Shared:
@@ -234,9 +241,11 @@ class Shortcut:
             raise NeedsSessionError("the statement writes too much")
         return WriteResult(completion, prepared.columns, rows)
 
-    def can_repeat(self, data: SessionData, request: StatementRequest) -> bool:
-        """Whether `repeat` is possible for the statement that has just run. Raises as `run` does."""
-        return data.variables().run(self._plans[request.sql].prepared.can_run_for_sessions)
+    def wants_repeat(self, request: StatementRequest) -> bool:
+        """Count the INSERT that has just run. Returns whether to try `repeat`."""
+        plan = self._plans[request.sql]
+        plan.credit = min(plan.credit + 1, _MOST_CREDIT)
+        return plan.credit >= 0
 
     def repeat(
         self,
@@ -245,21 +254,35 @@ class Shortcut:
         runs: Sequence[tuple[Row, Numbers]],
         transaction: Transaction,
         now: datetime,
-    ) -> None:
-        """Run the INSERT that has just run again, for all these parameters of the same types. Raises as `run` does."""
-        unowned, most_bytes = Numbers(self._engine.numbers), transaction.writes.size_bytes + SHORT_WRITES_BYTES
+    ) -> Steps[list[bytes]]:
+        """Under `paced`: run the INSERT that has just run again, for all these parameters of the same types.
+
+        Returns the encoded result of each run, or none if the plan cannot be repeated. Raises as `run` does.
+        """
+        yield from ()
+        plan, unowned = self._plans[request.sql], Numbers(self._engine.numbers)
+        prepared, most_bytes = plan.prepared, transaction.writes.size_bytes + SHORT_WRITES_BYTES
+        plan.credit -= _FAILURE_COST * len(runs)
+        if not data.variables().run(prepared.can_run_for_sessions):
+            plan.credit = -inf
+            return []
         context = ExecutionContext(
             transaction, (), now, self._random, self._clock, numbers=unowned, settings=data.for_short
         )
-        prepared = self._plans[request.sql].prepared
+        rows: list[Row] = []
         try:
-            data.variables().run(without_pause, lambda: list(prepared.run_for_sessions(runs, context)))
+            data.variables().run(lambda: _collect(prepared.run_for_sessions(runs, context), rows))
         finally:
             unowned.give_back()
-        notes = transaction.notes
-        has_locks = notes.is_explicit or notes.predicates or not locks_are_implied(transaction)
-        if unowned.last or has_locks or transaction.writes.size_bytes > most_bytes:
-            raise NeedsSessionError("a constraint takes numbers, or the rows ask for locks or are too long")
+        results = [encode_result(WriteResult(INSERTED, prepared.columns, (row,))) for row in rows]
+        results = results or [encode_result(WriteResult(INSERTED))] * len(runs)
+        notes, sizes = transaction.notes, list(map(len, results))
+        if unowned.last or notes.is_explicit or notes.predicates or not locks_are_implied(transaction):
+            raise NeedsSessionError("a constraint takes numbers, or the rows ask for locks")
+        if max(sizes) > SHORT_RESULT_BYTES or transaction.writes.size_bytes + sum(sizes) > most_bytes:
+            raise NeedsSessionError("the rows are too long")
+        plan.credit += (_FAILURE_COST + 1) * len(runs)
+        return results
 
     def _prepare(self, request: StatementRequest, transaction: Transaction, key: object) -> ShortPlan:
         parsed = self._engine.parse(request.sql)

@@ -934,7 +934,7 @@ class PreparedStatement:
         Args:
             prepared: returns this statement, prepared for one of the rows.
         """
-        bulk = self._insert_all()
+        bulk = None if self.columns else self._insert_all()
         if bulk is None:
             return None
         if self._text_types is not None and are_texts(map(type, chain.from_iterable(rows))):

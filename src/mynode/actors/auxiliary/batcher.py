@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from math import inf
-from typing import Any, Final, assert_never
+from typing import Any, Final, TypeVar, assert_never
 
 import trio
 from msgspec import Struct
@@ -41,7 +41,10 @@ from mynode.session.batch_messages import (
     Returned,
     Settled,
 )
+from mynode.session.effects import Answer, SessionEffect
 from mynode.transactions.lock_messages import TurnedAway
+
+T = TypeVar("T")
 
 MOST_WAITING: Final = 2 * MAX_SESSIONS
 """Further jobs are returned to their sessions."""
@@ -281,7 +284,8 @@ class BatcherActor:
             if isinstance(added, Member):
                 members.append((task, added))
                 if len(waiting) > 1 and batch.can_repeat:
-                    members += [(waiting.popleft(), each) for each in batch.repeat(_first_attempts(waiting, term))]
+                    similar, _ = await _in_few_turns(batch.repeat(_first_attempts(waiting, term)))
+                    members += [(waiting.popleft(), each) for each in similar]
             elif added is None:
                 later.append(task)
             elif task.is_unsure and not isinstance(added, Settled):
@@ -296,17 +300,7 @@ class BatcherActor:
 
         Running alone would make them too, but on the node of its session. The leader might never get them.
         """
-        turns = 0
-
-        async def pause(effect: object) -> None:
-            nonlocal turns
-            if not isinstance(effect, Pause) or turns == _SLOW_TURNS:
-                raise TooLongError("the statement is too long for a batch")
-            turns += 1
-            await trio.lowlevel.checkpoint()
-
-        with closing(paced(batch.add_with_pauses(job, is_again=is_again))) as steps:
-            added = await drive(steps, pause)
+        added, turns = await _in_few_turns(paced(batch.add_with_pauses(job, is_again=is_again)))
         self._slow_from = trio.current_time() + (turns + 1) * _SLOW_REST_S
         return added
 
@@ -340,6 +334,21 @@ class BatcherActor:
             else:
                 self._links.post(node, (BatchAnswers(epoch, answers),))
         self._answers.clear()
+
+
+async def _in_few_turns(steps: Generator[SessionEffect | Pause, Answer, T]) -> tuple[T, int]:
+    """The result of the steps, and how often they paused. They get `TooLongError` if they wait, or pause too often."""
+    turns = 0
+
+    async def pause(effect: object) -> None:
+        nonlocal turns
+        if not isinstance(effect, Pause) or turns == _SLOW_TURNS:
+            raise TooLongError("the statement is too long for a batch")
+        turns += 1
+        await trio.lowlevel.checkpoint()
+
+    with closing(steps):
+        return await drive(steps, pause), turns
 
 
 def _first_attempts(tasks: Iterable[_Task], term: Term | None) -> Iterator[Job]:

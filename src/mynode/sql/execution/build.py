@@ -337,9 +337,7 @@ class Builder:
         None if the result could differ from executing the statement once for each row.
         """
         match node:
-            case plan.Insert(input=plan.ValueRows((values,)), on_conflict=None, returning=None) if (
-                not self.uses_routines
-            ):
+            case plan.Insert(input=plan.ValueRows((values,)), on_conflict=None, xmax=None) if not self.uses_routines:
                 is_of_tree = node.table.partitioning or node.table.partition
                 tables = partitions.whole_tree(node.table, self._partitioned) if is_of_tree else [node.table]
                 if {table.key for table in tables} & {each.table for table in tables for each in table.foreign_keys}:
@@ -349,11 +347,15 @@ class Builder:
                     is_plain and each.moment is plan.Moment.INSERTED and not each.values.query for each in node.guards
                 ):
                     return None
-                target = self._target(node)
+                if node.returning is not None and not (is_plain and _are_columns(node.returning.values)):
+                    return None
+                target, returning = self._target(node), self._returning(node)
                 compute = numbered_rows.for_parameters(values, Compiler().row_for_each(values))
                 if node.table.partitioning is not None:
                     return changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
-                return changes.BulkInsert(compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), None))
+                return changes.BulkInsert(
+                    compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), returning)
+                )
         return None
 
     def export(self, node: plan.Plan) -> Callable[[ExecutionContext], Export | None] | None:
@@ -865,6 +867,10 @@ def _window_step(call: WindowCall, columns: Sequence[PlanColumn]) -> windows.Win
     return windows.WindowStep(
         call.function, arguments, frames.FrameStep(frame.mode, start, end, frame.exclusion, ordered)
     )
+
+
+def _are_columns(values: plan.PerRow) -> bool:
+    return values.query is None and all(isinstance(each, ColumnValue) for each in values.values)
 
 
 def _looking_back(node: plan.Insert | plan.Update | plan.Delete, execute: Execute) -> Execute:
