@@ -17,6 +17,7 @@ import trio
 from trio.testing import wait_all_tasks_blocked
 
 from mynode.actors.rpc_front import RpcFrontActor
+from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.security.certificates import Certificates
 from mynode.cluster.admin.certificates import create_ca, create_node
 from mynode.embedded import open_embedded
@@ -193,6 +194,13 @@ EXCHANGES = [
             *[prepared("SELECT $1::mood"), bound("", b"a", formats=1)] * 2,
         )
     ),
+    query("CREATE TABLE moods (m mood)"),
+    prepared("INSERT INTO moods VALUES ($1) RETURNING m, ARRAY[m]", "feel"),
+    *[bound("feel", b"b", formats=1), execute("b", statement="feel", describes=True) + SYNC] * 3,
+    query("ALTER TABLE moods ALTER m TYPE text"),
+    bound("feel", b"b", formats=1),
+    execute("b", statement="feel", describes=True) + SYNC,
+    *(unnamed(BY_KEY + " " * SHORT_STATEMENT_CHARS, id_) for id_ in "121x2"),
     prepared(BY_KEY, "old"),
     query("ALTER TABLE p ALTER id TYPE text"),
     bound("old", b"1"),

@@ -337,7 +337,7 @@ class Portals:
         if not described:
             with suppress(StatementFailed, ShuttingDownError):
                 described = (await self._session.describe(statement.sql, statement.parameter_types)).columns or ()
-        return described if [ColumnInfo(each.name, each.type_name) for each in described] == [*columns] else columns
+        return with_types(columns, described)
 
     def _encoded(self, portal: Portal, reply: StatementReply, room: int, *, is_simple: bool) -> list[bytes]:
         """The messages for the first `room` rows of a reply together, then that for each other row."""
@@ -386,6 +386,11 @@ def _is_query(portal: Portal, reply: StatementReply) -> bool:
 def lacks_types(columns: tuple[ColumnInfo, ...]) -> bool:
     """Whether a column only names a type that is not built in, as those of a stored outcome do."""
     return any(column.type is None and type_from_text(column.type_name) is None for column in columns)
+
+
+def with_types(columns: tuple[ColumnInfo, ...], described: tuple[ColumnInfo, ...]) -> tuple[ColumnInfo, ...]:
+    """The described columns, if those of a stored outcome name the same types; otherwise the latter."""
+    return described if [ColumnInfo(each.name, each.type_name) for each in described] == [*columns] else columns
 
 
 def _without_portal(completion: Completion) -> Completion:

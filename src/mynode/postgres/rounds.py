@@ -33,7 +33,7 @@ from mynode.base.limits import PLAN_CACHE_ENTRIES, PORTION, SHORT_STATEMENT_CHAR
 from mynode.postgres import replies
 from mynode.postgres.codec import Codec
 from mynode.postgres.formats import shape
-from mynode.postgres.portals import Portal, is_suspended
+from mynode.postgres.portals import Portal, is_suspended, lacks_types, with_types
 from mynode.postgres.replies import message
 from mynode.postgres.requests import Parse, whole_requests
 from mynode.postgres.series import SYNC, Scripts, Series, up_to_sync
@@ -150,13 +150,14 @@ class Rounds:
 
     def _parse(self, data: bytes) -> StatementRequest | None:
         end = 1 + _INT32(data, 1)[0]
-        if not 5 < end <= SHORT_STATEMENT_CHARS:
+        if end <= 5:
             return None
         at = data.index(0, 5, end) + 1
         name, parse, following = data[5:at], data[at:end], data[end:]
+        is_short = end <= SHORT_STATEMENT_CHARS
         if name != b"\0" or following[:1] != b"B":
-            return self._prepare(name, parse, following, data)
-        if following[5:7] != b"\0\0" or (shared := _parsed(parse)) is None:
+            return self._prepare(name, parse, following, data) if is_short else None
+        if following[5:7] != b"\0\0" or (shared := _parsed(parse) if is_short else _parsed_long(parse)) is None:
             return None
         statement = Statement(shared.sql, shared.declared)
         request = self._bind(statement, shared, following, 7, replies.PARSED + replies.BOUND)
@@ -280,8 +281,11 @@ class Rounds:
         columns = reply.columns or ()
         if not columns and (reply.rows or completion.tag.startswith("SELECT")):
             return None
-        if not (codec.tells_columns or columns == (statement.known_columns or columns)):
-            return None
+        if (known := statement.known_columns) and columns is not known and columns != known:
+            if lacks_types(columns):
+                columns = with_types(columns, known)
+            if not codec.tells_columns and columns is not known:
+                return None
         tag: str | None = completion.tag
         if codec.max_rows:
             if len(reply.rows) > codec.max_rows or completion.tag.startswith("PORTAL"):
@@ -389,6 +393,10 @@ def _parsed(parse: bytes) -> Statement | None:
         case [Parse(_, sql, declared)] if _only_statement(sql) is not None:
             return Statement.prepared(sql, declared)
     return None
+
+
+_parsed_long: Final = lru_cache(PLAN_CACHE_ENTRIES // 8)(_parsed.__wrapped__)
+"""Long texts have a smaller cache, which bounds their memory."""
 
 
 @lru_cache(PLAN_CACHE_ENTRIES)
