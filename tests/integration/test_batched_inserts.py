@@ -146,8 +146,8 @@ async def test_a_long_returned_row_stays_out_of_the_batch(joint, autojump_clock)
     async with crowd_on(1) as crowd:
         await crowd.script(0, "CREATE TABLE u (v TEXT)")
         await crowd.open(SESSIONS)
-        values = ["a", "b", "c" * SHORT_RESULT_BYTES, "d"]
-        assert await together(crowd, "INSERT INTO u VALUES (?) RETURNING v", values) == [[(v,)] for v in values]
+        values = ["a", "b", "c" * (SHORT_RESULT_BYTES // 2), "d"]
+        assert await together(crowd, "INSERT INTO u VALUES (?) RETURNING v, v", values) == [[(v, v)] for v in values]
         assert joint == [0]
         assert await crowd.other.execute("SELECT v FROM u ORDER BY v") == [(v,) for v in values]
 

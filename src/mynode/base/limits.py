@@ -146,15 +146,16 @@ INDEX_RUN_BYTES: Final = 48 * MIB
 
 # --- batches and locks ----------------------------------------------------------------------------------------------
 SHORT_STATEMENT_CHARS: Final = 4 * KIB
+SHORT_QUERY_CHARS: Final = 16 * KIB
 SHORT_PARAMETER_BYTES: Final = 64 * KIB
 SHORT_ROWS_BYTES: Final = 64 * KIB
-SHORT_RESULT_BYTES: Final = 8 * KIB
+SHORT_RESULT_BYTES: Final = 64 * KIB
 SHORT_WRITES_BYTES: Final = 1 * MIB
 """A statement with a longer text, larger parameters, more rows, a larger stored result or more writes runs alone
-(`session.short`)."""
-SHORT_TRANSACTION_READS: Final = 64
-SHORT_TRANSACTION_BYTES: Final = 8 * KIB
-"""A transaction that has read more keys and ranges, or written more bytes, commits in an entry of its own."""
+(`session.short`). A SELECT may have a longer text, since those of ORMs name every column."""
+SHORT_TRANSACTION_READS: Final = 512
+SHORT_TRANSACTION_BYTES: Final = 64 * KIB
+"""A transaction that has read more keys and ranges, or whose reads and writes have more bytes, commits alone."""
 BATCH_JOBS: Final = 128
 BATCH_READS: Final = 2_048
 BATCH_BYTES: Final = 1 * MIB
@@ -350,7 +351,8 @@ invariant(
     MAX_READ_SET_BYTES + MAX_STORED_RESULT_BYTES < MAX_TRANSACTION_BYTES,
     "a read set and a result fit a transaction",
 )
-invariant(BATCH_READS < MAX_READ_SET_ITEMS, "the reads of a batch of small statements stay precise")
+invariant(BATCH_READS + SHORT_TRANSACTION_READS < MAX_READ_SET_ITEMS, "the reads of a batch of small jobs stay precise")
+invariant(BATCH_JOBS * (SHORT_TRANSACTION_BYTES + KIB) < MAX_REQUEST_FRAME_BYTES, "a batch of COMMITs fits a frame")
 invariant(
     BATCH_BYTES + SHORT_WRITES_BYTES + SHORT_RESULT_BYTES + MAX_READ_SET_BYTES + BATCH_JOBS * 64
     < MAX_TRANSACTION_BYTES,

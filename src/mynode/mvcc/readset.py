@@ -144,10 +144,10 @@ class ReadSet(Struct, eq=False):
         return rest
 
     @staticmethod
-    def fit(sets: Sequence[ReadSet]) -> bool:
+    def fit(sets: Sequence[ReadSet], items: int = MAX_READ_SET_ITEMS, most_bytes: int = MAX_READ_SET_BYTES) -> bool:
         """Whether the union of these sets certainly stays within the bounds."""
         size_bytes = sum([each._size_bytes for each in sets])
-        return size_bytes <= MAX_READ_SET_BYTES and sum(map(len, sets)) <= MAX_READ_SET_ITEMS
+        return size_bytes <= most_bytes and sum(map(len, sets)) <= items
 
     def _grow(self, added_bytes: int) -> None:
         self._size_bytes += added_bytes + _ITEM_OVERHEAD_BYTES

@@ -47,6 +47,7 @@ from mynode.base.limits import (
     BATCH_CONTEXTS,
     BATCH_JOBS,
     BATCH_READS,
+    KIB,
     SHORT_RESULT_BYTES,
 )
 from mynode.base.pausing import Pause, TooLongError, paced
@@ -86,6 +87,7 @@ _MOST: Final = 2**63 - 1
 _MOST_REPEATS: Final = 64
 _ASKED_BYTES: Final = 12
 """What an asked lock takes in an entry, beside its key."""
+_MOST_ASKED_BYTES: Final = 8 * KIB
 _UNFIT: Final = Returned(is_unsure=False, is_unfit=True)
 TOO_LONG: Final = Returned(is_unsure=False, is_unfit=True)
 """The answer to a job that needed a pause."""
@@ -435,7 +437,7 @@ class Batch:
 
 def _asked(notes: LockNotes, room_bytes: int) -> Locks:
     """The row locks of a statement that asks for some. Raises `NeedsSessionError` for other locks, or too many."""
-    asked = notes.wanted
+    asked, room_bytes = notes.wanted, min(room_bytes, _MOST_ASKED_BYTES)
     if notes.whole or any(modes & ~NOWAIT >= ACCESS_SHARE for modes in asked.values()) or _bytes_of(asked) > room_bytes:
         raise NeedsSessionError("the statement locks more than a few rows")
     return asked

@@ -16,7 +16,7 @@ from typing import Final
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
 from mynode.base.ids import SessionId
-from mynode.base.limits import LONG_BYTES, SHORT_STATEMENT_CHARS
+from mynode.base.limits import LONG_BYTES, SHORT_QUERY_CHARS, SHORT_STATEMENT_CHARS
 from mynode.base.progress import report_to
 from mynode.base.sql_errors import ActiveTransactionError, AdvisoryLocksLostError, IdleInTransactionTimeoutError
 from mynode.mvcc.view import ReadView
@@ -347,8 +347,8 @@ class Session:
         block = data.block
         if request.transaction not in (None, block.number if block else 0) or (block and block.status is not _OPEN):
             return None
-        counts = self._registry.statistics.known(sql) if len(sql) <= SHORT_STATEMENT_CHARS else None
-        if counts is None or counts.word not in SHORT_WORDS:
+        counts = self._registry.statistics.known(sql) if len(sql) <= SHORT_QUERY_CHARS else None
+        if counts is None or counts.word not in (SHORT_WORDS if len(sql) <= SHORT_STATEMENT_CHARS else ("select",)):
             return None
         if counts.detours:
             counts.detours -= 1

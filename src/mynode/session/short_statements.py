@@ -22,8 +22,13 @@ from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
-from mynode.base.limits import SHORT_PARAMETER_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
-from mynode.base.pausing import without_pause
+from mynode.base.limits import (
+    SHORT_PARAMETER_BYTES,
+    SHORT_STATEMENT_CHARS,
+    SHORT_TRANSACTION_BYTES,
+    SHORT_TRANSACTION_READS,
+)
+from mynode.base.pausing import TooLongError, without_pause
 from mynode.base.sql_errors import DeadlockError, SqlError
 from mynode.mvcc.keyspace import NOTIFICATIONS, TABLE_BYTES
 from mynode.mvcc.transaction import Transaction
@@ -148,6 +153,10 @@ class ShortStatements:
             block.fail()
         return self._runner.error(request, error, retryable=error.retryable and block is None).reply
 
+    def _parse(self, sql: str) -> ParsedStatement:
+        """Raises `TooLongError` if a long text is new, since nothing can pause here."""
+        return self._engine.parse(sql) if len(sql) <= SHORT_STATEMENT_CHARS else without_pause(self._engine.parse, sql)
+
     def _control(self, request: StatementRequest) -> ShortSteps:
         try:
             parsed = self._engine.parse(request.sql)
@@ -175,7 +184,7 @@ class ShortStatements:
             try:
                 if isinstance(source, ReadView):
                     source = self._shared_read(source)[0]
-                parsed = self._engine.parse(request.sql)
+                parsed = self._parse(request.sql)
                 return data.variables().run(without_pause, self._engine.describe, parsed, source, declared)
             except MyNodeError:
                 return None
@@ -247,7 +256,7 @@ class ShortStatements:
 
     def _write(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
         data = self._data
-        if _commits_alone(data) or has_long_value((request.parameters,)):
+        if _commits_alone(data) or len(request.sql) > SHORT_STATEMENT_CHARS or has_long_value((request.parameters,)):
             return None
         context, settings = data.context(), data.state.settings.effective
         try:
@@ -305,8 +314,11 @@ class ShortStatements:
     def _in_block(self, request: StatementRequest, counts: StatementCounts, block: TransactionBlock) -> ShortSteps:
         general = self._shortcut.generalized(request)
         try:
-            parsed = self._engine.parse(general.sql)
+            parsed = self._parse(general.sql)
         except SqlError:
+            return None
+        except TooLongError:
+            counts.has_failed()
             return None
         only_reads = parsed.is_read_only and (block.is_read_only or not self._shortcut.calls_writer(general))
         if block.is_read_only and not only_reads:
@@ -358,11 +370,10 @@ class ShortStatements:
         version = request.floor if coordinator is None else coordinator.transaction.version
         if coordinator is not None and coordinator.transaction.writes:
             transaction = coordinator.transaction
-            if transaction.writes.size_bytes > SHORT_TRANSACTION_BYTES or changes_catalog(transaction):
+            room_bytes = SHORT_TRANSACTION_BYTES - transaction.writes.size_bytes
+            if not coordinator.validates_at_most(SHORT_TRANSACTION_READS, room_bytes):
                 return None
-            if _commits_alone(data):
-                return None
-            if needs_staging(transaction.writes) or not coordinator.validates_at_most(SHORT_TRANSACTION_READS):
+            if changes_catalog(transaction) or _commits_alone(data) or needs_staging(transaction.writes):
                 return None
             if data.state.settings.channels and any(key[:1] == NOTIFICATIONS for key in transaction.writes.values):
                 return None  # It must hear itself before its reply, and a batcher can answer before this node applies.

@@ -504,13 +504,12 @@ class Coordinator:
         newest.database = self.transaction.database
         loads.check_duplicates(guards, self.transaction.writes, view, self._committed_catalog(newest))
 
-    def validates_at_most(self, items: int) -> bool:
-        """Whether the commit needs no fences, and validates at most this many keys and ranges."""
+    def validates_at_most(self, items: int, size_bytes: int) -> bool:
+        """Whether the commit needs no fences, and validates at most this many keys and ranges of this total size."""
         if not self._guards:
-            return len(self.transaction.reads) <= items
-        return (
-            len(self._guards) <= items and not self.needs_fences and sum([len(g.reads) for g in self._guards]) <= items
-        )
+            return ReadSet.fit([self.transaction.reads], items, size_bytes)
+        is_simple = len(self._guards) <= items and not self.needs_fences
+        return is_simple and ReadSet.fit([each.reads for each in self._guards], items, size_bytes)
 
     def final(self) -> Steps[Transaction]:
         """The transaction as it is proposed: with one version and one read set.
