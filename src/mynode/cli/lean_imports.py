@@ -51,7 +51,7 @@ _OWN: Final = """
     sql.syntax.parser.cursors sql.schema.views sql.syntax.parser.roles sql.syntax.parser.schemas
     sql.execution.analyze sql.execution.numbered_rows sql.syntax.parser.windows session.cursor_control
     sql.optimizer.uncorrelate sql.optimizer.with_queries sql.optimizer.join_graph sql.execution.cascade
-    sql.schema.renaming"""
+    sql.schema.renaming sql.syntax.parser.tables"""
 POSTPONED_FIRST: Final = ("msgspec.inspect", "msgspec.toml", "msgspec.yaml")
 """These come with `mynode.base.errors`, before the command line is read."""
 POSTPONED: Final = (*_OF_LIBRARIES.split(), *(f"mynode.{name}" for name in _OWN.split()))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from datetime import datetime
 from typing import NamedTuple, TypeAlias
 
 from mynode.base.sql_errors import DependentObjectsError, still_needed
@@ -25,14 +24,7 @@ from mynode.sql import plan
 from mynode.sql.binding.changed_definitions import Change, changed_routine, changed_schema, changed_table, changed_view
 from mynode.sql.binding.dependencies import Definition, Name, definitions, described, exists
 from mynode.sql.binding.late import held_queries, routines
-from mynode.sql.binding.names import resolve_type
-from mynode.sql.functions.conversions import reads_times
-from mynode.sql.schema.defining import stored_form
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.editing import edited, parse_stored
-from mynode.sql.syntax.keywords import string_literal
-from mynode.values.datetime_texts import names_now
-from mynode.values.text import parse_text
 
 
 class Loss(NamedTuple):
@@ -145,21 +137,3 @@ def change_definitions(transaction: Transaction, change: Change) -> None:
     for routine in catalog.routines.values():
         if (new_routine := changed_routine(routine, change)) != routine:
             put_object(transaction, new_routine)
-
-
-def fix_moments(transaction: Transaction, before: Catalog, now: datetime) -> None:
-    """Give the constants that depend on the clock their values, in the definitions that `before` lacks."""
-    old = {(each.identity, each.text) for each in definitions(before)}
-    change_definitions(transaction, lambda each: each.text if (each.identity, each.text) in old else _fixed(each, now))
-
-
-def _fixed(definition: Definition, now: datetime) -> str:
-    """The text with values in place of constants such as `'today'::date`."""
-    edits: dict[int, str] = {}
-    for node in ast.walk(parse_stored(definition.text)):
-        match node:
-            case ast.Cast(ast.StringLiteral(text, position), name) if names_now(text) and name.schema is None:
-                type_ = resolve_type(name).base
-                if reads_times(type_):
-                    edits[position] = string_literal(stored_form(parse_text(text, type_, now)))
-    return edited(definition.text, edits)

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from datetime import datetime
 from functools import partial
 from typing import TypeAlias
 
@@ -22,18 +23,25 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import (
+    Definition,
     Kind,
     Name,
+    definitions,
     exists,
     named_objects,
     renamed,
 )
 from mynode.sql.binding.late import routines
-from mynode.sql.binding.names import cascade_notices
+from mynode.sql.binding.names import cascade_notices, resolve_type
 from mynode.sql.execution import cascade, older_nodes
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.functions.conversions import reads_times
+from mynode.sql.schema.defining import stored_form
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.editing import edited, parse_stored
+from mynode.sql.syntax.keywords import string_literal
 from mynode.values.datetime_texts import names_now
+from mynode.values.text import parse_text
 
 _Renaming: TypeAlias = Callable[[Name], Name | None]
 _RESHAPING = (plan.AlterTable, plan.ChangeTypes, plan.Move)
@@ -59,7 +67,10 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         completion = yield from execute(context)
         transaction = context.transaction
         if has_moments:
-            cascade.fix_moments(transaction, before, context.now)
+            old = {(each.identity, each.text) for each in definitions(before)}
+            cascade.change_definitions(
+                transaction, lambda each: each.text if (each.identity, each.text) in old else _fixed(each, context.now)
+            )
         if any(map(new_name, named)):
             cascade.change_definitions(transaction, lambda each: renamed(each.text, new_name))
         kept = {name for name in named if new_name(name) is None and exists(name, before)}
@@ -96,3 +107,15 @@ def _renaming(node: plan.Plan) -> _Renaming:
         for kind in (Kind.RELATION, Kind.TYPE)
         if old.key != new.key and (kind is Kind.RELATION or isinstance(old, Table))
     }.get
+
+
+def _fixed(definition: Definition, now: datetime) -> str:
+    """The text with values in place of constants such as `'today'::date`."""
+    edits: dict[int, str] = {}
+    for node in ast.walk(parse_stored(definition.text)):
+        match node:
+            case ast.Cast(ast.StringLiteral(text, position), name) if names_now(text) and name.schema is None:
+                type_ = resolve_type(name).base
+                if reads_times(type_):
+                    edits[position] = string_literal(stored_form(parse_text(text, type_, now)))
+    return edited(definition.text, edits)

@@ -5,12 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import databases, roles, schemas, sequences, types, views
+from mynode.sql.syntax.parser import databases, roles, schemas, sequences, tables, types, views
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.indexes import parse_create_index
 from mynode.sql.syntax.parser.names import ROLE_WORDS, parse_cascade, parse_relations, parse_tables
 from mynode.sql.syntax.parser.refused import refuse
-from mynode.sql.syntax.parser.tables import in_temporary_schema, parse_create_table
 
 # --- CREATE ---------------------------------------------------------------------------------------------------------
 
@@ -40,7 +39,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
             raise cursor.error("TABLE")
     refuse(cursor, "CREATE")
     if cursor.accept("TABLE"):
-        return parse_create_table(cursor, position)
+        return tables.parse_create_table(cursor, position)
     cursor.hint("VIEW")
     if cursor.symbol in ("VIEW", "RECURSIVE"):
         return views.parse_create_view(cursor, or_replace=False, position=position)
@@ -53,7 +52,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
         is_temporary = cursor.token.value in ("temp", "temporary") and cursor.advance()
         refuse(cursor, "CREATE")
         view = views.parse_create_view(cursor, or_replace=True, position=position)
-        return replace(view, view=in_temporary_schema(view.view)) if is_temporary else view
+        return replace(view, view=tables.in_temporary_schema(view.view)) if is_temporary else view
     raise cursor.error()
 
 
@@ -65,14 +64,14 @@ def _parse_create_temporary(cursor: Cursor, position: int) -> ast.SchemaChange:
         raise cursor.error("TEMPORARY")
     cursor.advance()
     if cursor.accept("TABLE"):
-        return parse_create_table(cursor, position, is_temporary=True)
+        return tables.parse_create_table(cursor, position, is_temporary=True)
     cursor.hint("VIEW")
     if cursor.symbol in ("VIEW", "RECURSIVE"):
         view = views.parse_create_view(cursor, or_replace=False, position=position)
-        return replace(view, view=in_temporary_schema(view.view))
+        return replace(view, view=tables.in_temporary_schema(view.view))
     if cursor.token.value == "sequence":
         sequence = sequences.parse_create_sequence(cursor, position)
-        return replace(sequence, sequence=in_temporary_schema(sequence.sequence))
+        return replace(sequence, sequence=tables.in_temporary_schema(sequence.sequence))
     raise cursor.error("SEQUENCE")
 
 
@@ -113,8 +112,8 @@ def parse_truncate(cursor: Cursor) -> ast.Truncate:
     """`TRUNCATE [TABLE] table, ... [RESTART IDENTITY | CONTINUE IDENTITY] [CASCADE | RESTRICT]`."""
     position = cursor.advance().position
     cursor.accept("TABLE")
-    tables = parse_relations(cursor)
+    relations = parse_relations(cursor)
     restart_identity = cursor.accept_words("RESTART", "IDENTITY")
     if not restart_identity:
         cursor.accept_words("CONTINUE", "IDENTITY")
-    return ast.Truncate(tables, restart_identity, parse_cascade(cursor), position)
+    return ast.Truncate(relations, restart_identity, parse_cascade(cursor), position)
