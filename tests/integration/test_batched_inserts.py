@@ -1,5 +1,7 @@
 """The same INSERT of several sessions runs once for all their rows, and each session gets its own outcome."""
 
+from itertools import product
+
 import pytest
 from trio.testing import wait_all_tasks_blocked
 
@@ -179,3 +181,14 @@ async def test_an_insert_that_often_fails_is_seldom_tried_jointly(failing, attem
             keys[-1] -= turn in failing
             assert (await crowd.run(crowd.inserts(*keys))).count("23505") == (turn in failing)
         assert len(joint) == attempts
+
+
+async def test_rows_with_other_nulls_are_inserted_jointly(joint, autojump_clock):
+    rows = list(product((None, 1), (None, "a"), (None, True)))
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, "CREATE TABLE u (a INTEGER, b TEXT, c BOOLEAN)")
+        await crowd.open(len(rows))
+        sql = "INSERT INTO u VALUES (?, ?, ?) RETURNING *"
+        requests = [crowd.request(at, sql, *[each and str(each) for each in row]) for at, row in enumerate(rows)]
+        assert await crowd.run(requests) == [[row] for row in rows]
+        assert joint == [len(rows) - 1]

@@ -465,4 +465,4 @@ def _statement_of(job: BatchedStatement) -> StatementRequest:
 
 def _plan_of(request: StatementRequest) -> object:
     """What decides the plan of a statement, among those with the same context."""
-    return request.sql, request.parameter_types, request.known_columns, python_types(request.parameters)
+    return request.sql, request.parameter_types, request.known_columns, python_types(request.parameters, str)

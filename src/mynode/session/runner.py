@@ -501,10 +501,10 @@ class Runner:
             self.data.tracing.mark(Point.PLANNED)
         run = prepared.run(context := self._context(transaction, request.parameters, now))
         if request.more and isinstance(parsed.ast, ast.Insert | ast.Update | ast.Delete):
-            known = {python_types(request.parameters): prepared}
+            known = {python_types(request.parameters, str): prepared}
 
             def prepared_for(parameters: Row) -> PreparedStatement:
-                types = python_types(parameters)
+                types = python_types(parameters, str)
                 if types not in known:
                     known[types] = self._engine.prepare(parsed, transaction, parameters, request.parameter_types)
                 return known[types]

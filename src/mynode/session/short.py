@@ -208,7 +208,7 @@ class Shortcut:
         is_generalized: bool,
     ) -> WriteResult:
         transaction, block = context.transaction, data.block
-        writes, types = transaction.writes, python_types(request.parameters)
+        writes, types = transaction.writes, python_types(request.parameters, str)
         key = (types, request.parameter_types, request.known_columns, data.meaning, transaction.database)
         plan = self._plans.get(request.sql)
         if plan is None or plan.key != key:

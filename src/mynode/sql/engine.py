@@ -232,7 +232,7 @@ class SqlEngine:
             declared: the names of types that the client has declared for the parameters.
         """
         catalog = self.catalog(source)
-        value_types = python_types(parameters)
+        value_types = python_types(parameters, str)
         who = catalog.has_row_security and viewer()
         key = (parsed.text, session_context(), catalog.database, catalog.basis, value_types, declared, who)
         prepared = self._prepared.get(key)

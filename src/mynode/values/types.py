@@ -59,6 +59,7 @@ from decimal import Decimal
 from enum import Enum
 from functools import cache, lru_cache
 from operator import attrgetter
+from types import NoneType
 from typing import Any, Final, NamedTuple, TypeAlias
 from weakref import WeakValueDictionary
 
@@ -735,18 +736,21 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
 }
 
 
-def python_types(values: Sequence[Value]) -> tuple[type, ...]:
+def python_types(values: Sequence[Value], null: type = NoneType) -> tuple[type, ...]:
     """The Python types of the values, with separate classes for aware datetimes and for wide integers.
 
     A number sent as a parameter thus gets the same type as its literal. The class of a tuple depends on its elements.
     Raises `DatatypeMismatchError` if their types differ.
+
+    Args:
+        null: the class for NULL. Plans use `str`: both fit any parameter, so not every pattern of NULLs is prepared.
     """
     types: list[type] = []
     for value in values:
         if type(value) is int:
             types.append(int if -MAX_INTEGER <= value <= MAX_INTEGER else WideInteger)
         else:
-            types.append(str if type(value) is str else _python_type(value))
+            types.append(str if type(value) is str else null if value is None else _python_type(value))
     return tuple(types)
 
 

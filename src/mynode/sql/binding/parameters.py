@@ -164,7 +164,7 @@ _TEXT_OR_NULL: Final = frozenset({str, type(None)})
 
 
 def converter(types: Sequence[SqlType], value_types: ValueTypes) -> Convert:
-    """A function that checks and converts values of these Python types to the parameters' SQL types.
+    """A function that checks and converts NULLs and values of these Python types to the parameters' SQL types.
 
     It raises `NumericOutOfRangeError`, `CharacterNotInRepertoireError` or `InvalidTextRepresentationError`.
     """
@@ -173,9 +173,15 @@ def converter(types: Sequence[SqlType], value_types: ValueTypes) -> Convert:
         return tuple
     if len(steps) == 1:
         only = steps[0] or _unchanged
-        return lambda values: (only(values[0]),)
+        return lambda values: (None if values[0] is None else only(values[0]),)
     every = [step or _unchanged for step in steps]
-    return lambda values: tuple(map(call, every, values))
+
+    def convert(values: Row) -> Row:
+        if type(None) in map(type, values):
+            return tuple([None if value is None else step(value) for step, value in zip(every, values, strict=True)])
+        return tuple(map(call, every, values))
+
+    return convert
 
 
 def are_texts(value_types: Iterable[type]) -> bool:
