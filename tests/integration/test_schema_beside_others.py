@@ -144,3 +144,24 @@ async def test_old_attempt_does_not_succeed_after_the_error_of_its_retry(nursery
         cluster.network.heal()
         await trio.sleep(30)
         assert await other("SELECT indexname FROM pg_indexes WHERE tablename = 't'") == ["t_pkey"]
+
+
+MOOD = "CREATE TYPE m AS ENUM ('a')", "CREATE FUNCTION f(m) RETURNS TEXT IMMUTABLE LANGUAGE sql AS $$SELECT 'z'$$"
+CAST, CASTING_VIEW = "CREATE CAST (m AS TEXT) WITH FUNCTION f(m)", "CREATE VIEW v AS SELECT 'a'::m::TEXT AS c"
+
+
+@pytest.mark.parametrize("level", ["read committed", "serializable"])
+@pytest.mark.parametrize(
+    ("before", "first", "second", "answer", "value"),
+    [
+        ((), CASTING_VIEW, CAST, "2BP01", "a"),
+        ((), CAST, CASTING_VIEW, [], "z"),
+        ((CAST,), CASTING_VIEW, "DROP CAST (m AS TEXT)", "2BP01", "z"),
+    ],
+)
+async def test_a_cast_and_a_definition_take_turns(nursery, autojump_clock, level, before, first, second, answer, value):
+    async with users(nursery, *MOOD, *before, level=level) as (_, (one, other, _)):
+        assert await one("BEGIN", first) == []
+        waiting = await other.waits(second)
+        assert (await one("COMMIT"), await waiting.result()) == ([], answer)
+        assert await one("SELECT c FROM v") == [value]

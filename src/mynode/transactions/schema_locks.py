@@ -242,6 +242,8 @@ class _Reader:
     def routine(self, routine: Routine) -> None:
         self._in_schema(routine)
         self._texts(each.text for each in definitions_in(routine))
+        if routine.kind in ("operator", "cast"):  # No text names them, so any text may use them.
+            self.provides[_object("operators", self._database)] = set()
         facts = (routine.id, routine.parameters, routine.result, routine.returns_set, routine.volatility)
         for name in (self._named("function", routine.schema, routine.name), _object("routine", routine.id)):
             self.provides[name] = {facts}
@@ -268,8 +270,11 @@ class _Reader:
         self.access(member)
 
     def _texts(self, texts: Iterable[str]) -> None:
-        for name in (name for text in texts for name in names_in(text)):
-            self.uses.add(self._named("function" if name.kind is Kind.FUNCTION else "name", name.schema, name.name))
+        for text in texts:
+            if not self.is_temporary:
+                self.uses.add(_object("operators", self._database))
+            for name in names_in(text):
+                self.uses.add(self._named("function" if name.kind is Kind.FUNCTION else "name", name.schema, name.name))
 
     def _user_type(self, type_: UserType) -> None:
         self._type(type_.type)

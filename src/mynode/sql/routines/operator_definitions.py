@@ -169,7 +169,7 @@ def change_operator(statement: OperatorChange, tables: TableNames, context: Exec
         context.require_upgrade("operators and casts")
         new = replace(_created(statement, tables), id=new_id(context.transaction))
         put_object(context.transaction, new)
-        _check_definitions(new, tables.catalog, context.catalog())
+        _check_definitions(new, tables.catalog, context.unrecorded_catalog())
         return tag
     try:
         found = _owned(statement, tables)
