@@ -192,3 +192,13 @@ async def test_rows_with_other_nulls_are_inserted_jointly(joint, autojump_clock)
         requests = [crowd.request(at, sql, *[each and str(each) for each in row]) for at, row in enumerate(rows)]
         assert await crowd.run(requests) == [[row] for row in rows]
         assert joint == [len(rows) - 1]
+
+
+@pytest.mark.parametrize("last", [99, 0, 5])
+async def test_do_nothing_is_joint_until_a_row_conflicts(last, joint, autojump_clock):
+    async with crowd_on(3) as crowd:
+        await crowd.open(SESSIONS)
+        keys, is_new = range(SESSIONS - 1), last == 99
+        sql = "INSERT INTO t VALUES (?, 0) ON CONFLICT DO NOTHING RETURNING id"
+        assert await together(crowd, sql, [*keys, last]) == [*([(key,)] for key in keys), [(last,)] * is_new]
+        assert joint == [len(keys) * is_new]

@@ -44,8 +44,8 @@ if TYPE_CHECKING:
 
 _CHANGES: Final = ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges, ast.Call
 INSERTED: Final = Completion("INSERT 0 1", 1)
-_FAILURE_COST: Final = 8
-_MOST_CREDIT: Final = 1_024
+_STAKE: Final = 8
+_MOST_CREDIT: Final = 4_096
 
 
 class NeedsSessionError(MyNodeError):
@@ -104,8 +104,8 @@ class ShortPlan:
         records: the keys of the definitions on which it relies.
         is_lossy: whether it is a write that returns values which a stored outcome would change.
         valid: versions of the data for which it is known to be valid, unless a transaction changes the catalog.
-        credit: `Shortcut.repeat` is tried unless this is negative. Each row earns one, and costs `_FAILURE_COST` if
-            its attempt fails. So failures waste little time, however common they are.
+        credit: `Shortcut.repeat` is tried unless this is negative. An attempt wins or loses `_STAKE` for each row, and
+            a row that runs by itself earns one. So attempts become rare if most of them fail.
     """
 
     key: object
@@ -262,7 +262,7 @@ class Shortcut:
         yield from ()
         plan, unowned = self._plans[request.sql], Numbers(self._engine.numbers)
         prepared, most_bytes = plan.prepared, transaction.writes.size_bytes + SHORT_WRITES_BYTES
-        plan.credit -= _FAILURE_COST * len(runs)
+        plan.credit -= _STAKE * len(runs)
         if not data.variables().run(prepared.can_run_for_sessions):
             plan.credit = -inf
             return []
@@ -281,7 +281,7 @@ class Shortcut:
             raise NeedsSessionError("a constraint takes numbers, or the rows ask for locks")
         if max(sizes) > SHORT_RESULT_BYTES or transaction.writes.size_bytes + sum(sizes) > most_bytes:
             raise NeedsSessionError("the rows are too long")
-        plan.credit += (_FAILURE_COST + 1) * len(runs)
+        plan.credit += 2 * _STAKE * len(runs)
         return results
 
     def _prepare(self, request: StatementRequest, transaction: Transaction, key: object) -> ShortPlan:

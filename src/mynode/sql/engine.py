@@ -935,7 +935,7 @@ class PreparedStatement:
             prepared: returns this statement, prepared for one of the rows.
         """
         bulk = None if self.columns else self._insert_all()
-        if bulk is None:
+        if bulk is None or bulk.is_optimistic:
             return None
         if self._text_types is not None and are_texts(map(type, chain.from_iterable(rows))):
             converted = from_texts(self._text_types, rows)

@@ -337,7 +337,9 @@ class Builder:
         None if the result could differ from executing the statement once for each row.
         """
         match node:
-            case plan.Insert(input=plan.ValueRows((values,)), on_conflict=None, xmax=None) if not self.uses_routines:
+            case plan.Insert(input=plan.ValueRows((values,)), xmax=None) if not self.uses_routines:
+                if node.on_conflict is not None and node.on_conflict.update is not None:
+                    return None
                 is_of_tree = node.table.partitioning or node.table.partition
                 tables = partitions.whole_tree(node.table, self._partitioned) if is_of_tree else [node.table]
                 if {table.key for table in tables} & {each.table for table in tables for each in table.foreign_keys}:
@@ -351,10 +353,13 @@ class Builder:
                     return None
                 target, returning = self._target(node), self._returning(node)
                 compute = numbered_rows.for_parameters(values, Compiler().row_for_each(values))
-                if node.table.partitioning is not None:
-                    return changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
+                skips = node.on_conflict is not None
+                if not is_plain:
+                    return (
+                        None if skips else changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
+                    )
                 return changes.BulkInsert(
-                    compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), returning)
+                    compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), returning), skips
                 )
         return None
 
