@@ -202,3 +202,14 @@ async def test_do_nothing_is_joint_until_a_row_conflicts(last, joint, autojump_c
         sql = "INSERT INTO t VALUES (?, 0) ON CONFLICT DO NOTHING RETURNING id"
         assert await together(crowd, sql, [*keys, last]) == [*([(key,)] for key in keys), [(last,)] * is_new]
         assert joint == [len(keys) * is_new]
+
+
+async def test_inserts_join_across_other_statements(joint, autojump_clock):
+    texts = "INSERT INTO t VALUES (?, 0)", "INSERT INTO u VALUES (?)", "DELETE FROM gone WHERE id = ?"
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, "CREATE TABLE u (id INTEGER); CREATE TABLE gone AS SELECT generate_series(0, 99) AS id")
+        await crowd.open(SESSIONS)
+        answers = await crowd.run([crowd.request(v, f"{texts[v % 3]} RETURNING id", v) for v in range(SESSIONS)])
+        assert answers == [[(v,)] for v in range(SESSIONS)]
+        assert joint == [SESSIONS // 3 - 1] * 2
+        assert await crowd.other.execute("SELECT id FROM u ORDER BY id") == [(v,) for v in range(1, SESSIONS, 3)]

@@ -11,7 +11,7 @@ among the clients of one node only.
 **Order.** The members take effect at the same version, so any serial order of them will do. A COMMIT usually comes
 after the others. If it has read what they overwrite, it can still come first, unless they depend on its writes.
 
-**Inserts.** If the same INSERT of one row follows itself, its rows are inserted together, as for `executemany`. If
+**Inserts.** If several jobs are the same INSERT of one row, their rows are inserted together, as for `executemany`. If
 that fails in any way, each job runs by itself, and that decides what it means.
 
 **Row locks.** A statement with FOR UPDATE takes no locks here: the gate turns the batch away if somebody holds the rows

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Generator, Iterable, Iterator
+from collections.abc import Generator, Iterable
 from contextlib import closing
 from dataclasses import dataclass
+from itertools import islice
 from math import inf
 from typing import Any, Final, TypeVar, assert_never
 
@@ -24,7 +25,7 @@ from mynode.actors.plumbing.turns import Turns
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, ProposalId, Term
-from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
+from mynode.base.limits import BATCH_JOBS, BATCH_TRIES, MAX_SESSIONS
 from mynode.base.pausing import TURN_S, Pause, TooLongError, paced
 from mynode.machine.outcomes import Committed, Outcome, may_commit_later
 from mynode.mvcc.locks import NOWAIT
@@ -35,6 +36,7 @@ from mynode.session.batch_messages import (
     BatchAnswer,
     BatchAnswers,
     BatchedCommit,
+    BatchedStatement,
     BatchRequests,
     Blocked,
     Job,
@@ -56,7 +58,7 @@ _SLOW_REST_S: Final = 10 * TURN_S
 """After each turn of `_add_slowly`. So it delays the other jobs for a tenth of the time at most."""
 
 
-class _Task(Struct):
+class _Task(Struct, eq=False):
     """A job, and where its answer goes.
 
     Attributes:
@@ -283,9 +285,11 @@ class BatcherActor:
                 added = await self._add_slowly(batch, task.job, is_again=is_again)
             if isinstance(added, Member):
                 members.append((task, added))
-                if len(waiting) > 1 and batch.can_repeat:
-                    similar, _ = await _in_few_turns(batch.repeat(_first_attempts(waiting, term)))
-                    members += [(waiting.popleft(), each) for each in similar]
+                if batch.can_repeat and len(alike := _alike(task.job, waiting, term)) > 1:
+                    joined, _ = await _in_few_turns(batch.repeat([each.job for each in alike]))
+                    for each, member in zip(alike, joined, strict=False):
+                        waiting.remove(each)
+                        members.append((each, member))
             elif added is None:
                 later.append(task)
             elif task.is_unsure and not isinstance(added, Settled):
@@ -351,8 +355,11 @@ async def _in_few_turns(steps: Generator[SessionEffect | Pause, Answer, T]) -> t
         return await drive(steps, pause), turns
 
 
-def _first_attempts(tasks: Iterable[_Task], term: Term | None) -> Iterator[Job]:
-    for task in tasks:
-        if not task.is_first or task.term != term:
-            return
-        yield task.job
+def _alike(job: Job, waiting: Iterable[_Task], term: Term | None) -> list[_Task]:
+    """The next first attempts that begin like this INSERT. A comment before it may differ each time."""
+    start = job.sql.partition("(")[0] if type(job) is BatchedStatement and job.sql[:1].isalpha() else ""
+    return [
+        task
+        for task in islice(waiting, BATCH_JOBS)
+        if type(task.job) is BatchedStatement and task.job.sql.startswith(start) and task.is_first and task.term == term
+    ]
