@@ -19,6 +19,7 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING
 
+from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
     DuplicateAliasError,
@@ -265,9 +266,9 @@ class QueryPlanner:
         group_binder = self.binder(scope, "GROUP BY").with_results_of(binder)
         items = group_items(select, outputs, scope, group_binder)
         group_keys = tuple(dict.fromkeys(items))
-        sets: Sequence[Set[int]] = [
-            {group_keys.index(items[ordinal]) for ordinal in members} for members in select.grouping_sets
-        ]
+        number_of = {key: number for number, key in enumerate(group_keys)}
+        numbers = [number_of[item] for item in items]
+        sets: Sequence[Set[int]] = [{numbers[at] for at in members} for members in with_pauses(select.grouping_sets)]
         sets = list(dict.fromkeys(map(frozenset, sets))) if select.distinct_sets else sets
         pending += group_binder.take_pending()
         having = None

@@ -7,10 +7,11 @@ Each is shorthand for several grouping sets. Several in one GROUP BY stand for a
 
 from __future__ import annotations
 
-from itertools import combinations, product
+from itertools import accumulate, combinations, product
 from typing import Final, TypeAlias
 
-from mynode.base.limits import MAX_GROUPING_SETS
+from mynode.base.limits import MAX_GROUPING_KEYS, MAX_GROUPING_SETS
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import StatementTooComplexError, TooManyColumnsError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
@@ -31,19 +32,31 @@ def parse_group_by(cursor: Cursor) -> tuple[_Set, tuple[tuple[int, ...], ...], b
     if not distinct:
         cursor.accept("ALL")
     items = [_parse_item(cursor)]
+    count, keys = len(items[0]), _keys_in(items[0])
     while cursor.accept(","):
-        items.append(_parse_item(cursor))
+        items.append(item := _parse_item(cursor))
+        count, keys = count * len(item), keys * len(item) + count * _keys_in(item)
+        _check_size(count, keys)
     if all(len(item) == 1 for item in items):
         return tuple(each for (part,) in items for each in part), (), False
-    count = 1
-    for item in items:
-        count *= len(item)
-        if count > MAX_GROUPING_SETS:
-            raise StatementTooComplexError(f"too many grouping sets present (maximum {MAX_GROUPING_SETS})")
     written = {id(each): each for item in items for part in item for each in part}
     numbers = {key: number for number, key in enumerate(written)}
-    sets = tuple(tuple(numbers[id(each)] for part in parts for each in part) for parts in product(*items))
+    sets = tuple(tuple(numbers[id(each)] for part in parts for each in part) for parts in with_pauses(product(*items)))
     return tuple(written.values()), sets, distinct
+
+
+def _keys_in(sets: list[_Set]) -> int:
+    return sum(map(len, sets))
+
+
+def _check_size(sets: int, keys: int) -> None:
+    """A short text can stand for many large sets, so they are counted before they are built."""
+    if sets > MAX_GROUPING_SETS:
+        raise StatementTooComplexError(f"too many grouping sets present (maximum {MAX_GROUPING_SETS})")
+    if keys > MAX_GROUPING_KEYS:
+        raise StatementTooComplexError(
+            f"the grouping sets have more than {MAX_GROUPING_KEYS:,} keys in all", hint="Use fewer sets or fewer keys."
+        )
 
 
 def _parse_item(cursor: Cursor) -> list[_Set]:
@@ -54,8 +67,11 @@ def _parse_item(cursor: Cursor) -> list[_Set]:
         cursor.advance()
         cursor.expect("(")
         sets = _parse_item(cursor)
+        keys = _keys_in(sets)
         while cursor.accept(","):
-            sets += _parse_item(cursor)
+            sets += (item := _parse_item(cursor))
+            keys += _keys_in(item)
+            _check_size(len(sets), keys)
         cursor.expect(")")
         return sets
     if word in ("rollup", "cube") and following.symbol == "(":
@@ -85,6 +101,7 @@ def _parse_part(cursor: Cursor) -> _Set:
 
 def _rolled_up(parts: list[_Set]) -> list[_Set]:
     """`ROLLUP (a, b)` means the sets (a, b), (a) and ()."""
+    _check_size(len(parts) + 1, sum(accumulate(map(len, parts))))
     return [tuple(each for part in parts[:count] for each in part) for count in range(len(parts), -1, -1)]
 
 
@@ -92,6 +109,7 @@ def _cubed(parts: list[_Set], position: int) -> list[_Set]:
     """`CUBE (a, b)` means the sets (a, b), (a), (b) and ()."""
     if len(parts) > _WIDEST_CUBE:
         raise TooManyColumnsError(f"CUBE is limited to {_WIDEST_CUBE} elements", position=position)
+    _check_size(2 ** len(parts), 2 ** (len(parts) - 1) * _keys_in(parts))
     return [
         tuple(each for part in chosen for each in part)
         for count in range(len(parts), -1, -1)
