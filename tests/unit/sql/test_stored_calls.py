@@ -199,3 +199,19 @@ def test_pg_catalog_tells_types_and_calls_apart_in_a_routine(run):
     run(RIVALS, f"CREATE DOMAIN yes_or_no INT; CREATE FUNCTION f() RETURNS SETOF TEXT LANGUAGE plpgsql AS $${body}$$")
     assert run("SELECT f()") == [("integer",), ("character varying",), ("7",), ("1",)]
     assert run("SELECT (SELECT '1'::yes_or_no), (SELECT '1'::pg_catalog.yes_or_no)") == [(1, "1")]
+
+
+def test_a_search_path_can_put_an_aggregate_before_the_built_in_one(run):
+    run("CREATE FUNCTION step(int, int) RETURNS int LANGUAGE sql AS 'SELECT 42'")
+    run("CREATE AGGREGATE sum(int) (sfunc = step, stype = int)")
+    assert run("SELECT sum(1)") == [(1,)]
+    run("SET search_path = public, pg_catalog")
+    assert run("SELECT sum(1)") == [(42,)]
+
+
+def test_a_dump_may_create_a_domain_before_the_cast_of_its_check(run):
+    run("CREATE TYPE size AS ENUM ('s')")
+    run("CREATE DOMAIN loud AS size CHECK (VALUE::text = 'S')")
+    run("CREATE FUNCTION shout(size) RETURNS text IMMUTABLE LANGUAGE sql AS $$SELECT 'S'$$")
+    run("CREATE CAST (size AS text) WITH FUNCTION shout(size)")
+    assert run("SELECT 's'::loud IS NOT NULL") == [(True,)]

@@ -16,6 +16,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DatatypeMismatchError, InvalidFunctionDefinitionError, UndefinedFunctionError
 from mynode.relation.catalog import Catalog
+from mynode.relation.names import INTERNAL, search_path
 from mynode.relation.routines import Aggregation, Routine, TypeReference
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import CALLED
@@ -69,13 +70,20 @@ def _is_taken(name: str, given: Sequence[SqlType]) -> bool:
     return list(filter(None, (found.parameter, found.second))) == given
 
 
+def _precedes_built_in(node: ast.FunctionCall) -> bool:
+    """Whether the search path names pg_catalog, and a schema before it has a routine of this name."""
+    path = search_path()
+    earlier = path[: path.index(INTERNAL)] if INTERNAL in path else ()
+    return any(each.schema in earlier for each in candidates_for(node, current_catalog()))
+
+
 def bind_aggregate(
     node: ast.FunctionCall, arguments: Sequence[Expression], calls: TypedCalls
 ) -> tuple[Aggregate, Sequence[Expression]] | None:
     """The aggregate and its converted arguments; None if the call is for a built-in one. Raises `SqlError`."""
     catalog, given = current_catalog(), [argument.type for argument in arguments]
     has_namesake = node.schema is None and is_aggregate(node.name)  # such as max(uuid)
-    if has_namesake and _is_taken(node.name, given):
+    if has_namesake and _is_taken(node.name, given) and not _precedes_built_in(node):
         return None
     try:
         choice = chosen(node, given, catalog, "aggregate") or unreachable("none is built in")

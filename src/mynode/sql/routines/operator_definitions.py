@@ -24,8 +24,8 @@ from mynode.relation.catalog import Catalog, new_id, put_object
 from mynode.relation.names import PUBLIC, is_temporary
 from mynode.relation.roles import EXECUTE, OWNERSHIP
 from mynode.relation.routines import Parameter, Routine, TypeReference
-from mynode.relation.schema import Database, UserType
-from mynode.sql.binding.dependencies import definitions
+from mynode.relation.schema import Check, Column, Database, UserType
+from mynode.sql.binding.dependencies import Definition, definitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import current_role, has_privilege
 from mynode.sql.catalog.fixed_tables import built_in_oid
@@ -191,11 +191,23 @@ def _check_definitions(new: Routine, before: Catalog, after: Catalog) -> None:
     """Raises `DependentObjectsError` if a definition would use the new operator or cast, or fail because of it."""
     for definition in with_pauses(definitions(before)):
         notes = notes_of(definition, after)
-        if any(each.id == new.id for each in notes.routines.values()) if notes else notes_of(definition, before):
+        if notes is None:
+            is_harmed = notes_of(definition, before) is not None
+        else:
+            uses_it = any(each.id == new.id for each in notes.routines.values())
+            is_harmed = uses_it and not (new.kind == "cast" and _is_own_check_or_default(definition, before))
+        if is_harmed:
             raise DependentObjectsError(
                 f"{texts.described(new, after)} would change the meaning of {definition}",
                 hint=f"Drop that, create the {new.kind}, then recreate what you dropped.",
             )
+
+
+def _is_own_check_or_default(definition: Definition, catalog: Catalog) -> bool:
+    """These may start to use a cast, because pg_dump can write them before it."""
+    part = definition.part or definition.owner
+    may_precede = isinstance(part, Check | Parameter | UserType) or (isinstance(part, Column) and not part.generated)
+    return may_precede and has_privilege(catalog, current_role(catalog), definition.owner, OWNERSHIP)
 
 
 def _draft(statement: OperatorChange, catalog: Catalog) -> Routine:
