@@ -259,7 +259,7 @@ class Batch:
             transaction.writes.release(savepoint)
         return [
             self._join(Member(Request(job.session, job.sequence, job.floor, result), (), (), numbers))
-            for job, (_, numbers), result in zip(similar, runs, results, strict=bool(results))
+            for job, (_, numbers), result in zip(similar, runs, results, strict=False)
         ]
 
     def _similar(self, last: StatementRequest, jobs: Iterable[Job]) -> Iterator[tuple[BatchedStatement, Row]]:

@@ -18,6 +18,7 @@ from weakref import proxy
 from msgspec.structs import replace
 
 from mynode.base.errors import MyNodeError
+from mynode.base.invariant import invariant
 from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_RESULT_BYTES, SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
 from mynode.base.pausing import without_pause
 from mynode.base.sql_errors import UndefinedSettingError
@@ -276,6 +277,7 @@ class Shortcut:
             unowned.give_back()
         results = [encode_result(WriteResult(INSERTED, prepared.columns, (row,))) for row in rows]
         results = results or [encode_result(WriteResult(INSERTED))] * len(runs)
+        invariant(len(results) == len(runs), "each inserted row is returned")
         notes, sizes = transaction.notes, list(map(len, results))
         if unowned.last or notes.is_explicit or notes.predicates or not locks_are_implied(transaction):
             raise NeedsSessionError("a constraint takes numbers, or the rows ask for locks")
