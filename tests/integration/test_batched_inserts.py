@@ -172,7 +172,7 @@ async def test_joint_rows_may_take_several_turns_but_not_many(turns, expected, j
         assert await crowd.other.execute("SELECT count(*) FROM t") == [(SESSIONS,)]
 
 
-@pytest.mark.parametrize(("failing", "attempts"), [(range(20), 4), ((10,), 20)], ids=["often", "once"])
+@pytest.mark.parametrize(("failing", "attempts"), [(range(20), 3), ((10,), 20)], ids=["often", "once"])
 async def test_an_insert_that_often_fails_is_seldom_tried_jointly(failing, attempts, joint, autojump_clock):
     async with crowd_on(1) as crowd:
         await crowd.open(SESSIONS)
@@ -183,13 +183,14 @@ async def test_an_insert_that_often_fails_is_seldom_tried_jointly(failing, attem
         assert len(joint) == attempts
 
 
-async def test_rows_with_other_nulls_are_inserted_jointly(joint, autojump_clock):
+@pytest.mark.parametrize("sent", [str, lambda value: value], ids=["text", "binary"])
+async def test_rows_with_other_nulls_are_inserted_jointly(sent, joint, autojump_clock):
     rows = list(product((None, 1), (None, "a"), (None, True)))
     async with crowd_on(3) as crowd:
         await crowd.script(0, "CREATE TABLE u (a INTEGER, b TEXT, c BOOLEAN)")
         await crowd.open(len(rows))
         sql = "INSERT INTO u VALUES (?, ?, ?) RETURNING *"
-        requests = [crowd.request(at, sql, *[each and str(each) for each in row]) for at, row in enumerate(rows)]
+        requests = [crowd.request(at, sql, *[each and sent(each) for each in row]) for at, row in enumerate(rows)]
         assert await crowd.run(requests) == [[row] for row in rows]
         assert joint == [len(rows) - 1]
 
@@ -213,3 +214,11 @@ async def test_inserts_join_across_other_statements(joint, autojump_clock):
         assert answers == [[(v,)] for v in range(SESSIONS)]
         assert joint == [SESSIONS // 3 - 1] * 2
         assert await crowd.other.execute("SELECT id FROM u ORDER BY id") == [(v,) for v in range(1, SESSIONS, 3)]
+
+
+async def test_a_value_that_needs_another_plan_runs_by_itself(joint, autojump_clock):
+    async with crowd_on(1) as crowd:
+        await crowd.open(SESSIONS)
+        answers = await together(crowd, "INSERT INTO t VALUES ($1 * 2, 0) RETURNING id", [1, 2, 3.5, True])
+        assert answers == [[(2,)], [(4,)], [(7,)], "42883"]
+        assert joint == [0]

@@ -79,7 +79,7 @@ from mynode.transactions.gate import implied_locks, keys_for_asked, locks_are_im
 from mynode.transactions.guards import Guard
 from mynode.transactions.lock_table import Held
 from mynode.values.packing import unpack_value
-from mynode.values.types import Row, python_types
+from mynode.values.types import Row
 
 log = structlog.get_logger(__name__)
 
@@ -173,7 +173,7 @@ class Batch:
         self._data: SessionData | None = None
         """That of the last statement's context, which the next one often shares."""
         self._repeatable: StatementRequest | None = None
-        """The general form of the last job, if it has inserted a row and is worth repeating."""
+        """The general form of the last job, if it has inserted a row."""
         self._may_repeat = True
         """False after `repeat` has failed, or it would try the same jobs again after each of them."""
 
@@ -228,13 +228,12 @@ class Batch:
         finally:
             self._may_pause = False
 
-    @property
-    def can_repeat(self) -> bool:
-        """Whether the job of the last `add` has inserted a row, and others may follow it."""
-        return self._repeatable is not None and not self.is_full
+    def wants_repeat(self) -> bool:
+        """Whether the job of the last `add` has inserted a row, and it is worth looking for others like it."""
+        return self._repeatable is not None and not self.is_full and self._shortcut.wants_repeat(self._repeatable)
 
     def repeat(self, jobs: Iterable[Job]) -> Generator[SessionEffect | Pause, Answer, list[Member]]:
-        """If `can_repeat`: run those of the first jobs that are the same INSERT. They must be first attempts."""
+        """If `wants_repeat`: run those of the first jobs that are the same INSERT. They must be first attempts."""
         last, data, transaction = self._repeatable, self._data, self._transaction
         if last is None or data is None:
             unreachable("a statement has run")
@@ -423,7 +422,7 @@ class Batch:
         if not locks_are_implied(transaction) and transaction.writes.written_since(savepoint):
             transaction.notes.is_explicit = True
         if has_inserted and self._may_repeat and not transaction.notes.is_explicit:
-            self._repeatable = general if self._shortcut.wants_repeat(general) else None
+            self._repeatable = general
         return result
 
     def _join(self, member: Member) -> Member:
@@ -464,5 +463,5 @@ def _statement_of(job: BatchedStatement) -> StatementRequest:
 
 
 def _plan_of(request: StatementRequest) -> object:
-    """What decides the plan of a statement, among those with the same context."""
-    return request.sql, request.parameter_types, request.known_columns, python_types(request.parameters, str)
+    """What decides the plan of a statement, beside its context and the types of its values."""
+    return request.sql, request.parameter_types, request.known_columns

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from math import inf
 from random import Random
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 from weakref import proxy
@@ -115,7 +114,7 @@ class ShortPlan:
     records: tuple[bytes, ...]
     is_lossy: bool
     valid: range = range(0)
-    credit: float = 0
+    credit: int = 0
 
 
 class Shared:
@@ -246,7 +245,10 @@ class Shortcut:
         """Count the INSERT that has just run. Returns whether to try `repeat`."""
         plan = self._plans[request.sql]
         plan.credit = min(plan.credit + 1, _MOST_CREDIT)
-        return plan.credit >= 0
+        if plan.credit < 0:
+            return False
+        plan.credit -= _STAKE  # The search for similar statements may find none.
+        return True
 
     def repeat(
         self,
@@ -256,7 +258,7 @@ class Shortcut:
         transaction: Transaction,
         now: datetime,
     ) -> Steps[list[bytes]]:
-        """Under `paced`: run the INSERT that has just run again, for all these parameters of the same types.
+        """Under `paced`: run the INSERT that has just run again, for all these parameters.
 
         Returns the encoded result of each run, or none if the plan cannot be repeated. Raises as `run` does.
         """
@@ -265,14 +267,24 @@ class Shortcut:
         prepared, most_bytes = plan.prepared, transaction.writes.size_bytes + SHORT_WRITES_BYTES
         plan.credit -= _STAKE * len(runs)
         if not data.variables().run(prepared.can_run_for_sessions):
-            plan.credit = -inf
+            plan.credit = -_MOST_CREDIT
             return []
         context = ExecutionContext(
             transaction, (), now, self._random, self._clock, numbers=unowned, settings=data.for_short
         )
+        known = {python_types(request.parameters, str): prepared}
+
+        def prepared_for(parameters: Row) -> PreparedStatement:
+            if (types := python_types(parameters, str)) not in known:
+                parsed = self._engine.parse(request.sql)
+                known[types] = self._engine.prepare(parsed, transaction, parameters, request.parameter_types)
+                if not known[types].has_plan_of(prepared):
+                    raise NeedsSessionError("values of these types need another plan")
+            return known[types]
+
         rows: list[Row] = []
         try:
-            data.variables().run(lambda: _collect(prepared.run_for_sessions(runs, context), rows))
+            data.variables().run(lambda: _collect(prepared.run_for_sessions(runs, prepared_for, context), rows))
         finally:
             unowned.give_back()
         results = [encode_result(WriteResult(INSERTED, prepared.columns, (row,))) for row in rows]
@@ -299,7 +311,9 @@ class Shortcut:
         version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)
         returned = () if prepared.is_read_only else prepared.column_types
         is_lossy = any(each in VECTORS or _is_lossy(part) for each in returned for part in each.parts())
-        plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, is_lossy)
+        old = self._plans.get(request.sql)
+        credit = 0 if old is None else old.credit
+        plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, is_lossy, credit=credit)
         return plan
 
 

@@ -943,24 +943,33 @@ class PreparedStatement:
             converted = []
             for row in with_pauses(rows):
                 statement = prepared(row)
-                if statement._execute is not self._execute:
+                if not statement.has_plan_of(self):
                     return None
                 converted.append(statement._convert(row))
         context.engine = self._engine
         return bulk.insert(bulk.compute(converted, context))(context)
 
+    def has_plan_of(self, other: PreparedStatement) -> bool:
+        """Whether the two differ only in how they convert their parameters."""
+        return self._execute is other._execute
+
     def can_run_for_sessions(self) -> bool:
         """Whether `run_for_sessions` is possible. The first call compiles what it needs."""
         return not self.needs_literals and self._insert_all() is not None
 
-    def run_for_sessions(self, runs: Iterable[tuple[Row, Numbers]], context: ExecutionContext) -> Execution:
-        """Like `run_for_all`, for parameters of this statement's types. Each row takes its session's numbers."""
+    def run_for_sessions(
+        self,
+        runs: Iterable[tuple[Row, Numbers]],
+        prepared: Callable[[Row], PreparedStatement],
+        context: ExecutionContext,
+    ) -> Execution:
+        """Like `run_for_all`, for parameters that all have this plan. Each row takes its session's numbers."""
         bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
         context.engine = self._engine
         rows: list[Row] = []
         checks = self.literal_checks(False)
         for parameters, context.numbers in with_pauses(runs):
-            converted = self._convert(parameters)
+            converted = prepared(parameters)._convert(parameters)
             for check in checks:
                 check(converted)
             rows += bulk.compute((converted,), context)

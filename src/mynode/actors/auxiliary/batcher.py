@@ -285,7 +285,7 @@ class BatcherActor:
                 added = await self._add_slowly(batch, task.job, is_again=is_again)
             if isinstance(added, Member):
                 members.append((task, added))
-                if batch.can_repeat and len(alike := _alike(task.job, waiting, term)) > 1:
+                if len(waiting) > 1 and batch.wants_repeat() and len(alike := _alike(task.job, waiting, term)) > 1:
                     joined, _ = await _in_few_turns(batch.repeat([each.job for each in alike]))
                     for each, member in zip(alike, joined, strict=False):
                         waiting.remove(each)
