@@ -194,7 +194,7 @@ BUGS = {
             calm("write skew"),
         ),
         Bug(
-            "a joint INSERT leaves out a row", Shortcut, "repeat", "(runs, context)", "(runs[1:], context)", calm("set")
+            "a joint INSERT leaves out a row", Shortcut, "repeat", "_sessions(runs,", "_sessions(runs[1:],", calm("set")
         ),
         Bug(
             "a batch succeeds despite a conflict",
