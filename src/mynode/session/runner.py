@@ -67,7 +67,7 @@ from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 from mynode.values.sizes import has_long_value
 from mynode.values.text import shortened
-from mynode.values.types import SqlType, python_types
+from mynode.values.types import SqlType
 
 T = TypeVar("T")
 _WithArguments: TypeAlias = Callable[[Transaction], StatementRequest]
@@ -501,13 +501,9 @@ class Runner:
             self.data.tracing.mark(Point.PLANNED)
         run = prepared.run(context := self._context(transaction, request.parameters, now))
         if request.more and isinstance(parsed.ast, ast.Insert | ast.Update | ast.Delete):
-            known = {python_types(request.parameters, str): prepared}
-
-            def prepared_for(parameters: Row) -> PreparedStatement:
-                types = python_types(parameters, str)
-                if types not in known:
-                    known[types] = self._engine.prepare(parsed, transaction, parameters, request.parameter_types)
-                return known[types]
+            prepared_for = prepared.for_any_values(
+                request.parameters, lambda row: self._engine.prepare(parsed, transaction, row, request.parameter_types)
+            )
 
             def begin(parameters: Row) -> Execution:
                 return prepared_for(parameters).run_again(self._context(transaction, parameters, now))

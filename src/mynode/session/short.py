@@ -272,16 +272,14 @@ class Shortcut:
         context = ExecutionContext(
             transaction, (), now, self._random, self._clock, numbers=unowned, settings=data.for_short
         )
-        known = {python_types(request.parameters, str): prepared}
 
-        def prepared_for(parameters: Row) -> PreparedStatement:
-            if (types := python_types(parameters, str)) not in known:
-                parsed = self._engine.parse(request.sql)
-                known[types] = self._engine.prepare(parsed, transaction, parameters, request.parameter_types)
-                if not known[types].has_plan_of(prepared):
-                    raise NeedsSessionError("values of these types need another plan")
-            return known[types]
+        def prepare(row: Row) -> PreparedStatement:
+            other = self._engine.prepare(self._engine.parse(request.sql), transaction, row, request.parameter_types)
+            if not other.has_plan_of(prepared):
+                raise NeedsSessionError("values of these types need another plan")
+            return other
 
+        prepared_for = prepared.for_any_values(request.parameters, prepare)
         rows: list[Row] = []
         try:
             data.variables().run(lambda: _collect(prepared.run_for_sessions(runs, prepared_for, context), rows))

@@ -949,6 +949,19 @@ class PreparedStatement:
         context.engine = self._engine
         return bulk.insert(bulk.compute(converted, context))(context)
 
+    def for_any_values(
+        self, own: Row, prepare: Callable[[Row], PreparedStatement]
+    ) -> Callable[[Row], PreparedStatement]:
+        """Finds the statement for any parameters. It calls `prepare` once for types that differ from those of `own`."""
+        known = {python_types(own, str): self}
+
+        def prepared_for(parameters: Row) -> PreparedStatement:
+            if (types := python_types(parameters, str)) not in known:
+                known[types] = prepare(parameters)
+            return known[types]
+
+        return prepared_for
+
     def has_plan_of(self, other: PreparedStatement) -> bool:
         """Whether the two differ only in how they convert their parameters."""
         return self._execute is other._execute
