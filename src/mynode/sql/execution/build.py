@@ -338,13 +338,13 @@ class Builder:
         """
         match node:
             case plan.Insert(input=plan.ValueRows((values,)), xmax=None) if not self.uses_routines:
-                if node.on_conflict is not None and node.on_conflict.update is not None:
+                is_plain, skips = node.table.partitioning is None, node.on_conflict is not None
+                if node.on_conflict is not None and not (is_plain and node.on_conflict.update is None):
                     return None
                 is_of_tree = node.table.partitioning or node.table.partition
                 tables = partitions.whole_tree(node.table, self._partitioned) if is_of_tree else [node.table]
                 if {table.key for table in tables} & {each.table for table in tables for each in table.foreign_keys}:
                     return None
-                is_plain = node.table.partitioning is None
                 if not all(
                     is_plain and each.moment is plan.Moment.INSERTED and not each.values.query for each in node.guards
                 ):
@@ -353,11 +353,8 @@ class Builder:
                     return None
                 target, returning = self._target(node), self._returning(node)
                 compute = numbered_rows.for_parameters(values, Compiler().row_for_each(values))
-                skips = node.on_conflict is not None
                 if not is_plain:
-                    return (
-                        None if skips else changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
-                    )
+                    return changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
                 return changes.BulkInsert(
                     compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), returning), skips
                 )

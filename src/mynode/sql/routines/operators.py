@@ -77,11 +77,12 @@ def _fitting(symbol: str, schema: str | None, types: Sequence[SqlType]) -> list[
             candidates[Function(symbol, tuple(map(choice.wanted, choice.ordinals)), UNKNOWN, unreachable)] = routine
     known = next((each for each in types if each is not UNKNOWN), UNKNOWN)
     assumed = tuple(known if each is UNKNOWN else each for each in types)
-    exact = [each for each in candidates if each.parameters == assumed]
+    if exact := [(each, routine) for each, routine in candidates.items() if each.parameters == assumed]:
+        return exact
     related = [each for each in candidates if not _adds_type(each.parameters, types)]
     homes = {candidates[each].schema for each in choose(related, types, untyped_parameter=False)}
     rivals = [each for each, routine in candidates.items() if not homes or each in related or routine.schema in homes]
-    return [(each, candidates[each]) for each in exact or choose(rivals, types, untyped_parameter=False)]
+    return [(each, candidates[each]) for each in choose(rivals, types, untyped_parameter=False)]
 
 
 def names_operator(
