@@ -79,7 +79,6 @@ from mynode.transactions.gate import implied_locks, keys_for_asked, locks_are_im
 from mynode.transactions.guards import Guard
 from mynode.transactions.lock_table import Held
 from mynode.values.packing import unpack_value
-from mynode.values.types import Row
 
 log = structlog.get_logger(__name__)
 
@@ -238,13 +237,13 @@ class Batch:
         if last is None or data is None:
             unreachable("a statement has run")
         similar: list[BatchedStatement] = []
-        runs: list[tuple[Row, Numbers]] = []
+        runs: list[tuple[StatementRequest, Numbers]] = []
         results: list[bytes] = []
         savepoint, transaction.notes = transaction.writes.savepoint(), LockNotes()
         try:
-            for job, parameters in self._similar(last, jobs):
+            for job, general in self._similar(last, jobs):
                 similar.append(job)
-                runs.append((parameters, Numbers(self._engine.numbers)))
+                runs.append((general, Numbers(self._engine.numbers)))
             if len(runs) > 1:
                 results = yield from paced(self._shortcut.repeat(data, last, runs, transaction, self._now))
         except Exception as error:
@@ -261,17 +260,19 @@ class Batch:
             for job, (_, numbers), result in zip(similar, runs, results, strict=False)
         ]
 
-    def _similar(self, last: StatementRequest, jobs: Iterable[Job]) -> Iterator[tuple[BatchedStatement, Row]]:
-        """The first jobs that have the plan of `last`, each with its parameters."""
-        plan, sessions = _plan_of(last), set(self._members)
+    def _similar(
+        self, last: StatementRequest, jobs: Iterable[Job]
+    ) -> Iterator[tuple[BatchedStatement, StatementRequest]]:
+        """The first jobs that have the plan of `last`, each with its general form."""
+        is_alike, sessions = self._shortcut.is_alike, set(self._members)
         for job in islice(jobs, min(_MOST_REPEATS, BATCH_JOBS - len(sessions))):
             if type(job) is not BatchedStatement or job.context != self._context or job.session in sessions:
                 break
             general = self._shortcut.generalized(_statement_of(job))
-            if _plan_of(general) != plan or self._earlier(job.session, job.sequence, job.floor, False) is not None:
+            if not is_alike(last, general) or self._earlier(job.session, job.sequence, job.floor, False) is not None:
                 break
             sessions.add(job.session)
-            yield job, general.parameters
+            yield job, general
 
     def command(self) -> BatchCommand:
         """The entry to propose."""
@@ -460,8 +461,3 @@ def _statement_of(job: BatchedStatement) -> StatementRequest:
         parameter_types=types,
         known_columns=columns,
     )
-
-
-def _plan_of(request: StatementRequest) -> object:
-    """What decides the plan of a statement, beside its context and the types of its values."""
-    return request.sql, request.parameter_types, request.known_columns

@@ -501,8 +501,9 @@ class Runner:
             self.data.tracing.mark(Point.PLANNED)
         run = prepared.run(context := self._context(transaction, request.parameters, now))
         if request.more and isinstance(parsed.ast, ast.Insert | ast.Update | ast.Delete):
+            types = request.parameter_types
             prepared_for = prepared.for_any_values(
-                request.parameters, lambda row: self._engine.prepare(parsed, transaction, row, request.parameter_types)
+                types, partial(self._engine.prepare, parsed, transaction, declared=types)
             )
 
             def begin(parameters: Row) -> Execution:

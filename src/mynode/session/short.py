@@ -24,7 +24,7 @@ from mynode.base.sql_errors import UndefinedSettingError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
-from mynode.session.api import Completion, Row, StatementRequest, check_columns
+from mynode.session.api import Completion, Row, StatementRequest, TypeNames, check_columns
 from mynode.session.settings import IN_HOT_STANDBY, ISOLATION, READ_ONLY
 from mynode.session.steps import Steps, WriteResult, encode_result
 from mynode.sql.engine import PreparedStatement, SqlEngine
@@ -36,7 +36,7 @@ from mynode.values.interval_texts import USUAL_STYLE, interval_style
 from mynode.values.sizes import estimated_bytes
 from mynode.values.styles import USUAL_STYLES, styles
 from mynode.values.time_zones import session_zone
-from mynode.values.types import RECORD, REGISTERED, VECTORS, SqlType, python_types
+from mynode.values.types import RECORD, REGISTERED, VECTORS, SqlType
 
 if TYPE_CHECKING:
     from mynode.session.data import SessionData
@@ -99,7 +99,7 @@ class ShortPlan:
     """A statement that has been found fit for a shortcut.
 
     Attributes:
-        key: everything on which it depends, except the catalog and its `assumptions`.
+        key: everything on which it depends, except the catalog, its `assumptions` and its `signature`.
         catalog: the version of the catalog for which it was prepared.
         records: the keys of the definitions on which it relies.
         is_lossy: whether it is a write that returns values which a stored outcome would change.
@@ -208,10 +208,9 @@ class Shortcut:
         is_generalized: bool,
     ) -> WriteResult:
         transaction, block = context.transaction, data.block
-        writes, types = transaction.writes, python_types(request.parameters, str)
-        key = (types, request.parameter_types, request.known_columns, data.meaning, transaction.database)
+        writes, key = transaction.writes, (request.known_columns, data.meaning, transaction.database)
         plan = self._plans.get(request.sql)
-        if plan is None or plan.key != key:
+        if plan is None or plan.key != key or not plan.prepared.accepts(request.parameters, request.parameter_types):
             plan = self._prepare(request, transaction, key)
         elif transaction.version not in plan.valid or (block is not None and changes_catalog(transaction)):
             is_same = plan.catalog == self._engine.catalog(transaction).version
@@ -250,15 +249,22 @@ class Shortcut:
         plan.credit -= _STAKE  # The search for similar statements may find none.
         return True
 
+    def is_alike(self, last: StatementRequest, other: StatementRequest) -> bool:
+        """Whether a request can be expected to have the plan of the one that has just run."""
+        if other.sql != last.sql or other.known_columns != last.known_columns:
+            return False
+        declared = other.parameter_types
+        return declared == last.parameter_types or self._plans[last.sql].prepared.accepts(other.parameters, declared)
+
     def repeat(
         self,
         data: SessionData,
         request: StatementRequest,
-        runs: Sequence[tuple[Row, Numbers]],
+        runs: Sequence[tuple[StatementRequest, Numbers]],
         transaction: Transaction,
         now: datetime,
     ) -> Steps[list[bytes]]:
-        """Under `paced`: run the INSERT that has just run again, for all these parameters.
+        """Under `paced`: run the INSERT that has just run again, for all these requests.
 
         Returns the encoded result of each run, or none if the plan cannot be repeated. Raises as `run` does.
         """
@@ -273,16 +279,18 @@ class Shortcut:
             transaction, (), now, self._random, self._clock, numbers=unowned, settings=data.for_short
         )
 
-        def prepare(row: Row) -> PreparedStatement:
-            other = self._engine.prepare(self._engine.parse(request.sql), transaction, row, request.parameter_types)
+        def prepare(values: Row, declared: TypeNames) -> PreparedStatement:
+            if prepared.accepts(values, declared):
+                return prepared
+            other = self._engine.prepare(self._engine.parse(request.sql), transaction, values, declared)
             if not other.has_plan_of(prepared):
                 raise NeedsSessionError("values of these types need another plan")
             return other
 
-        prepared_for = prepared.for_any_values(request.parameters, prepare)
+        ready = ((prepare(each.parameters, each.parameter_types), each.parameters, numbers) for each, numbers in runs)
         rows: list[Row] = []
         try:
-            data.variables().run(lambda: _collect(prepared.run_for_sessions(runs, prepared_for, context), rows))
+            data.variables().run(lambda: _collect(prepared.run_for_sessions(ready, context), rows))
         finally:
             unowned.give_back()
         results = [encode_result(WriteResult(INSERTED, prepared.columns, (row,))) for row in rows]

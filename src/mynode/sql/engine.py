@@ -74,6 +74,7 @@ from mynode.sql.binding.parameters import (
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
 from mynode.sql.binding.session_context import SessionContext, session_context
+from mynode.sql.binding.signatures import Leeway, Signature
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.execution import literal_casts
 from mynode.sql.execution.build import Builder
@@ -109,10 +110,10 @@ DeclaredTypes: TypeAlias = dict[int, SqlType]
 """The parameter types known before planning, by parameter number."""
 Description: TypeAlias = tuple[tuple[SqlType, ...], tuple[ColumnInfo, ...]]
 """The types of a statement's parameters, and its columns."""
-_PlannedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, int, tuple[tuple[int, SqlType], ...], object]
-"""The text, and everything else on which the plan depends."""
-_PreparedKey: TypeAlias = tuple[str, SessionContext, DatabaseId, int, ValueTypes, tuple[str | None, ...], object]
-"""Like `_PlannedKey`, plus the Python types of the parameter values."""
+_Meaning: TypeAlias = tuple[str, SessionContext, DatabaseId, int, object]
+"""The text, and everything else on which its plan depends, except the types of its parameters."""
+_PlannedKey: TypeAlias = tuple[_Meaning, tuple[tuple[int, SqlType], ...]]
+_PreparedKey: TypeAlias = tuple[_Meaning, Signature]
 _Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 
 _FORGOTTEN_AT_ONCE: Final = 16
@@ -167,6 +168,8 @@ class SqlEngine:
         self._planned: RecentlyUsed[_PlannedKey, _Planned] = RecentlyUsed(plan_cache_entries)
         self._similar: RecentlyUsed[str, Shape | Opening | None] = RecentlyUsed(plan_cache_entries)
         """By the key of a shape: its first text, until a second one comes."""
+        self._signatures: RecentlyUsed[_Meaning, tuple[Signature, Leeway | None]] = RecentlyUsed(plan_cache_entries)
+        """The last one for which a statement was prepared. Its leeway is found when another one comes."""
         self._planning = SingleFlight()
         self._catalogs: dict[DatabaseId, KnownCatalogs] = {}
         self._forgotten: set[tuple[int, CatalogVersion]] = set()
@@ -222,7 +225,7 @@ class SqlEngine:
         parameters: Row = (),
         declared: tuple[str | None, ...] = (),
     ) -> PreparedStatement:
-        """Make the statement ready to run in `source`, with these values or others of the same Python types.
+        """Make the statement ready to run in `source`, with these values or others that it `accepts`.
 
         Raises an `SqlError` if the statement is invalid. The error can depend on any part of the catalog, so the
         transaction then validates the whole catalog at COMMIT. A valid statement depends only on its own tables, which
@@ -232,22 +235,48 @@ class SqlEngine:
             declared: the names of types that the client has declared for the parameters.
         """
         catalog = self.catalog(source)
-        value_types = python_types(parameters, str)
-        who = catalog.has_row_security and viewer()
-        key = (parsed.text, session_context(), catalog.database, catalog.basis, value_types, declared, who)
-        prepared = self._prepared.get(key)
-        if prepared is not None and _is_valid(prepared, catalog, source):
-            if not prepared.needs.are_met:
-                with _errors_depend_on_catalog(source):
-                    prepared.needs.check(catalog)
+        meaning, own = _meaning_of(parsed, catalog), (python_types(parameters, str), declared)
+        if (prepared := self._cached((meaning, own), catalog, source)) is not None:
             return prepared
-        general = parsed.general
-        if general is not None:
-            prepared = self._prepare_as_general(general, source, parameters, declared)
-            if prepared is not None:
-                self._prepared.put(key, len(parsed.text), prepared)
-                return prepared
-            parsed = self._parse_exactly(parsed)
+        if parsed.general is None:
+            return self._prepare_as_before(parsed, catalog, source, parameters, own)
+        if (prepared := self._prepare_as_general(parsed.general, source, parameters, declared)) is not None:
+            self._prepared.put((meaning, prepared.signature), len(parsed.text), prepared)
+            return prepared
+        prepared = self._prepare_for(self._parse_exactly(parsed), catalog, source, own)
+        self._narrow(parsed.text)
+        return prepared
+
+    def _cached(self, key: _PreparedKey, catalog: Catalog, source: ReadView | Transaction) -> PreparedStatement | None:
+        prepared = self._prepared.get(key)
+        if prepared is None or not _is_valid(prepared, catalog, source):
+            return None
+        if not prepared.needs.are_met:
+            with _errors_depend_on_catalog(source):
+                prepared.needs.check(catalog)
+        return prepared
+
+    def _prepare_as_before(
+        self, parsed: ParsedStatement, catalog: Catalog, source: ReadView | Transaction, values: Row, own: Signature
+    ) -> PreparedStatement:
+        """Prepare the statement for the types that its parameters had last time, as far as these mean the same."""
+        if not values or catalog.of_kind("cast") or catalog.of_kind("operator"):
+            return self._prepare_for(parsed, catalog, source, own)
+        meaning, prepared = _meaning_of(parsed, catalog), None
+        known, leeway = self._signatures.get(meaning) or (own, None)
+        if known != own and (shared := (leeway := leeway or Leeway(parsed.ast)).shared(values, own, known)) != own:
+            with suppress(SqlError):  # Only the run's own types decide whether it is invalid.
+                cached = self._cached((meaning, shared), catalog, source)
+                prepared = cached or self._prepare_for(parsed, catalog, source, shared)
+        prepared = prepared or self._prepare_for(parsed, catalog, source, own)
+        prepared.leeway = leeway
+        self._signatures.put(meaning, len(parsed.text), (prepared.signature, leeway))
+        return prepared
+
+    def _prepare_for(
+        self, parsed: ParsedStatement, catalog: Catalog, source: ReadView | Transaction, signature: Signature
+    ) -> PreparedStatement:
+        value_types, declared = signature
         declared_types = types_by_number(declared, catalog) if declared else {}
 
         def plan_with(types: DeclaredTypes) -> _Planned:
@@ -257,10 +286,8 @@ class SqlEngine:
             planned = _plan_for_values(value_types, plan_with)
             check_count(len(planned.parameter_types), len(value_types))
             convert = converter(planned.parameter_types, value_types)
-        prepared = PreparedStatement(planned, convert, value_types, self)
-        self._prepared.put(key, len(parsed.text), prepared)
-        if general is not None:
-            self._narrow(parsed.text)
+        prepared = PreparedStatement(planned, convert, signature, self)
+        self._prepared.put((_meaning_of(parsed, catalog), signature), len(parsed.text), prepared)
         return prepared
 
     def _prepare_as_general(
@@ -274,7 +301,7 @@ class SqlEngine:
             return None
         try:
             prepared = self.prepare(self.parse(general.text), source, *general.completed(parameters, declared))
-            return None if prepared.needs_literals else prepared.completed_by(general.values, parameters)
+            return None if prepared.needs_literals else prepared.completed_by(general.values, parameters, declared)
         except SqlError:
             return None
 
@@ -289,15 +316,14 @@ class SqlEngine:
     def _plan(
         self, parsed: ParsedStatement, catalog: Catalog, declared: DeclaredTypes, source: ReadView | Transaction
     ) -> _Planned:
-        who = catalog.has_row_security and viewer()
-        statement = (parsed.text, session_context(), catalog.database, catalog.basis)
-        key = (*statement, tuple(declared.items()), who)
+        meaning = _meaning_of(parsed, catalog)
+        key = meaning, tuple(declared.items())
 
         def find() -> _Planned | None:
             found = self._planned.get(key)
             if found is None and declared:
                 # Many drivers have a statement described, and then declare the types that they were told.
-                described = self._planned.get((*statement, (), who))
+                described = self._planned.get((meaning, ()))
                 if described is not None and declared.items() <= set(enumerate(described.parameter_types, 1)):
                     found = described
             return found if found is not None and _is_valid(found, catalog, source) else None
@@ -408,11 +434,16 @@ class SqlEngine:
         bases = {each.basis for known in self._catalogs.values() for each in known.all()}
 
         def is_dead(key: _PlannedKey | _PreparedKey, made: _Planned | PreparedStatement) -> bool:
-            return key[3] not in bases or (key[3], made.reliance.version) in gone
+            basis = key[0][3]
+            return basis not in bases or (basis, made.reliance.version) in gone
 
         self._planned.remove(is_dead)
         self._prepared.remove(is_dead)
         gone.clear()
+
+
+def _meaning_of(parsed: ParsedStatement, catalog: Catalog) -> _Meaning:
+    return parsed.text, session_context(), catalog.database, catalog.basis, catalog.has_row_security and viewer()
 
 
 def _is_valid(made: _Planned | PreparedStatement, catalog: Catalog, source: ReadView | Transaction) -> bool:
@@ -772,7 +803,7 @@ def nested(parsed: ParsedStatement, parameters: ParameterTypes, context: Executi
     with _errors_depend_on_catalog(source):
         planned = _plan(parsed, context.unrecorded_catalog(), parameters, source)
     engine = context.engine or unreachable("a catalog was loaded")
-    return PreparedStatement(planned, tuple, (), engine)
+    return PreparedStatement(planned, tuple, ((), ()), engine)
 
 
 def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalog: bool) -> Execute:
@@ -828,6 +859,7 @@ class PreparedStatement:
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         reliance: see `_Planned`.
+        signature, leeway: the types of the parameters, and how those of a run may differ (`binding.signatures`).
         table_ids: the ids of the tables that it uses.
         uses_routines: whether it calls user-defined functions or fires triggers, which can use other tables.
     """
@@ -846,16 +878,20 @@ class PreparedStatement:
         "column_types",
         "columns",
         "is_read_only",
+        "leeway",
         "literal_checks",
         "may_only_read",
         "needs",
         "needs_literals",
         "reliance",
+        "signature",
         "table_ids",
         "uses_routines",
     )
 
-    def __init__(self, planned: _Planned, convert: Convert, value_types: ValueTypes, engine: SqlEngine) -> None:
+    def __init__(self, planned: _Planned, convert: Convert, signature: Signature, engine: SqlEngine) -> None:
+        self.signature = signature
+        self.leeway: Leeway | None = None
         self.columns = planned.columns
         self.column_types = planned.column_types
         self.is_read_only, self.may_only_read = planned.is_read_only, planned.may_only_read
@@ -871,10 +907,15 @@ class PreparedStatement:
         self._execute = planned.execute
         self._export = planned.export
         self._insert_all = planned.insert_all
-        self._text_types = planned.parameter_types if are_texts(value_types) else None
+        self._text_types = planned.parameter_types if are_texts(signature[0]) else None
         self._engine = engine
 
-    def completed_by(self, values: Row, parameters: Row) -> PreparedStatement:
+    def accepts(self, values: Row, declared: tuple[str | None, ...]) -> bool:
+        """Whether it can run with these parameters."""
+        own, signature = (python_types(values, str), declared), self.signature
+        return own == signature or (self.leeway is not None and self.leeway.shared(values, own, signature) == signature)
+
+    def completed_by(self, values: Row, parameters: Row, declared: tuple[str | None, ...]) -> PreparedStatement:
         """The statement with its trailing parameters fixed to `values`. The client supplies the others.
 
         Raises an `SqlError` if the values do not fit.
@@ -886,6 +927,8 @@ class PreparedStatement:
         completed = copy(self)
         completed._convert = lambda others: convert((*others, *values))
         completed._text_types = None
+        types, names = self.signature[0][: len(parameters)], self.signature[1][: len(parameters)]
+        completed.signature = types, names if any(names[len(declared) :]) else names[: len(declared)]
         return completed
 
     def run(self, context: ExecutionContext) -> Execution:
@@ -950,14 +993,16 @@ class PreparedStatement:
         return bulk.insert(bulk.compute(converted, context))(context)
 
     def for_any_values(
-        self, own: Row, prepare: Callable[[Row], PreparedStatement]
+        self, declared: tuple[str | None, ...], prepare: Callable[[Row], PreparedStatement]
     ) -> Callable[[Row], PreparedStatement]:
-        """Finds the statement for any parameters. It calls `prepare` once for types that differ from those of `own`."""
-        known = {python_types(own, str): self}
+        """Finds the statement for any values of these declared types. It calls `prepare` only for new types."""
+        known: dict[ValueTypes, PreparedStatement] = {}
+        last = self
 
-        def prepared_for(parameters: Row) -> PreparedStatement:
-            if (types := python_types(parameters, str)) not in known:
-                known[types] = prepare(parameters)
+        def prepared_for(values: Row) -> PreparedStatement:
+            nonlocal last
+            if (types := python_types(values)) not in known:
+                last = known[types] = last if last.accepts(values, declared) else prepare(values)
             return known[types]
 
         return prepared_for
@@ -971,18 +1016,15 @@ class PreparedStatement:
         return not self.needs_literals and self._insert_all() is not None
 
     def run_for_sessions(
-        self,
-        runs: Iterable[tuple[Row, Numbers]],
-        prepared: Callable[[Row], PreparedStatement],
-        context: ExecutionContext,
+        self, runs: Iterable[tuple[PreparedStatement, Row, Numbers]], context: ExecutionContext
     ) -> Execution:
-        """Like `run_for_all`, for parameters that all have this plan. Each row takes its session's numbers."""
+        """Like `run_for_all`, for statements that all have this plan. Each row takes its session's numbers."""
         bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
         context.engine = self._engine
         rows: list[Row] = []
         checks = self.literal_checks(False)
-        for parameters, context.numbers in with_pauses(runs):
-            converted = prepared(parameters)._convert(parameters)
+        for prepared, parameters, context.numbers in with_pauses(runs):
+            converted = prepared._convert(parameters)
             for check in checks:
                 check(converted)
             rows += bulk.compute((converted,), context)

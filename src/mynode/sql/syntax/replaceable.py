@@ -38,7 +38,7 @@ def _in_parts(parts: list[object]) -> set[int]:
 
 
 def _positions(nodes: list[object]) -> tuple[set[int], set[int]]:
-    whole = (_without_cast(value) for node in nodes for value in _whole_values(node))
+    whole = (_without_cast(value) for node in nodes for value in whole_values(node))
     nested = (_without_cast(value) for node in nodes for value in _nested_values(node))
     return _of_literals(whole), _of_literals(nested)
 
@@ -60,7 +60,8 @@ def _is_of_time(cast: ast.Cast) -> bool:
     return is_adjacent and type_.name in TYPES_OF_TIMES and not type_.arguments and type_.schema is None
 
 
-def _whole_values(node: object) -> Iterable[object]:
+def whole_values(node: object) -> Iterable[object]:
+    """The operands that this node compares or writes as they are."""
     match node:
         case ast.Binary(operator, ast.RowValue(left), ast.RowValue(right)) if operator.value in _COMPARISONS:
             return *left, *right

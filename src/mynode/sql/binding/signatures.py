@@ -1,0 +1,89 @@
+"""Lets the runs of a statement share a plan although the types of their parameters differ.
+
+Some drivers choose each type by the value. psycopg declares none for NULL, `smallint` for 7 and `integer` for 70000:
+
+    INSERT INTO t VALUES ($1, $2)        (smallint, date), (integer, none), (none, date), …
+
+With twenty columns, nearly every row would be planned. So where it cannot change the result, a NULL takes the type that
+its parameter had before, and a `smallint` counts as an `integer`. All three runs then have `(integer, date)`.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import Final, TypeAlias
+
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.sql.binding.parameters import ValueTypes
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.replaceable import whole_values
+from mynode.values.types import Row, Value
+
+Signature: TypeAlias = tuple[ValueTypes, tuple[str | None, ...]]
+"""The Python types of a run's values, with `str` for NULL, and the names of the declared types."""
+
+_NUMBERS: Final = frozenset(("smallint", "int", "integer", "bigint", "numeric", "real", "float", "double precision"))
+
+
+class Leeway:
+    """The parameters of a statement whose exact types do not matter, unless users have defined casts or operators."""
+
+    __slots__ = ("_columns", "_converted", "_widened")
+
+    def __init__(self, tree: ast.Statement) -> None:
+        nodes = list(ast.walk(tree))
+        uses = Counter(node.number for node in nodes if isinstance(node, ast.Parameter))
+
+        def indexes(values: Iterable[object]) -> list[int]:
+            return [each.number - 1 for each in values if isinstance(each, ast.Parameter) and uses[each.number] == 1]
+
+        self._converted: set[int] = set()
+        """Those that are only cast or assigned. A NULL of any type gives the same there."""
+        self._widened: set[int] = set()
+        """Those that are only compared, assigned, or cast to a number."""
+        self._columns: list[list[int]] = []
+        """The columns of VALUES that have only parameters. A NULL can have the type of the first value there."""
+        for node in with_pauses(nodes):
+            self._widened.update(whole := indexes(whole_values(node)))
+            if isinstance(node, ast.Insert | ast.Assignment):
+                self._converted.update(whole)
+            elif isinstance(node, ast.Cast):
+                self._converted.update(operand := indexes((node.operand,)))
+                self._widened.update(operand if node.type.name in _NUMBERS else ())
+            elif isinstance(node, ast.Values) and len(node.rows) > 1:
+                for column in with_pauses(zip(*node.rows, strict=False)):
+                    operands = [each.operand for each in column if isinstance(each, ast.Cast)]
+                    if len(found := indexes(operands or column)) == len(column):
+                        self._columns.append(found)
+
+    def shared(self, values: Row, own: Signature, known: Signature) -> Signature:
+        """A signature that means the same for these values as their own, and is as close to the known one as it can be.
+
+        It can be invalid although their own is not, for example if a column's type has changed meanwhile.
+        """
+        count = len(values)
+        if len(known[0]) != count or len(own[1]) > count:
+            return own
+        types, names, known_names = list(own[0]), _padded(own[1], count), _padded(known[1], count)
+        widened = self._widened if names != known_names else ()
+        for index, value in enumerate(values):
+            if value is None and (names[index] == known_names[index] if names[index] else index in self._converted):
+                types[index], names[index] = known[0][index], known_names[index]
+            if names[index] == "smallint" and index in widened and _is_small(value):
+                types[index], names[index] = int, "integer"
+        for column in self._columns:
+            pause_if_due()
+            typed = [index for index in column if names[index] is not None] if max(column) < count else []
+            for index in column if 0 < len(typed) < len(column) else ():
+                if values[index] is None and names[index] is None:
+                    types[index], names[index] = types[typed[0]], names[typed[0]]
+        return tuple(types), known[1] if names == known_names else tuple(names)
+
+
+def _is_small(value: Value) -> bool:
+    return value is None or (type(value) is int and -(2**15) <= value < 2**15)
+
+
+def _padded(names: tuple[str | None, ...], count: int) -> list[str | None]:
+    return [*names, *[None] * (count - len(names))]
