@@ -64,9 +64,9 @@ class SqlDatabase:
     def rows(self, sql: str, parameters: Row = ()) -> list[Row]:
         return self.execute(sql, parameters).rows
 
-    def run(self, transaction: Transaction, sql: str, parameters: Row = ()) -> Result:
+    def run(self, transaction: Transaction, sql: str, parameters: Row = (), declared=()) -> Result:
         """Run a statement in a transaction that stays open."""
-        prepared = self.engine.prepare(self.engine.parse(sql), transaction, parameters)
+        prepared = self.engine.prepare(self.engine.parse(sql), transaction, parameters, declared)
         numbers = Numbers(self.engine.numbers, self._last_numbers)
         context = ExecutionContext(transaction, parameters, _NOW, self._random, numbers=numbers, stopwatch=lambda: 0.0)
         execution = prepared.run(context)

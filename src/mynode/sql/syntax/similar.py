@@ -11,7 +11,8 @@ From the second such text on, both become one general statement with parameters,
 
 A literal becomes a parameter once two texts have differed in it. Until then the plan can use its value, for example to
 choose a partial index. Literals that are more than a value always stay, such as the 1 of LIMIT or of ORDER BY. Lists
-after IN are padded, so that those of about the same length are similar, too.
+after IN are padded, so that those of about the same length are similar, too. So are writes that differ in NULL, TRUE
+and FALSE (`syntax.slots`).
 
 To recognize a similar text, this module does not parse it. A regular expression splits it at the literals, and what is
 left between them, the *shape*, is looked up.
@@ -32,6 +33,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, replaceable_literals
+from mynode.sql.syntax.slots import WORDS, cut_slots, may_have_slots
 from mynode.sql.syntax.tokens import BYTES, DECIMAL, INTEGER, PARAMETER, STRING, tokenize
 
 T = TypeVar("T")
@@ -42,13 +44,19 @@ _COMMENT: Final = re.compile(r"""("[^"]*+"|'[^']*+')|/\*[^*\0]*+(?<!/)\*/|(?<!\S
 """A simple comment, or quoted text. Tracing libraries give each statement another, so it is not part of the shape."""
 _CONTINUED: Final = re.compile(r"'[^\S\r\n]*+[\r\n]\s*+'")
 """Joins two strings, but not if a comment stands between them."""
-_PIECE: Final = re.compile(
-    r"""(["'0-9-](?:(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|"""
+_REST_OF_PIECE: Final = (
+    r"""(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|"""
     r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9](?![0-9.e+-]{0,70}+\s*+::))"""
-    r"""[0-9]{0,30}+(?:\.[0-9]{1,30}+)?(?:e[-+][0-9]{1,3}+)?(?![\w.])))"""
+    r"""[0-9]{0,30}+(?:\.[0-9]{1,30}+)?(?:e[-+][0-9]{1,3}+)?(?![\w.])"""
 )
+_PIECE: Final = re.compile(rf"""(["'0-9-](?:{_REST_OF_PIECE}))""")
 """A quoted name, a string, or a number, with its sign unless a cast binds more tightly. With a set of first
 characters, `re` searches faster."""
+_PIECE_OR_WORD: Final = re.compile(
+    rf"""(["'0-9nNtTfF-](?:{_REST_OF_PIECE}|"""
+    r"(?:(?<=[(,=].)|(?<=[(,=] .))(?ai:(?<=n)ull|(?<=t)rue|(?<=f)alse)(?=[,):\s])))"
+)
+"""It finds a word only if `may_have_slots`, so texts with the same key are split in the same way."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
 _LIST: Final = re.compile(r"[\s)\"]in ?\(\Z", re.IGNORECASE)
 _POSITION: Final = re.compile(r"\bposition\s*\(", re.IGNORECASE)
@@ -58,7 +66,7 @@ _TYPE_BEFORE: Final = re.compile(rf"(?<![\w$.])({'|'.join(TYPES_OF_TIMES)})\s\Z"
 _SHORT_LIST: Final = 4
 _LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
 _FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
-_STRING, _INTEGER, _BIGINT, _NUMERIC = "\0'", "\0i", "\0b", "\0n"
+_STRING, _INTEGER, _BIGINT, _NUMERIC, _SLOT = "\0'", "\0i", "\0b", "\0n", "\0s"
 _TYPES: Final = {_INTEGER: "integer", _BIGINT: "bigint", _NUMERIC: "numeric"}
 
 
@@ -69,11 +77,13 @@ class Shape(NamedTuple):
         key: the same for all texts that differ only in the values of their literals.
         pieces: an equivalent text. Every second piece, from the second one on, is a literal or a quoted name.
         had_comments: whether the text had comments.
+        slots: the ordinals of the pieces that are slots.
     """
 
     key: str
     pieces: list[str]
     had_comments: bool
+    slots: Sequence[int]
 
 
 class General(NamedTuple):
@@ -86,12 +96,12 @@ class General(NamedTuple):
 
     text: str
     first: int
-    values: tuple[int | str, ...]
+    values: tuple[int | str | None, ...]
     types: tuple[str | None, ...]
 
     def completed(
         self, parameters: tuple[T, ...], declared: tuple[str | None, ...]
-    ) -> tuple[tuple[T | int | str, ...], tuple[str | None, ...]]:
+    ) -> tuple[tuple[T | int | str | None, ...], tuple[str | None, ...]]:
         """The values and the declared types of all parameters, given those of the client's own."""
         return (*parameters, *self.values), (*declared, *[None] * (len(parameters) - len(declared)), *self.types)
 
@@ -103,7 +113,7 @@ class Opening(NamedTuple):
         first: the number of the first parameter.
         fixed: the pieces that could become parameters, but were the same in all texts so far, by their ordinals.
         nested: the ordinals of the literals that are not just compared or written, such as the arguments of functions.
-        ordinals, types: those of the parameters; see `General`.
+        ordinals, types: those of the parameters; see `General`. A text with slots has its own types.
         text: that of the general statement, if it is the same for all texts that have the `fixed` pieces.
     """
 
@@ -123,19 +133,32 @@ def shape_of(text: str) -> Shape | None:
     may_have_comments = "--" in text or "/*" in text  # These tests are much faster than the patterns.
     may_be_unclear = may_have_comments or "\\" in text or "$" in text or "\0" in text
     bare = _without_comments(text) if may_have_comments else text
-    pieces, had_comments = _clear_pieces(bare) if may_be_unclear else _PIECE.split(text), len(bare) < len(text)
+    has_words, had_comments = may_have_slots(bare), len(bare) < len(text)
+    pieces = (_PIECE_OR_WORD if has_words else _PIECE).split(bare)
+    if may_be_unclear:
+        pieces = _clear_pieces(pieces, bare)
     if not pieces or (len(pieces) == 1 and not had_comments):
         return None
     if len(pieces) > 2 * _SHORT_LIST + 1:
+        if may_be_unclear or "  -" in text or "( -" in text:
+            _drop_extra_spaces(pieces)
         _pad_lists(pieces, bare)
+    slots = list(cut_slots(pieces)) if has_words else ()
     marked = pieces.copy()
     for number in range(1, len(pieces), 2):
         piece = pieces[number]
         if piece[0] == "'":
             marked[number] = piece if _is_prefix(pieces[number - 1][-1:]) else _STRING
-        elif piece[0] != '"':
+        elif piece[-1].isdecimal():
             marked[number] = _INTEGER if len(piece) < 10 and piece.isdecimal() else _mark_of_number(piece)
-    return Shape("".join(marked), pieces, had_comments)
+    for number in slots:
+        marked[number] = _SLOT
+    return Shape("".join(marked), pieces, had_comments, slots)
+
+
+def _drop_extra_spaces(pieces: list[str]) -> None:
+    """psycopg writes a space before a negative number, and before a string with escapes."""
+    pieces[:-1:2] = [each[:-1] if each.endswith((",  ", "=  ", "( ")) else each for each in pieces[:-1:2]]
 
 
 def _pad_lists(pieces: list[str], text: str) -> None:
@@ -166,9 +189,8 @@ def _without_comments(text: str) -> str:
     return text if _CONTINUED.search(bare) else bare
 
 
-def _clear_pieces(text: str) -> list[str]:
+def _clear_pieces(pieces: list[str], text: str) -> list[str]:
     """The pieces, with `'a\\b'` for `E'a\\\\b'`; none if anything else is unclear."""
-    pieces = _PIECE.split(text)
     if "\0" in text or _UNCLEAR.search(" ".join(pieces[::2])):
         return []
     for number in range(1, len(pieces), 2) if "\\" in text else ():
@@ -201,12 +223,13 @@ def without_literals(text: str) -> str:
         return "".join(_FIRST_WORD.findall(text))
     number = max((int(token.value or 0) for token in tokens if token.symbol == PARAMETER), default=0)
     pieces: list[str] = []
-    end = 1
+    end, before_slots = 1, ("(", ",", "=") if may_have_slots(text) else ()
     for token in tokens:
+        is_word = bool(pieces) and pieces[-1] in before_slots and token.text.lower() in WORDS
         if pieces and token.position > end:
             pieces.append(" ")
         end = token.position + len(token.text)
-        if token.symbol in _LITERALS or token.text == "?":
+        if token.symbol in _LITERALS or token.text == "?" or is_word:
             number += 1
             pieces.append(f"${number}")
         else:
@@ -218,14 +241,16 @@ def without_literals(text: str) -> str:
 
 def opening_of(shape: Shape) -> Opening | None:
     """Find the literals that could become parameters, in a valid text. None for other kinds of statements."""
-    pieces = shape.pieces
+    pieces = shape.pieces.copy()
+    for ordinal in shape.slots:
+        pieces[ordinal] = "0"  # This is valid wherever another literal is.
     tree = parse("".join(pieces))
     if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete | ast.Merge | ast.WithChanges | ast.Call):
         return None
     whole, nested = replaceable_literals(tree)
     starts = list(accumulate(map(len, pieces), initial=1))
     fixed = {
-        ordinal: pieces[ordinal]
+        ordinal: shape.pieces[ordinal]
         for ordinal in range(1, len(pieces), 2)
         if (starts[ordinal] in whole or starts[ordinal] in nested)
         and not (pieces[ordinal][0] == '"' or _is_prefix(pieces[ordinal - 1][-1:]))
@@ -253,11 +278,21 @@ def narrowed(opening: Opening, shape: Shape) -> Opening | None:
 
 
 def _opened(opening: Opening, ordinals: Sequence[int], shape: Shape) -> Opening:
-    literals = map(shape.pieces.__getitem__, ordinals)
-    types = tuple([None if piece[0] == "'" else _TYPES[_mark_of_number(piece)] for piece in literals])
+    types = tuple([_typed(shape.pieces[ordinal])[1] for ordinal in ordinals])
     has_all = shape.key.count("\0") == len(ordinals) + len(opening.fixed)
     text = _with_parameters(shape, ordinals, opening.first) if has_all else None
     return opening._replace(ordinals=tuple(ordinals), types=types, text=text)
+
+
+def _typed(literal: str) -> tuple[int | str | None, str | None]:
+    """Its value and its declared type."""
+    if literal[0] == "'":
+        text, _, cast = literal[1:].rpartition("'")
+        return text.replace("''", "'"), cast[2:] or None
+    if literal[0].isalpha():
+        return WORDS[literal.lower()]
+    mark = _mark_of_number(literal)
+    return literal if mark is _NUMERIC else int(literal), _TYPES[mark]
 
 
 def _with_parameters(shape: Shape, ordinals: Sequence[int], first: int) -> str:
@@ -274,8 +309,12 @@ def general_of(shape: Shape, opening: Opening) -> General | None:
     (first, fixed, _, ordinals, types, text), piece_at = opening, shape.pieces.__getitem__
     if not (ordinals or shape.had_comments) or (fixed and any(map(ne, map(piece_at, fixed), fixed.values()))):
         return None
-    values = [
-        piece[1:-1].replace("''", "'") if type_ is None else piece if type_ == "numeric" else int(piece)
-        for piece, type_ in zip(map(piece_at, ordinals), types, strict=True)
-    ]
+    values: Sequence[int | str | None]
+    if shape.slots and ordinals:
+        values, types = zip(*map(_typed, map(piece_at, ordinals)), strict=True)
+    else:
+        values = [
+            piece[1:-1].replace("''", "'") if type_ is None else piece if type_ == "numeric" else int(piece)
+            for piece, type_ in zip(map(piece_at, ordinals), types, strict=True)
+        ]
     return General(text or _with_parameters(shape, ordinals, first), first, tuple(values), types)
