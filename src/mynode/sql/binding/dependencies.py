@@ -25,6 +25,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
 from mynode.relation.routines import Parameter, Routine, Trigger
 from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Sequence, Table, UserType, View
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import shown
 from mynode.sql.functions.object_names import read_name
 from mynode.sql.syntax import ast
@@ -116,7 +117,7 @@ def renamed(text: str, new_name: Callable[[Name], Name | None]) -> str:
         for position, name, routine in (_mentions(text) if "." in text else ())
         if (new := new_name(name)) is not None
     }
-    return edited(text, edits)
+    return routines.with_column_names(edited(text, edits), text) if edits else text
 
 
 # --- the definitions in a catalog -------------------------------------------------------------------------------------

@@ -44,7 +44,7 @@ from mynode.values.datetime_texts import names_now
 from mynode.values.text import parse_text
 
 _Renaming: TypeAlias = Callable[[Name], Name | None]
-_RESHAPING = (plan.AlterTable, plan.ChangeTypes, plan.Move)
+_RESHAPING = (plan.AlterTable, plan.ChangeTypes)
 
 
 def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan, before: Catalog) -> Execute:
@@ -77,7 +77,7 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         check = partial(cascade.check_cascade, statement, node)
         dropped = list(cascade.drop_dependents(transaction, before, kept, check))
         if isinstance(node, _RESHAPING) and any(name.kind is not Kind.RELATION for name in named):
-            dropped += routines.drop_disturbed(statement, named, before, context)
+            dropped += routines.follow_columns(statement, named, before, context)
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
 
     return run

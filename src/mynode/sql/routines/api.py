@@ -24,12 +24,13 @@ from mynode.sql.routines.operators import bind_cast as bind_cast
 from mynode.sql.routines.operators import bind_operator as bind_operator
 from mynode.sql.routines.operators import names_operator as names_operator
 from mynode.sql.routines.operators import with_implicit_casts as with_implicit_casts
+from mynode.sql.routines.query_edits import with_column_names as with_column_names
 from mynode.sql.routines.resolution import bind_call as bind_call
 from mynode.sql.routines.resolution import candidates_for as candidates_for
 from mynode.sql.routines.resolution import is_visible as is_visible
 from mynode.sql.routines.resolution import takes_row as takes_row
 from mynode.sql.routines.resolution import with_columns as with_columns
-from mynode.sql.routines.row_uses import drop_disturbed as drop_disturbed
+from mynode.sql.routines.row_uses import follow_columns as follow_columns
 from mynode.sql.routines.statements import plan_call as plan_call
 from mynode.sql.routines.statements import plan_statement as plan_statement
 from mynode.sql.routines.texts import default_text as default_text

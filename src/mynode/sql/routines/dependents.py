@@ -143,11 +143,17 @@ def meaning_of(definition: Definition, catalog: Catalog) -> tuple[ast.Expression
         return None
 
 
-def _bound(definition: Definition, catalog: Catalog) -> tuple[ast.Expression | ast.Query, Notes]:
-    owner, ids = definition.owner, ColumnIds()
+def query_of(definition: Definition) -> View | None:
+    """The query that has the text, if it is that of a view, a materialized view or a policy."""
+    owner = definition.owner
     queries = [owner] if isinstance(owner, View) else []
     queries += [query for _, query in owner.held_queries()] if isinstance(owner, Table) else []
-    if (view := next((each for each in queries if each.query == definition.text), None)) is not None:
+    return next((each for each in queries if each.query == definition.text), None)
+
+
+def _bound(definition: Definition, catalog: Catalog) -> tuple[ast.Expression | ast.Query, Notes]:
+    owner, ids = definition.owner, ColumnIds()
+    if (view := query_of(definition)) is not None:
         bound = bind_view(view, catalog)
         return bound.tree, bound.notes
     if isinstance(owner, View):

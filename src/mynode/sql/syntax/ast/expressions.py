@@ -520,6 +520,7 @@ class Field(Located):
     row: Expression
     name: str | None
     position: int
+    name_position: int = 0
 
 
 class WholeRow(Located):

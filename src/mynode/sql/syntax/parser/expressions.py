@@ -169,7 +169,8 @@ def _parenthesis(cursor: Cursor) -> ast.Expression:
 def _with_fields(cursor: Cursor, row: ast.Expression, position: int) -> ast.Expression:
     """`[.name ...] [.*]` after an expression in parentheses, or after a subscript."""
     while not (isinstance(row, ast.Field) and row.name is None) and cursor.accept("."):
-        row = ast.Field(row, None if cursor.accept("*") else cursor.word("a column name").value, position)
+        name = None if cursor.accept("*") else cursor.word("a column name").value
+        row = ast.Field(row, name, position, cursor.previous_position)
         cursor.grow()
     return row
 
