@@ -25,6 +25,7 @@ __all__ = [
     "policies",
     "ranges",
     "routines",
+    "spellings",
     "text_search",
     "writable_views",
 ]
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
     from mynode.sql.large_objects import api as large_objects
     from mynode.sql.materialized import api as materialized
     from mynode.sql.partitions import api as partitions
+    from mynode.sql.plan import spellings
     from mynode.sql.policies import api as policies
     from mynode.sql.ranges import api as ranges
     from mynode.sql.routines import api as routines
@@ -54,6 +56,7 @@ else:
     materialized = LateModule("mynode.sql.materialized.api", "materialized views")
     partitions = LateModule("mynode.sql.partitions.api", "partitions")
     ranges = LateModule("mynode.sql.ranges.api", "exclusion constraints and indexes of ranges")
+    spellings = LateModule("mynode.sql.plan.spellings", "indexes with expressions")
     routines = LateModule("mynode.sql.routines.api", "functions and triggers")
 
 CALLED: Final[ContextVar[list[tuple[Routine, ast.FunctionCall]]]] = ContextVar("routines that a plan calls")

@@ -17,7 +17,7 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.inverted.classes import classes_of
 from mynode.sql.inverted.terms import Column, Terms
 from mynode.sql.plan.expressions import And, Call, Expression, Or, conjuncts, is_fixed
-from mynode.sql.plan.implication import all_imply
+from mynode.sql.plan.spellings import is_implied
 from mynode.values.arrays import Array, elements
 from mynode.values.types import CITEXT, INTEGERS, JSONB, TEXT, VARCHAR, SqlType, Value, holds_the_same
 
@@ -36,7 +36,7 @@ def search_for(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.IndexS
     keys: list[_Key] = []
     for computed in scan.computed:
         index = scan.table.index(computed.path.name)
-        if index and index.is_inverted and all(all_imply(conditions, each) for each in computed.conditions):
+        if index and index.is_inverted and is_implied(computed.conditions, conditions):
             if index.operators:
                 if (found := ranges.search_for_ranges(index, computed.keys, conditions)) is not None:
                     return found

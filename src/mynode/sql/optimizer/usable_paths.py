@@ -17,6 +17,7 @@ from mynode.base.frozen import Frozen
 from mynode.relation.paths import ADDRESS, AccessPath, access_paths, path_of, primary_path
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index
+from mynode.sql.binding.late import spellings
 from mynode.sql.optimizer.fold_constants import folded, is_cast_to_text, text_in
 from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.optimizer.prefix_ranges import as_like
@@ -32,7 +33,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     walk,
 )
-from mynode.sql.plan.implication import all_imply, implies
+from mynode.sql.plan.implication import implies
 from mynode.sql.plan.parts import address_of, expressions
 from mynode.values.types import BOOLEAN, VARCHAR
 
@@ -56,9 +57,9 @@ def usable_paths(scan: plan.Scan, conditions: Sequence[Expression] = ()) -> Iter
     for path in access_paths(scan.table):
         yield UsablePath(path, _columns(scan, path))
     for computed in scan.computed:
-        if not computed.is_inverted and all(all_imply(conditions, wanted) for wanted in computed.conditions):
+        if not computed.is_inverted and spellings.is_implied(computed.conditions, conditions):
             settled = tuple(part for part in conditions if any(implies(known, part) for known in computed.conditions))
-            keys = tuple(_as_compared(key, conditions) for key in computed.keys)
+            keys = tuple(_as_compared(spellings.as_spelled_in(conditions, key), conditions) for key in computed.keys)
             yield UsablePath(computed.path, keys, settled, bool(computed.conditions))
 
 

@@ -18,10 +18,10 @@ from mynode.base.sql_errors import (
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.coercion import as_implicit
 from mynode.sql.binding.index_expressions import BoundIndex, bind_index_condition, bind_index_expression, bound_index
+from mynode.sql.binding.late import spellings
 from mynode.sql.binding.names import find_column
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, conjuncts, rewrite
-from mynode.sql.plan.implication import all_imply
 from mynode.sql.syntax import ast
 
 
@@ -54,13 +54,13 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
         return (clause.constraint.name,)
     if not clause.columns:
         return (*unique, *excluding)
-    wanted = {_plain(_value(table, column, row)) for column in clause.columns}
+    wanted = {_key(_value(table, column, row)) for column in clause.columns}
     given = conjuncts(_plain(bind_index_condition(clause.where.expression, table, row))) if clause.where else ()
     names = tuple(
         name
         for name, index in unique.items()
-        if set(map(_plain, index.keys)) == wanted
-        and (index.condition is None or all_imply(given, _plain(index.condition)))
+        if set(map(_key, index.keys)) == wanted
+        and (index.condition is None or spellings.is_implied(conjuncts(_plain(index.condition)), given))
     )
     if not names:
         raise InvalidColumnReferenceError(
@@ -68,6 +68,10 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
             position=clause.position,
         )
     return names
+
+
+def _key(value: Expression) -> Expression:
+    return value if isinstance(value, ColumnValue) else spellings.normalized(_plain(value))
 
 
 def _plain(expression: Expression) -> Expression:
