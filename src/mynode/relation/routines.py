@@ -82,6 +82,8 @@ class Routine(Frozen):
         language: `sql` or `plpgsql`; `internal` if it has no code of its own.
         body: for a cast, where it applies, as in `pg_cast`.
         function: the id or the built-in name of what an operator or a cast calls; None for a cast through text.
+        casts: for a body after RETURN or BEGIN ATOMIC, the `function` of each cast that existed at its creation. It
+            uses no other user-defined casts. Naming functions lets a cast be dropped and created again.
         volatility: i for IMMUTABLE, s for STABLE, v for VOLATILE. Only a volatile routine can write.
         is_definer: it runs with the privileges of its owner (SECURITY DEFINER).
         settings: the names and values of the settings that hold while it runs.
@@ -110,6 +112,7 @@ class Routine(Frozen):
     grants: tuple[Grant, ...] = USUAL_GRANTS
     aggregation: Aggregation | None = None
     function: int | str | None = None
+    casts: tuple[int | str | None, ...] | None = None
 
     @property
     def is_called(self) -> bool:

@@ -85,3 +85,29 @@ def test_an_index_ignores_a_later_cast(run):
         run("INSERT INTO t TABLE t")
     assert run("SELECT a FROM t WHERE e::text = 'x'") == [(1,)]
     run("DROP CAST (guest.e AS TEXT)")
+
+
+@pytest.mark.parametrize(
+    ("body", "label"),
+    [
+        ("RETURN x::text", "7"),
+        ("IMMUTABLE RETURN x::text", "7"),
+        ("STABLE RETURN (SELECT x::text FROM generate_series(1, 1))", "7"),
+        ("BEGIN ATOMIC WITH w AS (SELECT x::text) TABLE w;END", "7"),
+        ("LANGUAGE sql AS 'SELECT x::text'", "x"),
+        ("STABLE RETURN quoted(x)", "x"),
+    ],
+)
+def test_only_a_quoted_body_uses_a_later_cast(run, body, label):
+    run("CREATE FUNCTION quoted(x guest.e) RETURNS TEXT STABLE LANGUAGE sql AS 'SELECT x::text'")
+    create = f"CREATE OR REPLACE FUNCTION f(x guest.e) RETURNS TEXT {body}"
+    run(create, f"CREATE POLICY p ON t USING (f(e) = '{label}'); SET ROLE guest", OWN_CAST)
+    assert run("SELECT f(e) FROM t") == [(label,)]
+    assert run("RESET ROLE", create, "DROP CAST (guest.e AS TEXT)", OWN_CAST, "SELECT f(e) FROM t") == [("x",)]
+
+
+def test_a_later_cast_applies_in_the_defaults_and_views_that_a_body_uses(run):
+    run("CREATE TABLE u (a TEXT); CREATE VIEW w AS SELECT ''::text AS b")
+    run("CREATE FUNCTION f() RETURNS TEXT BEGIN ATOMIC INSERT INTO u VALUES (DEFAULT) RETURNING a || (TABLE w);END")
+    run(OWN_CAST, "ALTER TABLE u ALTER a SET DEFAULT '7'::guest.e::text, ADD CHECK (a = '7'::guest.e::text)")
+    assert run("CREATE OR REPLACE VIEW w AS SELECT e::text AS b FROM t; SELECT f()") == [("xx",)]

@@ -194,6 +194,8 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
         draft = replace(draft, result=_result(statement, parameters, catalog))
     else:
         draft = aggregates.defined(draft, statement.aggregate, catalog)
+    if statement.has_standard_body:
+        draft = replace(draft, casts=tuple(dict.fromkeys(each.function for each in catalog.of_kind("cast"))))
     routine = _with_options(draft, statement.options, context)
     _check_types(routine, catalog)
     old = next((each for each in named(schema, name.name, catalog) if each.signature == routine.signature), None)

@@ -38,7 +38,7 @@ from mynode.relation.routines import Routine
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import TableNames
-from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.parameters import ParameterTypes, Variables
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.row_values import entry_named
 from mynode.sql.binding.scope import ColumnIds, Scope
@@ -78,6 +78,7 @@ class Sql:
 
     Attributes:
         wants_keys: it is the query of a cursor that WHERE CURRENT OF may use. Set it before `parsed` is read.
+        casts: see `Routine.casts`.
     """
 
     def __init__(
@@ -88,6 +89,7 @@ class Sql:
         self.is_expression = is_expression
         self.on_conflict = on_conflict
         self.wants_keys = False
+        self.casts: Sequence[object] | None = None
         self._parameters = parameters
 
     @cached_property
@@ -489,6 +491,22 @@ class Frame:
 # --- names of variables -----------------------------------------------------------------------------------------------
 
 
+class _Variables(Frozen):
+    """Finds the variables of a statement. The views and defaults that it uses are bound without them."""
+
+    sql: Sql
+    find: Variables
+
+    def __call__(self, node: ast.ColumnReference, is_column: bool) -> Expression | None:
+        return self.find(node, is_column)
+
+
+def may_use_cast(parameters: ParameterTypes, cast: Routine) -> bool:
+    """Whether the text that is bound with these parameters can use the cast; see `Routine.casts`."""
+    known = parameters.variables.sql.casts if isinstance(parameters.variables, _Variables) else None
+    return known is None or cast.function in known
+
+
 def parameters_of(
     sql: Sql, types: Sequence[SqlType], more: Sequence[int] = (), values: Sequence[Expression] = ()
 ) -> ParameterTypes:
@@ -514,7 +532,7 @@ def parameters_of(
             )
         return value
 
-    parameters = ParameterTypes(declared, variable, values)
+    parameters = ParameterTypes(declared, _Variables(sql, variable), values)
     return parameters
 
 

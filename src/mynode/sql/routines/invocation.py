@@ -254,6 +254,7 @@ def body_of(routine: Routine) -> Program | Sequence[Sql]:
         names[(parameter.name,)] = names[routine.name, parameter.name] = slot
     body = [Sql(text, names, len(inputs), on_conflict="use_column") for text in split_statements(routine.body)]
     for sql in body:
+        sql.casts = routine.casts
         sql.check_syntax()
     return body
 

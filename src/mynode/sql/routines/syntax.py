@@ -86,6 +86,7 @@ class CreateRoutine(Frozen):
     returns_set: bool
     options: Options
     aggregate: AggregateOptions | None = None
+    has_standard_body: bool = False
 
 
 class AlterRoutine(Frozen):
@@ -351,7 +352,7 @@ def _create_routine(cursor: Cursor, kind: str, or_replace: bool) -> CreateRoutin
         options.settings.insert(
             0, ast.SetVariable("search_path", FROM_CURRENT, False, 0)
         )  # Its names keep their meaning.
-    return CreateRoutine(kind, or_replace, signature, result, returns_set, options)
+    return CreateRoutine(kind, or_replace, signature, result, returns_set, options, has_standard_body=body is not None)
 
 
 def _standard_body(cursor: Cursor) -> str | None:
