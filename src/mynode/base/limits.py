@@ -31,8 +31,8 @@ MAX_JOINED_TABLES: Final = 300
 """Tables in one FROM. Each adds an operator on top of the others, which Python's recursion limit bounds."""
 MAX_GROUPING_SETS: Final = 4_096
 """Lists of expressions by which one query groups its rows, from ROLLUP, CUBE and GROUPING SETS."""
-MAX_GROUPING_KEYS: Final = 1_000_000
-"""The expressions in all these lists together."""
+MAX_GROUPING_KEYS: Final = 2_000_000
+"""The distinct expressions of each of these lists, added up."""
 MAX_IDENTIFIER_BYTES: Final = 63
 """PostgreSQL's NAMEDATALEN - 1. Longer names are truncated, as in PostgreSQL."""
 MAX_COLUMNS: Final = 1_600

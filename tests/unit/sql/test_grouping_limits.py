@@ -3,23 +3,33 @@
 import pytest
 
 from mynode.base.sql_errors import StatementTooComplexError
-from mynode.sql.syntax.parser import parse
+from tests.support.sql_sessions import SessionDatabase
 
 
 def keys(count):
     return ", ".join("a" * count)
 
 
+def groups(items):
+    return len(SessionDatabase().session().execute(f"SELECT 1 FROM (VALUES (1)) AS t (a) GROUP BY {items}"))
+
+
+WIDE = ", ".join(f"a + {number}" for number in range(500)) + f", CUBE ({keys(12)})"
+
+
 @pytest.mark.parametrize(
-    "items",
+    ("items", "count"),
     [
-        f"{keys(300)}, CUBE ({keys(12)})",
-        f"CUBE (({keys(600)}), {keys(11)})",
-        f"ROLLUP ({keys(1500)})",
-        f"GROUPING SETS (ROLLUP ({keys(1000)}), ROLLUP ({keys(1000)}))",
+        (f"DISTINCT {WIDE}", 2),
+        (f"DISTINCT CUBE (({keys(1200)}), {keys(11)})", 2),
+        (f"GROUPING SETS (ROLLUP (({keys(8000)}), {keys(300)}), ())", 303),
     ],
-    ids=["product", "cube", "rollup", "sets"],
+    ids=["product", "cube", "rollup"],
 )
-def test_too_many_keys_are_refused(items):
+def test_repeated_keys_and_sets_do_not_count(items, count):
+    assert groups(items) == count
+
+
+def test_too_many_keys_are_refused():
     with pytest.raises(StatementTooComplexError, match="keys in all"):
-        parse(f"SELECT FROM t GROUP BY {items}")
+        groups(WIDE)

@@ -18,6 +18,7 @@ from dataclasses import replace
 from itertools import chain, count
 from typing import Final
 
+from mynode.base.pausing import with_pauses
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey, name_of, relation_key
 from mynode.relation.schema import View
@@ -254,9 +255,10 @@ class _QueryPrinter(ExpressionPrinter):
         keys, sets = [self._key(key, select) for key in select.group_by], select.grouping_sets
         if not sets:
             return ", ".join(keys)
-        if keys and sets == tuple(tuple(range(size)) for size in range(len(keys), -1, -1)):
+        if sets == (*((range(size),) for size in range(len(keys), 0, -1)), ()):
             return f"ROLLUP({', '.join(keys)})"
-        return f"GROUPING SETS ({', '.join('(' + ', '.join(keys[key] for key in members) + ')' for members in sets)})"
+        lists = (", ".join(dict.fromkeys(keys[at] for at in chain(*ranges))) for ranges in with_pauses(sets))
+        return f"GROUPING SETS ({', '.join(f'({each})' for each in lists)})"
 
     # --- FROM ---------------------------------------------------------------------------------------------------------
 

@@ -18,7 +18,19 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_function, resolve_operator
-from mynode.sql.plan.expressions import And, Call, Constant, Expression, InList, Not, Or, children, conjuncts, rewrite, walk
+from mynode.sql.plan.expressions import (
+    And,
+    Call,
+    Constant,
+    Expression,
+    InList,
+    Not,
+    Or,
+    children,
+    conjuncts,
+    rewrite,
+    walk,
+)
 from mynode.sql.plan.implication import all_imply
 from mynode.values.types import BOOLEAN, TEXT
 

@@ -13,7 +13,9 @@ from collections.abc import Iterable, Sequence, Set
 from dataclasses import replace
 from typing import Final
 
-from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError
+from mynode.base.limits import MAX_GROUPING_KEYS
+from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError, StatementTooComplexError
 from mynode.sql import plan
 from mynode.sql.binding.aggregate_calls import GROUPING
 from mynode.sql.binding.binder import Binder
@@ -34,6 +36,7 @@ from mynode.sql.plan.expressions import (
     walk,
 )
 from mynode.sql.plan.parts import outer_columns
+from mynode.sql.syntax import ast
 from mynode.values.types import INTEGER, UNKNOWN, array_of
 
 INTEGERS: Final = array_of(INTEGER) or INTEGER
@@ -52,6 +55,23 @@ def aggregate_calls(expressions: Iterable[Expression]) -> tuple[AggregateCall, .
     return tuple(dict.fromkeys(calls))
 
 
+def grouping_sets(select: ast.Select, items: Sequence[Expression], keys: Sequence[Expression]) -> Sequence[Set[int]]:
+    """The numbers of the keys in each set. `keys` are the distinct `items`. Raises `StatementTooComplexError`."""
+    number_of = {key: number for number, key in enumerate(keys)}
+    numbers = [number_of[item] for item in with_pauses(items)]
+    sets: dict[object, Set[int]] = {}
+    size = 0
+    for ordinal, ranges in with_pauses(enumerate(select.grouping_sets)):
+        members = frozenset[int]().union(*(numbers[each.start : each.stop] for each in ranges))
+        size += 0 if members in sets else len(members)
+        sets[members if select.distinct_sets else ordinal] = members
+        if size > MAX_GROUPING_KEYS:
+            raise StatementTooComplexError(
+                f"the grouping sets have more than {MAX_GROUPING_KEYS:,} keys in all", hint="Use fewer sets or keys."
+            )
+    return list(sets.values())
+
+
 def with_determined(
     keys: tuple[Expression, ...], sets: Sequence[Set[int]], scope: Scope, binder: Binder
 ) -> tuple[tuple[Expression, ...], Sequence[Set[int]]]:
@@ -63,7 +83,7 @@ def with_determined(
     Args:
         sets: the numbers of the keys in each grouping set, if there are several. All must contain the primary key.
     """
-    always = [key for ordinal, key in enumerate(keys) if all(ordinal in members for members in sets)]
+    always = [key for ordinal, key in with_pauses(enumerate(keys)) if all(ordinal in members for members in sets)]
     grouped = {key.column for key in always if isinstance(key, ColumnValue)}
     used = dict.fromkeys(column for column, _ in binder.bare_columns)
     determined = tuple(
@@ -76,7 +96,7 @@ def with_determined(
     if (notes := current_notes()) is not None:
         notes.keys.update(each.oid for each in scope.sources if any(key.column in each.columns for key in determined))
     added = range(len(keys), len(keys) + len(determined))
-    return (*keys, *determined), [members | set(added) for members in sets]
+    return (*keys, *determined), [members | set(added) for members in with_pauses(sets)]
 
 
 def _keys_of_sets(keys: Sequence[Expression], sets: Sequence[Set[int]]) -> tuple[tuple[Expression, ...], ...]:
@@ -86,7 +106,7 @@ def _keys_of_sets(keys: Sequence[Expression], sets: Sequence[Set[int]]) -> tuple
             *(key if ordinal in members else Constant(None, key.type) for ordinal, key in enumerate(keys)),
             Constant(number, INTEGER),
         )
-        for number, members in enumerate(sets, 1)
+        for number, members in with_pauses(enumerate(sets, 1))
     )
 
 
@@ -145,7 +165,10 @@ class Grouping:
             if value.type is not UNKNOWN  # the type of a constant like 'a' may still be open
         }
         partial = {
-            column for members in sets for ordinal, column in enumerate(key_columns[:-1]) if ordinal not in members
+            column
+            for members in with_pauses(sets)
+            for ordinal, column in enumerate(key_columns[:-1])
+            if ordinal not in members
         }
         for argument, position in binder.direct_arguments.items():
             if partial & columns_in(substitute(argument, self._values.get)):

@@ -13,13 +13,12 @@ LIMIT. With DISTINCT, it must be at the bottom: Project, Distinct, Sort, Limit.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence, Set
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING
 
-from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
     DuplicateAliasError,
@@ -53,7 +52,7 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import calls_volatile
 from mynode.sql.planning import recursion, set_operations
 from mynode.sql.planning.from_clause import FromPlanner, Rows, called
-from mynode.sql.planning.grouping import Grouping, aggregate_calls, with_determined, wrong_grouping
+from mynode.sql.planning.grouping import Grouping, aggregate_calls, grouping_sets, with_determined, wrong_grouping
 from mynode.sql.planning.locking import (
     check_locks_rows,
     free_rows,
@@ -266,10 +265,7 @@ class QueryPlanner:
         group_binder = self.binder(scope, "GROUP BY").with_results_of(binder)
         items = group_items(select, outputs, scope, group_binder)
         group_keys = tuple(dict.fromkeys(items))
-        number_of = {key: number for number, key in enumerate(group_keys)}
-        numbers = [number_of[item] for item in items]
-        sets: Sequence[Set[int]] = [{numbers[at] for at in members} for members in with_pauses(select.grouping_sets)]
-        sets = list(dict.fromkeys(map(frozenset, sets))) if select.distinct_sets else sets
+        sets = grouping_sets(select, items, group_keys)
         pending += group_binder.take_pending()
         having = None
         if select.having is not None:

@@ -134,7 +134,7 @@ class Select(Located):
     Attributes:
         sources: the comma-separated tables and joins of FROM.
         grouping_sets: for ROLLUP, CUBE and GROUPING SETS, the lists by which the rows are grouped. Each consists of
-            numbers of expressions in `group_by`.
+            ranges of numbers of expressions in `group_by`.
         distinct_sets: GROUP BY DISTINCT.
     """
 
@@ -147,7 +147,7 @@ class Select(Located):
     position: int
     distinct_on: tuple[Expression, ...] = ()
     windows: tuple[NamedWindow, ...] = ()
-    grouping_sets: tuple[tuple[int, ...], ...] = ()
+    grouping_sets: tuple[tuple[range, ...], ...] = ()
     distinct_sets: bool = False
 
 

@@ -301,7 +301,7 @@ def _parse_select(cursor: Cursor) -> ast.Select:
     where = parse_expression(cursor) if cursor.accept("WHERE") else None
     is_one_group = once = False
     group_by: tuple[ast.Expression, ...] = ()
-    sets: tuple[tuple[int, ...], ...] = ()
+    sets: tuple[tuple[range, ...], ...] = ()
     if cursor.accept_words("GROUP", "BY"):
         group_by, sets, once = grouping.parse_group_by(cursor)
         is_one_group = not (group_by or sets)
