@@ -111,3 +111,9 @@ def test_a_later_cast_applies_in_the_defaults_and_views_that_a_body_uses(run):
     run("CREATE FUNCTION f() RETURNS TEXT BEGIN ATOMIC INSERT INTO u VALUES (DEFAULT) RETURNING a || (TABLE w);END")
     run(OWN_CAST, "ALTER TABLE u ALTER a SET DEFAULT '7'::guest.e::text, ADD CHECK (a = '7'::guest.e::text)")
     assert run("CREATE OR REPLACE VIEW w AS SELECT e::text AS b FROM t; SELECT f()") == [("xx",)]
+
+
+@pytest.mark.parametrize("volatility", ["STABLE", "VOLATILE"])
+def test_a_temporary_table_hides_no_table_from_a_body_after_return(run, volatility):
+    run(f"CREATE FUNCTION f() RETURNS INT {volatility} RETURN (SELECT max(a) FROM t)")
+    assert run("CREATE TEMP TABLE t AS SELECT 2 AS a; SELECT f()") == [(1,)]

@@ -24,7 +24,7 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.relation.catalog import Catalog, new_id, put_object, with_owner
-from mynode.relation.names import is_temporary, search_path
+from mynode.relation.names import TEMPORARY, is_temporary, search_path
 from mynode.relation.roles import CREATE, OWNERSHIP, USAGE
 from mynode.relation.routines import Parameter, Routine, TypeReference
 from mynode.relation.schema import NO_ID
@@ -194,8 +194,9 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
         draft = replace(draft, result=_result(statement, parameters, catalog))
     else:
         draft = aggregates.defined(draft, statement.aggregate, catalog)
-    if statement.has_standard_body:
-        draft = replace(draft, casts=tuple(dict.fromkeys(each.function for each in catalog.of_kind("cast"))))
+    if statement.has_standard_body:  # Neither a later cast nor a caller's temporary table may change its meaning.
+        casts = tuple(dict.fromkeys(each.function for each in catalog.of_kind("cast")))
+        draft = replace(draft, casts=casts, settings=(("search_path", (*_current("search_path", context), TEMPORARY)),))
     routine = _with_options(draft, statement.options, context)
     _check_types(routine, catalog)
     old = next((each for each in named(schema, name.name, catalog) if each.signature == routine.signature), None)

@@ -349,9 +349,6 @@ def _create_routine(cursor: Cursor, kind: str, or_replace: bool) -> CreateRoutin
         if "body" in options.fields or options.fields.setdefault("language", "sql") != "sql":
             raise InvalidFunctionDefinitionError("an inline body needs LANGUAGE SQL, and excludes AS")
         options.fields["body"] = body
-        options.settings.insert(
-            0, ast.SetVariable("search_path", FROM_CURRENT, False, 0)
-        )  # Its names keep their meaning.
     return CreateRoutine(kind, or_replace, signature, result, returns_set, options, has_standard_body=body is not None)
 
 
