@@ -48,7 +48,7 @@ from mynode.session.effects import (
     ShortEffect,
 )
 from mynode.session.transaction_block import view_too_old
-from mynode.sql.syntax.similar import without_literals
+from mynode.sql.syntax.masking import without_literals
 from mynode.transactions.lock_messages import Busy, TurnedAway
 
 log = structlog.get_logger(__name__)

@@ -74,7 +74,7 @@ from mynode.session.explicit import ENCODED_COMMIT
 from mynode.session.short import INSERTED, NeedsSessionError, Shared, Shortcut
 from mynode.session.steps import Steps, encode_result
 from mynode.sql.engine import SqlEngine
-from mynode.sql.syntax.similar import without_literals
+from mynode.sql.syntax.masking import without_literals
 from mynode.transactions.gate import implied_locks, keys_for_asked, locks_are_implied, with_asked
 from mynode.transactions.guards import Guard
 from mynode.transactions.lock_table import Held

@@ -56,11 +56,13 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import View
 from mynode.sql import plan
+from mynode.sql.binding import signatures
 from mynode.sql.binding.late import CALLED, collations, extensions, held_queries, partitions, routines
 from mynode.sql.binding.names import SEARCHED, TableNames, use_types
 from mynode.sql.binding.parameters import (
     Convert,
     ParameterTypes,
+    Signature,
     ValueTypes,
     are_texts,
     check_count,
@@ -74,7 +76,6 @@ from mynode.sql.binding.parameters import (
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
 from mynode.sql.binding.session_context import SessionContext, session_context
-from mynode.sql.binding.signatures import Leeway, Signature
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.execution import literal_casts
 from mynode.sql.execution.build import Builder
@@ -168,7 +169,9 @@ class SqlEngine:
         self._planned: RecentlyUsed[_PlannedKey, _Planned] = RecentlyUsed(plan_cache_entries)
         self._similar: RecentlyUsed[str, Shape | Opening | None] = RecentlyUsed(plan_cache_entries)
         """By the key of a shape: its first text, until a second one comes."""
-        self._signatures: RecentlyUsed[_Meaning, tuple[Signature, Leeway | None]] = RecentlyUsed(plan_cache_entries)
+        self._signatures: RecentlyUsed[_Meaning, tuple[Signature, signatures.Leeway | None]] = RecentlyUsed(
+            plan_cache_entries
+        )
         """The last one for which a statement was prepared. Its leeway is found when another one comes."""
         self._planning = SingleFlight()
         self._catalogs: dict[DatabaseId, KnownCatalogs] = {}
@@ -264,7 +267,9 @@ class SqlEngine:
             return self._prepare_for(parsed, catalog, source, own)
         meaning, prepared = _meaning_of(parsed, catalog), None
         known, leeway = self._signatures.get(meaning) or (own, None)
-        if known != own and (shared := (leeway := leeway or Leeway(parsed.ast)).shared(values, own, known)) != own:
+        if leeway is None and known != own:
+            leeway = signatures.Leeway(parsed.ast)
+        if leeway is not None and (shared := leeway.shared(values, own, known)) != own:
             with suppress(SqlError):  # Only the run's own types decide whether it is invalid.
                 cached = self._cached((meaning, shared), catalog, source)
                 prepared = cached or self._prepare_for(parsed, catalog, source, shared)
@@ -891,7 +896,7 @@ class PreparedStatement:
 
     def __init__(self, planned: _Planned, convert: Convert, signature: Signature, engine: SqlEngine) -> None:
         self.signature = signature
-        self.leeway: Leeway | None = None
+        self.leeway: signatures.Leeway | None = None
         self.columns = planned.columns
         self.column_types = planned.column_types
         self.is_read_only, self.may_only_read = planned.is_read_only, planned.may_only_read

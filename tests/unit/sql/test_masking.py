@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mynode.sql.syntax.similar import without_literals
+from mynode.sql.syntax.masking import without_literals
 
 
 @pytest.mark.parametrize(

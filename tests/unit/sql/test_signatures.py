@@ -10,7 +10,8 @@ import pytest
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.sql import engine
-from mynode.sql.syntax.similar import shape_of, without_literals
+from mynode.sql.syntax.masking import without_literals
+from mynode.sql.syntax.similar import shape_of
 from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 

@@ -194,11 +194,15 @@ class Binder:
         return bound if notes is None else notes.add(node, bound)
 
     def _bound(self, node: ast.Expression) -> Expression:
+        if isinstance(node, ast.Literal):
+            return literal_value(self._calls, node)
         match node:
             case ast.ColumnReference():
                 return self._column(node)
             case ast.Parameter():
                 return self._parameters.value(node.number)
+            case ast.Cast():
+                return self._cast(node)
             case ast.Unary():
                 return self._unary(node)
             case ast.Binary():
@@ -225,8 +229,6 @@ class Binder:
                 return self._similar(node)
             case ast.Case():
                 return self._case(node)
-            case ast.Cast():
-                return self._cast(node)
             case ast.Collate():
                 return self.collated(self.bind(node.operand), node.collation)
             case ast.FunctionCall():
@@ -247,7 +249,6 @@ class Binder:
                 return self._quantified(node)
             case ast.ScalarSubquery() | ast.Exists() | ast.InSubquery() | ast.ArrayQuery():
                 return self._subquery_value(node)
-        return literal_value(self._calls, node)
 
     def value(self, node: ast.Expression) -> Expression:
         """The bound expression. An UNKNOWN type becomes TEXT."""

@@ -6,6 +6,8 @@ For example, in `WHERE id = $1 AND name = $2` the first parameter gets the type 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import cache
+from itertools import starmap
 from operator import call
 from typing import Final, TypeAlias
 
@@ -40,6 +42,8 @@ from mynode.values.types import (
 
 ValueTypes: TypeAlias = tuple[type, ...]
 """The Python types of the parameters' values, from `values.types.python_types`."""
+Signature: TypeAlias = tuple[ValueTypes, tuple[str | None, ...]]
+"""The Python types of a run's values, with `str` for NULL, and the names of the declared types."""
 
 
 Variables: TypeAlias = Callable[[ast.ColumnReference, bool], Expression | None]
@@ -113,12 +117,11 @@ def type_names(types: Iterable[SqlType]) -> tuple[str, ...]:
 
 def types_by_number(names: Sequence[str | None], catalog: Catalog) -> dict[int, SqlType]:
     """The types with these names or oids, by parameter number. Those that are None or unknown are left out."""
-    named = (
-        (number, _user_type(int(name), catalog) if name.isdecimal() else type_from_text(name))
-        for number, name in enumerate(names, 1)
-        if name is not None
-    )
-    return {number: type_ for number, type_ in named if type_ is not None}
+    named = {
+        name: _user_type(int(name), catalog) if name.isdecimal() else type_from_text(name)
+        for name in dict.fromkeys(filter(None, names))
+    }
+    return {number: type_ for number, name in enumerate(names, 1) if name and (type_ := named[name]) is not None}
 
 
 def _user_type(oid: int, catalog: Catalog) -> SqlType | None:
@@ -168,7 +171,7 @@ def converter(types: Sequence[SqlType], value_types: ValueTypes) -> Convert:
 
     It raises `NumericOutOfRangeError`, `CharacterNotInRepertoireError` or `InvalidTextRepresentationError`.
     """
-    steps = [_step(type_, python_type) for type_, python_type in zip(types, value_types, strict=True)]
+    steps = list(starmap(cache(_step), zip(types, value_types, strict=True)))
     if all(step is None for step in steps):
         return tuple
     if len(steps) == 1:

@@ -12,16 +12,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from typing import Final, TypeAlias
+from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.sql.binding.parameters import ValueTypes
+from mynode.sql.binding.parameters import Signature
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.replaceable import whole_values
 from mynode.values.types import Row, Value
-
-Signature: TypeAlias = tuple[ValueTypes, tuple[str | None, ...]]
-"""The Python types of a run's values, with `str` for NULL, and the names of the declared types."""
 
 _NUMBERS: Final = frozenset(("smallint", "int", "integer", "bigint", "numeric", "real", "float", "double precision"))
 

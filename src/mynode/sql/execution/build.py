@@ -461,6 +461,8 @@ class Builder:
             return with_changes.as_before(self.query(node), key_ordinal, in_merge=self._in_merge)
         if (rows_of := self._at_once(node)) is not None:
             return operators.value_rows(rows_of)
+        if isinstance(node, plan.Project) and isinstance(node.input, plan.FunctionRows) and node.input.count:
+            return operators.value_rows(numbered_rows.for_all(node.values, node.input.count, self.query(node)))
         return self.query(node) if _reads_at_once(node) else operators.gathered(self.query(node))
 
     def _at_once(self, node: plan.QueryNode) -> RowsOf | None:

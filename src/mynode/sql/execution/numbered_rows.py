@@ -6,10 +6,11 @@ The count must not be too high: numbers that are not used leave a gap if somebod
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import chain
 from typing import TypeAlias
 
 from mynode.base.pausing import with_pauses
-from mynode.sql.execution.context import ExecutionContext, PerRow
+from mynode.sql.execution.context import Batches, ExecutionContext, PerRow
 from mynode.sql.plan.expressions import Call, Constant, Expression, is_volatile, walk
 from mynode.values.types import Row
 
@@ -27,6 +28,15 @@ def for_parameters(row: Sequence[Expression], compute: PerRow) -> PerRow:
     if not _are_alike((row,)):
         return compute
     return lambda rows, context: context.numbers.for_rows(len(rows), compute, rows, context)
+
+
+def for_all(row: Sequence[Expression], count: int, batches: Batches) -> _Compute:
+    """Likewise for an operator that computes this row so many times."""
+
+    def compute(context: ExecutionContext) -> Sequence[Row]:
+        return list(chain.from_iterable(batches(context)))
+
+    return (lambda context: context.numbers.for_rows(count, compute, context)) if _are_alike((row,)) else compute
 
 
 def _are_alike(rows: Sequence[Sequence[Expression]]) -> bool:

@@ -89,7 +89,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
         case plan.CatalogRows():
             return _CATALOG_ROWS
         case plan.FunctionRows():
-            return _FUNCTION_ROWS
+            return node.count or _FUNCTION_ROWS
         case plan.WithScan():
             return node.rows
         case plan.Scan():

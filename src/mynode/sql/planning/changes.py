@@ -41,7 +41,7 @@ from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import Pending, parted, per_row, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of, is_nullable
-from mynode.sql.planning import conflicts, references
+from mynode.sql.planning import conflicts, plain_rows, references
 from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
@@ -199,12 +199,14 @@ class ChangePlanner:
             }
             for target in given:
                 _refuse_generated(table.columns[target], statement, source.position)
-            full = tuple(
-                given[ordinal] if ordinal in given else default_of(column, self._ids)
-                for ordinal, column in enumerate(table.columns)
-            )
-            return plan.Project(source_plan, full, columns)
+            return plan.Project(source_plan, self._full_row(table, given), columns)
         return self._given_rows(table, columns, statement, source, targets, ignored)
+
+    def _full_row(self, table: Table, given: dict[int, Expression]) -> tuple[Expression, ...]:
+        return tuple(
+            given[ordinal] if ordinal in given else default_of(column, self._ids)
+            for ordinal, column in enumerate(table.columns)
+        )
 
     def _given_rows(
         self,
@@ -228,6 +230,13 @@ class ChangePlanner:
                 _refuse_generated(table.columns[target], statement, given_node.position)
             rows_given.append(cells)
         binder = self._queries.binder(Scope(), "VALUES")
+
+        def bind(at: int, nodes: Sequence[ast.Expression | ast.Default]) -> list[Expression]:
+            return [self._inserted_value(table.columns[targets[at]], binder, node) for node in nodes]
+
+        is_long = source.is_long and not ignored
+        if is_long and (plain := plain_rows.plain_rows(source, bind, self._parameters, self._ids, is_read_whole=True)):
+            return plan.Project(plain[0], self._full_row(table, dict(zip(targets, plain[1], strict=False))), columns)
         rows = [(self._inserted_row(table, binder, cells), binder.take_pending()) for cells in rows_given]
         return value_rows(rows, columns, self._ids)
 
@@ -261,12 +270,12 @@ class ChangePlanner:
     def _inserted_row(
         self, table: Table, binder: Binder, given: dict[int, ast.Expression | ast.Default]
     ) -> tuple[Expression, ...]:
-        return tuple(
-            default_of(column, self._ids)
-            if isinstance(node := given.get(ordinal), ast.Default | None)
-            else binder.assigned(node, column.type, column.name)
-            for ordinal, column in enumerate(table.columns)
-        )
+        return tuple(self._inserted_value(column, binder, given.get(at)) for at, column in enumerate(table.columns))
+
+    def _inserted_value(self, column: Column, binder: Binder, node: ast.Expression | ast.Default | None) -> Expression:
+        if isinstance(node, ast.Default | None):
+            return default_of(column, self._ids)
+        return binder.assigned(node, column.type, column.name)
 
     def _assigned_column(self, column: Column, value: Expression, position: int) -> Expression:
         coerced = coerce(value, column.type, CastLevel.ASSIGNMENT, self._parameters, position)

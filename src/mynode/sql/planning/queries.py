@@ -50,7 +50,7 @@ from mynode.sql.plan.expressions import (
     walk,
 )
 from mynode.sql.plan.parts import calls_volatile
-from mynode.sql.planning import recursion, set_operations
+from mynode.sql.planning import plain_rows, recursion, set_operations
 from mynode.sql.planning.from_clause import FromPlanner, Rows, called
 from mynode.sql.planning.grouping import Grouping, aggregate_calls, grouping_sets, with_determined, wrong_grouping
 from mynode.sql.planning.locking import (
@@ -408,26 +408,28 @@ class QueryPlanner:
         for node in (node for row in values.rows for node in row):
             if isinstance(node, ast.Default):
                 raise SqlSyntaxError("DEFAULT is not allowed in this context", position=node.position)
-        columns: list[PlanColumn] = []
-        typed: list[tuple[Expression, ...]] = []
         pending: list[list[Pending]] = [[] for _ in values.rows]
-        for number, nodes in enumerate(zip(*values.rows, strict=True), 1):
+        columns: dict[int, PlanColumn] = {}
+
+        def bind(at: int, nodes: Sequence[ast.Expression | ast.Default]) -> list[Expression]:
             cells: list[Expression] = []
             for row, node in enumerate(nodes):
                 if not isinstance(node, ast.Default):
                     cells.append(binder.bind(node))
                     pending[row] += binder.take_pending()
             common = common_type([cell.type for cell in cells], "VALUES", values.position)
-            typed.append(
-                tuple(
-                    self._calls.coerced(cell, common, CastLevel.IMPLICIT, node.position)
-                    for cell, node in zip(cells, nodes, strict=True)
-                )
-            )
-            nullable = any(map(is_nullable, cells))
-            columns.append(self._ids.column(f"column{number}", common, nullable=nullable))
+            columns[at] = self._ids.column(f"column{at + 1}", common, nullable=any(map(is_nullable, cells)))
+            return [
+                self._calls.coerced(cell, common, CastLevel.IMPLICIT, node.position)
+                for cell, node in zip(cells, nodes, strict=True)
+            ]
+
+        plain = values.is_long and plain_rows.plain_rows(values, bind, self._parameters, self._ids, is_read_whole=False)
+        if plain:
+            return plan.Project(plain[0], tuple(plain[1]), tuple(columns.values()))
+        typed = [bind(at, nodes) for at, nodes in enumerate(zip(*values.rows, strict=True))]
         rows = list(zip(zip(*typed, strict=True), pending, strict=True))
-        return value_rows(rows, tuple(columns), self._ids)
+        return value_rows(rows, tuple(columns.values()), self._ids)
 
     def _operand(self, side: ast.QueryBody | ast.Query) -> plan.QueryNode:
         if isinstance(side, ast.Query):

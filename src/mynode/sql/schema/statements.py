@@ -34,18 +34,12 @@ from mynode.sql.schema import (
     foreign_keys,
     like,
     schemas,
+    sequences,
     truncate,
     types,
     views,
 )
 from mynode.sql.schema.indexes import plan_create_index, plan_drop_index, unique_indexes
-from mynode.sql.schema.sequences import (
-    alter_sequence,
-    create_sequence,
-    drop_sequence,
-    with_sequences,
-    without_defaults,
-)
 from mynode.sql.schema.tables import define_table, table_of_query, with_free_key_name
 from mynode.sql.syntax import ast
 
@@ -124,7 +118,7 @@ class Planner:
             case ast.CreateTableAs():
                 return self._create_table_as(statement)
             case ast.AlterTable(name, _, [ast.RenameTable() | ast.SetSchema() as move]) if self._tables.sequence(name):
-                return alter_sequence(ast.AlterSequence(name, False, move, statement.position), self._tables)
+                return sequences.alter_sequence(ast.AlterSequence(name, False, move, statement.position), self._tables)
             case ast.AlterTable() if same := alter_relation.as_alter_relation(statement, self._tables):
                 return replace(alter_relation.alter_relation(same, self._tables), tag="ALTER TABLE")
             case ast.AlterRelation():
@@ -152,11 +146,11 @@ class Planner:
             case ast.DropType():
                 return types.drop_type(statement, self._tables)
             case ast.CreateSequence():
-                return create_sequence(statement, self._tables)
+                return sequences.create_sequence(statement, self._tables)
             case ast.AlterSequence():
-                return alter_sequence(statement, self._tables)
+                return sequences.alter_sequence(statement, self._tables)
             case ast.DropSequence():
-                return drop_sequence(statement, self._tables)
+                return sequences.drop_sequence(statement, self._tables)
             case ast.CreateSchema():
                 return schemas.create_schema(statement, self._tables)
             case ast.RenameSchema():
@@ -219,7 +213,7 @@ class Planner:
         statement = like.written_out(statement, self._tables)
         table = define_table(statement, self._schema_of(statement), self.ids)
         table = with_free_key_name(table, statement, self._tables)
-        table = with_sequences(table, statement.columns, self._tables)
+        table = sequences.with_sequences(table, statement.columns, self._tables)
         if statement.partition_by is not None:
             table = partitions.with_key(table, statement.partition_by)
         table = replace(table, indexes=unique_indexes(statement, table, self._tables))
@@ -265,9 +259,9 @@ class Planner:
             f"constraint {key.name} on table {shown(child.key)}" for child, key in _references(dropped, self._tables)
         ]
         self._tables.cascade([*constraints, *(f"view {shown(view.key)}" for view in dependent)])
-        sequences = self._tables.catalog.owned_by(dropped)
-        altered = without_defaults(sequences, dropped, self._tables, cascade=statement.cascade)
-        return plan.DropTable(tuple(dropped.values()), tuple(missing), dependent, sequences, altered)
+        owned = self._tables.catalog.owned_by(dropped)
+        altered = sequences.without_defaults(owned, dropped, self._tables, cascade=statement.cascade)
+        return plan.DropTable(tuple(dropped.values()), tuple(missing), dependent, owned, altered)
 
 
 def _refuse_referenced(dropped: Mapping[RelationKey, Table], tables: TableNames) -> None:

@@ -28,13 +28,11 @@ from operator import ne
 from typing import Final, NamedTuple, TypeVar
 
 from mynode.base.limits import SIMILAR_CHARS, SIMILAR_LITERALS
-from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, replaceable_literals
 from mynode.sql.syntax.slots import WORDS, cut_slots, may_have_slots
-from mynode.sql.syntax.tokens import BYTES, DECIMAL, INTEGER, PARAMETER, STRING, tokenize
 
 T = TypeVar("T")
 
@@ -64,8 +62,6 @@ _POSITION: Final = re.compile(r"\bposition\s*\(", re.IGNORECASE)
 _COMMA: Final = re.compile(r"((?:::\w+)?), ?")
 _TYPE_BEFORE: Final = re.compile(rf"(?<![\w$.])({'|'.join(TYPES_OF_TIMES)})\s\Z", re.IGNORECASE)
 _SHORT_LIST: Final = 4
-_LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
-_FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
 _STRING, _INTEGER, _BIGINT, _NUMERIC, _SLOT = "\0'", "\0i", "\0b", "\0n", "\0s"
 _TYPES: Final = {_INTEGER: "integer", _BIGINT: "bigint", _NUMERIC: "numeric"}
 
@@ -208,35 +204,6 @@ def _mark_of_number(piece: str) -> str:
     if "." in piece or "e" in piece or not -(2**63) <= int(piece) < 2**63:
         return _NUMERIC
     return _INTEGER if -(2**31) <= int(piece) < 2**31 else _BIGINT
-
-
-def without_literals(text: str) -> str:
-    """The text with parameters instead of literals, without comments, and with single spaces. It has no secrets.
-
-    A text that cannot be tokenized, or is very long, is cut to its first word.
-    """
-    try:
-        tokens = list(tokenize(text)) if len(text) <= SIMILAR_CHARS else []
-    except SqlError:
-        tokens = []
-    if not tokens:
-        return "".join(_FIRST_WORD.findall(text))
-    number = max((int(token.value or 0) for token in tokens if token.symbol == PARAMETER), default=0)
-    pieces: list[str] = []
-    end, before_slots = 1, ("(", ",", "=") if may_have_slots(text) else ()
-    for token in tokens:
-        is_word = bool(pieces) and pieces[-1] in before_slots and token.text.lower() in WORDS
-        if pieces and token.position > end:
-            pieces.append(" ")
-        end = token.position + len(token.text)
-        if token.symbol in _LITERALS or token.text == "?" or is_word:
-            number += 1
-            pieces.append(f"${number}")
-        else:
-            pieces.append(token.text)
-            if token.value == "password" and tokens[1].value in ("role", "user", "group"):
-                return "".join(pieces) + " …"  # A misquoted password would not be recognized as a literal.
-    return "".join(pieces).strip().rstrip(";")
 
 
 def opening_of(shape: Shape) -> Opening | None:

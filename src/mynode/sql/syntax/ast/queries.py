@@ -6,6 +6,7 @@ from enum import Enum
 from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
+from mynode.base.limits import LONG_VALUES_CELLS, LONG_VALUES_ROWS
 from mynode.sql.syntax.ast.expressions import (
     Default,
     Expression,
@@ -156,6 +157,11 @@ class Values(Located):
 
     rows: tuple[tuple[Expression | Default, ...], ...]
     position: int
+
+    @property
+    def is_long(self) -> bool:
+        """Whether it is worth planning by its columns."""
+        return len(self.rows) >= LONG_VALUES_ROWS and sum(map(len, self.rows)) >= LONG_VALUES_CELLS
 
 
 class SetOperator(Enum):

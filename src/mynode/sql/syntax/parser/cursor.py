@@ -211,6 +211,11 @@ class Cursor:
             )
         return number
 
+    @property
+    def has_numbered_parameters(self) -> bool:
+        """Whether one like `$1` has been taken, and more are allowed here."""
+        return self._parameter_style == "$" and self._parameters_allowed
+
     @contextmanager
     def without_parameters(self) -> Iterator[None]:
         """Reject parameters inside the `with` block: an expression that the schema stores cannot have any."""

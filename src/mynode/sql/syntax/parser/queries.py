@@ -10,7 +10,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.relation.names import TEMPORARY, qualified
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import BARE_ALIASES
-from mynode.sql.syntax.parser import grouping, windows
+from mynode.sql.syntax.parser import grouping, plain_rows, windows
 from mynode.sql.syntax.parser.calls import parse_qualified_column
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import QUERY_TAILS, parse_expression
@@ -25,6 +25,10 @@ QUERY_STARTS: Final = frozenset({"SELECT", "VALUES", "WITH", "TABLE", "("})
 _QUERY_LEVELS: Final = 4
 """A query counts as this many levels of MAX_NESTING, because it needs that many times the stack of an expression."""
 _SET_POWERS: Final = {"UNION": 1, "EXCEPT": 1, "INTERSECT": 2}
+
+
+_WORTH_SKIPPING: Final = 200
+"""Characters after the first rows of a VALUES."""
 
 
 def parse_query(
@@ -428,6 +432,8 @@ def _parse_values(cursor: Cursor, *, allow_default: bool = False) -> ast.Values:
         if len(row) != length:
             raise SqlSyntaxError("VALUES lists must all be the same length", position=row_position)
         rows.append(row)
+        if len(rows) == 2 and len(cursor.text) - cursor.token.position > _WORTH_SKIPPING:
+            rows += plain_rows.more_rows(cursor, length, allow_default=allow_default)
     return ast.Values(tuple(rows), position)
 
 

@@ -1,0 +1,65 @@
+"""The text of a statement as statistics, logs and traces show it."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from mynode.base.limits import SIMILAR_CHARS
+from mynode.base.sql_errors import SqlError
+from mynode.sql.syntax.slots import WORDS, may_have_slots
+from mynode.sql.syntax.tokens import BYTES, DECIMAL, INTEGER, PARAMETER, STRING, tokenize
+
+_LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
+_FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
+_MANY_CHARS: Final = 500
+_PLAIN_LITERAL: Final = re.compile(
+    r"(?<=[(, -])(?:'(?:[^']++|'')*+'|[0-9]++(?:\.[0-9]++)?|(?:(?<=[(,])|(?<=, ))(?ai:null|true|false))(?= ?[,):])"
+)
+_PLAIN_REST: Final = re.compile(
+    r'(?i:insert into )(?:[ \n(),:=*\[\]\0]++|(?:[A-Za-z_]\w*+|"\w++")\.?|\$[0-9]{1,5}+\b|-\0|(?!))*+;?', re.ASCII
+)
+"""Only names, parameters and punctuation, so no part of a literal or a comment."""
+_PARAMETER: Final = re.compile(r"\$([0-9]++)")
+
+
+def without_literals(text: str) -> str:
+    """The text with parameters instead of literals, without comments, and with single spaces. It has no secrets.
+
+    A text that cannot be tokenized, or is very long, is cut to its first word.
+    """
+    return (_MANY_CHARS < len(text) <= SIMILAR_CHARS and _of_plain_insert(text)) or _of_tokens(text)
+
+
+def _of_tokens(text: str) -> str:
+    try:
+        tokens = list(tokenize(text)) if len(text) <= SIMILAR_CHARS else []
+    except SqlError:
+        tokens = []
+    if not tokens:
+        return "".join(_FIRST_WORD.findall(text))
+    number = max((int(token.value or 0) for token in tokens if token.symbol == PARAMETER), default=0)
+    pieces: list[str] = []
+    end, before_slots = 1, ("(", ",", "=") if may_have_slots(text) else ()
+    for token in tokens:
+        is_word = bool(pieces) and pieces[-1] in before_slots and token.text.lower() in WORDS
+        if pieces and token.position > end:
+            pieces.append(" ")
+        end = token.position + len(token.text)
+        if token.symbol in _LITERALS or token.text == "?" or is_word:
+            number += 1
+            pieces.append(f"${number}")
+        else:
+            pieces.append(token.text)
+            if token.value == "password" and tokens[1].value in ("role", "user", "group"):
+                return "".join(pieces) + " …"  # A misquoted password would not be recognized as a literal.
+    return "".join(pieces).strip().rstrip(";")
+
+
+def _of_plain_insert(text: str) -> str:
+    """The same for a batch of rows as ORMs write it, several times as fast. Empty for any other text."""
+    if text[0] not in "iI" or "\0" in text or not _PLAIN_REST.fullmatch(rest := _PLAIN_LITERAL.sub("\0", text)):
+        return ""
+    first, *others = " ".join(rest.split()).rstrip(";").split("\0")
+    last = max(map(int, _PARAMETER.findall(rest)), default=0)
+    return first + "".join([f"${number}{other}" for number, other in enumerate(others, last + 1)])
