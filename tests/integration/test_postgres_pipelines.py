@@ -582,3 +582,27 @@ async def test_missing_values_have_postgresql_s_codes(client: Client) -> None:
         await client.send(query("SELECT $1"))
         assert await client.replies() == ["42P02", "ZI"]
         assert await client.ask(parse("SELECT $1, $2") + execute("1")) == ["08P01", "ZI"]
+
+
+def retyped(*values: int) -> bytes:
+    """As psycopg's `executemany` does if the types of its rows differ."""
+    return b"".join(
+        parse("INSERT INTO t VALUES ($1)", f"s{at}", (21, 23)[at % 2]) + execute(str(value), statement=f"s{at}")
+        for at, value in enumerate(values)
+    )
+
+
+async def test_a_statement_that_is_prepared_for_each_row_is_not_described_again(client: Client, monkeypatch) -> None:
+    described, describe = [], PostgresSession.describe
+    monkeypatch.setattr(PostgresSession, "describe", lambda *given: described.append(given) or describe(*given))
+    assert await client.ask(retyped(*range(9))) == ["INSERT 0 1"] * 9 + ["ZI"]
+    assert len(described) <= 1
+    assert await client.ask(execute("70000", statement="s7")) == ["INSERT 0 1", "ZI"]
+    assert await client.ask(execute("70001", statement="s8")) == ["22003", "ZI"]
+
+
+@pytest.mark.parametrize("good", [1, 5, AHEAD_AT_MOST + 3])
+async def test_nothing_is_prepared_after_an_error(client: Client, good) -> None:
+    values = [*range(good), 0, *range(1_000, 1_300)]
+    assert await client.ask(retyped(*values)) == ["INSERT 0 1"] * good + ["23505", "ZI"]
+    assert await client.ask(run("SELECT count(*) FROM pg_prepared_statements")) == [str(good + 1), "SELECT 1", "ZI"]

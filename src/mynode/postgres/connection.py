@@ -12,6 +12,7 @@ After an error in the extended protocol, all requests up to the client's next `S
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -34,7 +35,7 @@ from mynode.postgres import copying, function_calls, replies
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_work import in_turns
-from mynode.postgres.portals import Portal, Portals
+from mynode.postgres.portals import AHEAD_AT_MOST, Portal, Portals
 from mynode.postgres.requests import (
     Bind,
     Close,
@@ -79,7 +80,8 @@ class PostgresConnection:
     """One client's connection, after its start-up.
 
     Invariant: while statements run ahead (see `portals`), requests must wait if they need a reply from the session, or
-    create or remove a named object. An error in an earlier statement would cancel them.
+    create or remove a named object. An error in an earlier statement would cancel them. The exception is a
+    `Parse` in `_unconfirmed`, which such an error undoes.
     """
 
     def __init__(
@@ -93,6 +95,8 @@ class PostgresConnection:
         self._portals: dict[str, Portal] = {}
         self._runner = Portals(exchange, session)
         self._skips = False
+        self._unconfirmed: deque[tuple[Portal, str]] = deque(maxlen=AHEAD_AT_MOST)
+        """The names of statements that count as prepared only if the portal before them completes."""
         exchange.share.named = self._statements, self._portals
         self._rounds = Rounds(session, self._statements, exchange.share.add, scripts)
         self._had_rounds = False
@@ -140,8 +144,15 @@ class PostgresConnection:
         if type(request) is Bind:
             return not request.portal
         if type(request) is Parse:
-            return not request.statement
+            return not request.statement or self._is_retyped(request)
         return request in _OF_UNNAMED_PORTAL and self._runner.may_go_on(self._portals.get(""))
+
+    def _is_retyped(self, request: Parse) -> bool:
+        """Whether it prepares the last statement again with other types, as psycopg's `executemany` does for a NULL."""
+        last = self._portals.get("")
+        if last is None or last.statement.sql != request.sql or last.statement.declared == request.parameter_types:
+            return False
+        return self._session.status is not TransactionStatus.FAILED and self._runner.is_executed(last)
 
     async def _settle(self) -> None:
         """Wait for the results of statements that run ahead."""
@@ -189,6 +200,10 @@ class PostgresConnection:
             raise
         except (MyNodeError, StatementFailed) as earlier:
             error = earlier
+        for portal, name in self._unconfirmed:
+            if portal.completion is None:
+                del self._statements[name]
+        self._unconfirmed.clear()
         failed = error if isinstance(error, StatementFailed) else StatementFailed(ErrorInfo.of(error))
         self._exchange.replies += replies.error(failed.error, where=failed.where)
         await self._session.pass_over()
@@ -203,6 +218,7 @@ class PostgresConnection:
             self._skips = True
 
     def _ready(self) -> None:
+        self._unconfirmed.clear()
         if self._session.status is TransactionStatus.IDLE:
             self._portals.clear()
         for name, value in self._session.news().items():
@@ -364,8 +380,10 @@ class PostgresConnection:
                 raise SqlSyntaxError("cannot insert multiple commands into a prepared statement")
             sql = sql if located else ""
         statement = Statement.prepared(sql, request.parameter_types)
-        if name or not isinstance(self._exchange.peek(), Bind):
+        if (name and not self._is_retyped(request)) or not self._exchange.bind_follows():
             await self._description(statement)  # Errors must be reported now: the client may never run it.
+        elif name:
+            self._unconfirmed.append((self._portals[""], name))
         self._statements[name] = statement
         self._exchange.share.add(statement)
         self._exchange.replies += replies.PARSED
@@ -508,4 +526,4 @@ def _is_simple(request: Request) -> bool:
 
 
 def _listed(statements: dict[str, Statement]) -> list[tuple[str, str, tuple[int, ...]]]:
-    return [(name, each.sql, each.description[0]) for name, each in statements.items() if name and each.description]
+    return [(name, each.sql, each.parameter_oids) for name, each in statements.items() if name]

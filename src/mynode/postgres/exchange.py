@@ -13,7 +13,7 @@ from mynode.base.errors import ShuttingDownError
 from mynode.postgres.client_stream import RECEIVE_BYTES, ClientStream
 from mynode.postgres.kept_memory import Share
 from mynode.postgres.replies import notice
-from mynode.postgres.requests import Close, CopyData, Flush, Request, RequestReader, Sync
+from mynode.postgres.requests import Bind, Close, CopyData, Flush, Request, RequestReader, Sync
 from mynode.session.api import Notice
 
 SEND_BYTES: Final = 64 * 1024
@@ -160,6 +160,10 @@ class Exchange:
     def peek(self) -> Request | None:
         """The next request, if it has already arrived."""
         return self._requests[0] if self._requests else None
+
+    def bind_follows(self) -> bool:
+        """Whether the client has begun to send a `Bind` after this request."""
+        return isinstance(self._requests[0], Bind) if self._requests else self._reader.is_at_bind
 
     def sync_follows(self) -> bool:
         """Whether the client has already sent a `Sync` after this request.

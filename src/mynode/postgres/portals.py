@@ -123,6 +123,10 @@ class Portals:
         ahead = self._ahead
         return not ahead or (len(ahead) < AHEAD_AT_MOST and ahead[-1][0] is not portal)
 
+    def is_executed(self, portal: Portal) -> bool:
+        """Whether `portal`, the one bound last, has run or runs ahead."""
+        return portal.completion is not None or (bool(self._ahead) and self._ahead[-1][0] is portal)
+
     def run_ahead(self, portal: Portal) -> bool:
         """Leave the statement for `settle`, and go on. Returns False if it must run in the usual way.
 

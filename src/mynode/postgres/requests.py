@@ -234,6 +234,11 @@ class RequestReader:
         return len(self._buffer)
 
     @property
+    def is_at_bind(self) -> bool:
+        """Whether the next request is a `Bind`, of which only a part may have arrived."""
+        return not self._missing_bytes and self._buffer.startswith(b"B")
+
+    @property
     def is_empty(self) -> bool:
         """Whether no bytes are buffered.
 

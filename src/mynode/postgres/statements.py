@@ -114,12 +114,17 @@ class Statement:
         return ENTRY_BYTES + len(self.sql)
 
     @property
+    def parameter_oids(self) -> tuple[int, ...]:
+        """The types of the parameters, as far as they are known."""
+        return self.declared if self.description is None else self.description[0]
+
+    @property
     def parameter_types(self) -> TypeNames:
         """The types that the client knows for the parameters.
 
         The statement runs with them, so that the results have the described types.
         """
-        return bound_types(self.declared if self.description is None else self.description[0])
+        return bound_types(self.parameter_oids)
 
     def needs_description(self, bind: Bind) -> bool:
         """Whether `decoders_for` needs a description that the statement does not have yet."""
