@@ -150,9 +150,9 @@ class Shortcut:
         """The request with parameters instead of its literals (`sql.syntax.similar`), if similar ones have run."""
         if request.sql in self._plans or (general := self._engine.general_of(request.sql)) is None:
             return request
-        if len(request.parameters) != general.first - 1:
+        if len(request.parameters) != general.given:
             return request
-        parameters, types = general.completed(request.parameters, request.parameter_types)
+        parameters, types = general.all_values(request.parameters), general.all_types(request.parameter_types)
         return replace(request, sql=general.text, parameters=parameters, parameter_types=types)
 
     def calls_writer(self, request: StatementRequest) -> bool:

@@ -302,11 +302,12 @@ class SqlEngine:
 
         None if the exact text needs its own plan, either for its literals (`needs_literals`) or to report its error.
         """
-        if len(parameters) != general.first - 1:
+        if len(parameters) != general.given:
             return None
         try:
-            prepared = self.prepare(self.parse(general.text), source, *general.completed(parameters, declared))
-            return None if prepared.needs_literals else prepared.completed_by(general.values, parameters, declared)
+            values, types = general.all_values(parameters), general.all_types(declared)
+            prepared = self.prepare(self.parse(general.text), source, values, types)
+            return None if prepared.needs_literals else prepared.completed_by(general, values, declared)
         except SqlError:
             return None
 
@@ -353,8 +354,13 @@ class SqlEngine:
         Args:
             declared: the types that the client has declared for the first parameters.
         """
-        if parsed.general and not declared and (shared := self._prepare_as_general(parsed.general, source, (), ())):
+        general = parsed.general
+        if general and not declared and (shared := self._prepare_as_general(general, source, (), ())):
             return (), shared.columns
+        if general and not general.values:
+            with suppress(SqlError):  # The exact text has the position of the error.
+                types, columns = self.describe(self.parse(general.text), source, general.all_types(declared))
+                return general.of_client(types), columns
         parsed = self._parse_exactly(parsed)
         with _errors_depend_on_catalog(source):
             catalog = self.catalog(source)
@@ -920,19 +926,22 @@ class PreparedStatement:
         own, signature = (python_types(values, str), declared), self.signature
         return own == signature or (self.leeway is not None and self.leeway.shared(values, own, signature) == signature)
 
-    def completed_by(self, values: Row, parameters: Row, declared: tuple[str | None, ...]) -> PreparedStatement:
-        """The statement with its trailing parameters fixed to `values`. The client supplies the others.
+    def completed_by(self, general: General, values: Row, declared: tuple[str | None, ...]) -> PreparedStatement:
+        """The general statement as one that takes only the client's parameters. `values` are those of all.
 
         Raises an `SqlError` if the values do not fit.
         """
         convert = self._convert
-        converted = convert((*parameters, *values))
+        converted = convert(values)
         for check in self.literal_checks(False):
             check(converted)
         completed = copy(self)
-        completed._convert = lambda others: convert((*others, *values))
+        completed._convert = lambda own: convert(general.all_values(own))
         completed._text_types = None
-        types, names = self.signature[0][: len(parameters)], self.signature[1][: len(parameters)]
+        types, names = self.signature
+        if general.sources:  # The copies of a NULL can have taken different types, so no later run may match it.
+            types, completed.leeway = python_types(values), None
+        types, names = general.of_client(types), general.of_client(names)
         completed.signature = types, names if any(names[len(declared) :]) else names[: len(declared)]
         return completed
 

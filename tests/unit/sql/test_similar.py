@@ -358,3 +358,51 @@ def test_a_literal_that_does_not_fit_fails_without_a_row(text, values) -> None:
     shared, alone = shared_and_alone(text, values)
     assert shared == alone
     assert alone[0] in ("22001", "22003")
+
+
+def with_list(item: str, length: int, text="SELECT id FROM t WHERE name <> ? AND {} IN ({}) ORDER BY id LIMIT ?"):
+    first, *others = text.format("(id, id)" if "," in item else '"id"', ", ".join([item] * length)).split("?")
+    return first + "".join(f"${number}{other}" for number, other in enumerate(others, 1))
+
+
+@pytest.mark.parametrize("item", ["?", "?::BIGINT", "(?, ?)"])
+def test_lists_of_parameters_of_about_one_length_share_a_plan(database, monkeypatch, item) -> None:
+    for length in range(17, 25):
+        text, ids = with_list(item, length), sorted([*range(length, 0, -1)] * item.count("?"), reverse=True)
+        types, _ = database.engine.describe(database.engine.parse(text), database.view, ())
+        assert [each.name for each in types] == ["text", *["bigint"] * (len(ids) + 1)]
+        assert [database.rows(text, ("b", *ids, limit)) for limit in (1, 2)] == [[(1,)], [(1,), (3,)]]
+        if length == 18:
+            monkeypatch.delattr(engine, "_parse")
+            monkeypatch.delattr(engine, "_plan")
+
+
+def test_an_error_counts_the_parameters_of_the_client(database) -> None:
+    for length in (17, 18, 19):
+        with pytest.raises(ParameterCountError, match=f"has {length + 2} parameters, but 26 values"):
+            database.rows(with_list("?", length), ("b", *range(25)))
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "id IN ($1, $2, $3, $4, $5) OR id = $5",
+        "id IN ($2, $3, $4, $5, $6) OR id = $1",
+        "id IN ($1, $2, $3, $4, $5 + 1)",
+        "id IN ($1, $2, $3, $4, $5) OR a$6",
+        "twin($1, $2, $3, $4, $5)",
+        "name = ' IN ($1, $2, $3, $4, $5)'",
+        "position(name IN ($1, $2, $3, $4, $5)::text) > 0",
+    ],
+)
+def test_other_parameters_are_not_padded(condition) -> None:
+    text = f"SELECT 1 FROM t WHERE {condition}"
+    assert "".join(shape_of(text).pieces) == text
+
+
+def test_a_repeated_null_leaves_no_type_for_the_next_value(database) -> None:
+    for last in ((None,), (1, None, 1, 1), (1, None), (1, 1)):
+        values = "b", *[9] * 20, *last, 1
+        declared = None, *["bigint"] * (len(values) - 1)
+        found = database.run(Transaction(database.view), with_list("?", len(values) - 2), values, declared).rows
+        assert found == ([(1,)] if 1 in last else [])

@@ -11,8 +11,8 @@ From the second such text on, both become one general statement with parameters,
 
 A literal becomes a parameter once two texts have differed in it. Until then the plan can use its value, for example to
 choose a partial index. Literals that are more than a value always stay, such as the 1 of LIMIT or of ORDER BY. Lists
-after IN are padded, so that those of about the same length are similar, too. So are writes that differ in NULL, TRUE
-and FALSE (`syntax.slots`).
+after IN of about the same length are similar, too (`syntax.padding`). So are writes that differ in NULL, TRUE and
+FALSE (`syntax.slots`).
 
 To recognize a similar text, this module does not parse it. A regular expression splits it at the literals, and what is
 left between them, the *shape*, is looked up.
@@ -30,6 +30,7 @@ from typing import Final, NamedTuple, TypeVar
 from mynode.base.limits import SIMILAR_CHARS, SIMILAR_LITERALS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
+from mynode.sql.syntax.padding import SHORT_LIST, pad_literals, pad_parameters
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, replaceable_literals
 from mynode.sql.syntax.slots import WORDS, cut_slots, may_have_slots
@@ -56,12 +57,7 @@ _PIECE_OR_WORD: Final = re.compile(
 )
 """It finds a word only if `may_have_slots`, so texts with the same key are split in the same way."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
-_LIST: Final = re.compile(r"[\s)\"]in ?\(\Z", re.IGNORECASE)
-_POSITION: Final = re.compile(r"\bposition\s*\(", re.IGNORECASE)
-"""In this function, a row can follow IN."""
-_COMMA: Final = re.compile(r"((?:::\w+)?), ?")
 _TYPE_BEFORE: Final = re.compile(rf"(?<![\w$.])({'|'.join(TYPES_OF_TIMES)})\s\Z", re.IGNORECASE)
-_SHORT_LIST: Final = 4
 _STRING, _INTEGER, _BIGINT, _NUMERIC, _SLOT = "\0'", "\0i", "\0b", "\0n", "\0s"
 _TYPES: Final = {_INTEGER: "integer", _BIGINT: "bigint", _NUMERIC: "numeric"}
 
@@ -74,32 +70,45 @@ class Shape(NamedTuple):
         pieces: an equivalent text. Every second piece, from the second one on, is a literal or a quoted name.
         had_comments: whether the text had comments.
         slots: the ordinals of the pieces that are slots.
+        sources: if lists of parameters are padded, the index of the client's value for each parameter.
     """
 
     key: str
     pieces: list[str]
     had_comments: bool
     slots: Sequence[int]
+    sources: Sequence[int]
 
 
 class General(NamedTuple):
     """The general statement for a text, and the values that replace the text's literals.
 
     Attributes:
-        first: the number of its first new parameter. Earlier parameters are the client's own.
+        given: how many parameters the client must give. They come before the new ones.
         types: the declared types of the new parameters; None for strings, whose type depends on the context.
+        sources: see `Shape`.
     """
 
     text: str
-    first: int
+    given: int
     values: tuple[int | str | None, ...]
     types: tuple[str | None, ...]
+    sources: Sequence[int]
 
-    def completed(
-        self, parameters: tuple[T, ...], declared: tuple[str | None, ...]
-    ) -> tuple[tuple[T | int | str | None, ...], tuple[str | None, ...]]:
-        """The values and the declared types of all parameters, given those of the client's own."""
-        return (*parameters, *self.values), (*declared, *[None] * (len(parameters) - len(declared)), *self.types)
+    def all_values(self, own: tuple[T, ...]) -> tuple[T | int | str | None, ...]:
+        """The values of all parameters, given those of the client's own."""
+        return (*(map(own.__getitem__, self.sources) if self.sources else own), *self.values)
+
+    def all_types(self, declared: Sequence[str | None]) -> tuple[str | None, ...]:
+        """Likewise for their declared types."""
+        if not self.given:
+            return self.types
+        own = [*declared[: self.given], *[None] * (self.given - len(declared))]
+        return (*(map(own.__getitem__, self.sources) if self.sources else own), *self.types)
+
+    def of_client(self, every: tuple[T, ...]) -> tuple[T, ...]:
+        """Takes something for each parameter, and returns that for the client's own."""
+        return tuple(dict(zip(self.sources, every, strict=False)).values()) if self.sources else every[: self.given]
 
 
 class Opening(NamedTuple):
@@ -123,7 +132,7 @@ class Opening(NamedTuple):
 
 @lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
 def shape_of(text: str) -> Shape | None:
-    """Split a text at its literals; None if it has neither these nor comments, or if that would take a parser."""
+    """Split a text at its literals; None if no other text can be similar, or if that would take a parser."""
     if len(text) > SIMILAR_CHARS:
         return None
     may_have_comments = "--" in text or "/*" in text  # These tests are much faster than the patterns.
@@ -133,12 +142,13 @@ def shape_of(text: str) -> Shape | None:
     pieces = (_PIECE_OR_WORD if has_words else _PIECE).split(bare)
     if may_be_unclear:
         pieces = _clear_pieces(pieces, bare)
-    if not pieces or (len(pieces) == 1 and not had_comments):
+    sources = pad_parameters(pieces, bare) if may_be_unclear and pieces and bare.count("$") > SHORT_LIST else ()
+    if not pieces or (len(pieces) == 1 and not had_comments and not sources):
         return None
-    if len(pieces) > 2 * _SHORT_LIST + 1:
+    if len(pieces) > 2 * SHORT_LIST + 1:
         if may_be_unclear or "  -" in text or "( -" in text:
             _drop_extra_spaces(pieces)
-        _pad_lists(pieces, bare)
+        pad_literals(pieces, bare)
     slots = list(cut_slots(pieces)) if has_words else ()
     marked = pieces.copy()
     for number in range(1, len(pieces), 2):
@@ -149,29 +159,12 @@ def shape_of(text: str) -> Shape | None:
             marked[number] = _INTEGER if len(piece) < 10 and piece.isdecimal() else _mark_of_number(piece)
     for number in slots:
         marked[number] = _SLOT
-    return Shape("".join(marked), pieces, had_comments, slots)
+    return Shape("".join(marked), pieces, had_comments, slots, sources)
 
 
 def _drop_extra_spaces(pieces: list[str]) -> None:
     """psycopg writes a space before a negative number, and before a string with escapes."""
     pieces[:-1:2] = [each[:-1] if each.endswith((",  ", "=  ", "( ")) else each for each in pieces[:-1:2]]
-
-
-def _pad_lists(pieces: list[str], text: str) -> None:
-    """Repeat the last item of each IN list of literals, until its length is one of 4, 6, 8, 12, 16, 24 and so on."""
-    first = 1
-    while first + 2 * _SHORT_LIST < len(pieces):
-        last, between = first, pieces[first + 1]
-        if "," in between and (comma := _COMMA.fullmatch(between)) and _LIST.search(pieces[first - 1][-8:]):
-            while last + 2 < len(pieces) and pieces[last + 1] == between and pieces[last + 2][0] != '"':
-                last += 2
-            count = (last - first) // 2 + 1
-            is_whole = count > _SHORT_LIST and pieces[last + 1].startswith(f"{comma[1]})")
-            if is_whole and not _POSITION.search(text):
-                missing = -count % 2 ** ((count - 1).bit_length() - 2)
-                if len(pieces) // 2 + missing <= SIMILAR_LITERALS:
-                    pieces[last:last] = [pieces[last], between] * missing
-        first = last + 2
 
 
 def _is_prefix(character: str) -> bool:
@@ -274,7 +267,9 @@ def _with_parameters(shape: Shape, ordinals: Sequence[int], first: int) -> str:
 def general_of(shape: Shape, opening: Opening) -> General | None:
     """The general statement for a text of this shape; None if that is the text itself, or `widened` must come first."""
     (first, fixed, _, ordinals, types, text), piece_at = opening, shape.pieces.__getitem__
-    if not (ordinals or shape.had_comments) or (fixed and any(map(ne, map(piece_at, fixed), fixed.values()))):
+    if not (ordinals or shape.had_comments or shape.sources):
+        return None
+    if fixed and any(map(ne, map(piece_at, fixed), fixed.values())):
         return None
     values: Sequence[int | str | None]
     if shape.slots and ordinals:
@@ -284,4 +279,5 @@ def general_of(shape: Shape, opening: Opening) -> General | None:
             piece[1:-1].replace("''", "'") if type_ is None else piece if type_ == "numeric" else int(piece)
             for piece, type_ in zip(map(piece_at, ordinals), types, strict=True)
         ]
-    return General(text or _with_parameters(shape, ordinals, first), first, tuple(values), types)
+    given = shape.sources[-1] + 1 if shape.sources else first - 1
+    return General(text or _with_parameters(shape, ordinals, first), given, tuple(values), types, shape.sources)
