@@ -194,7 +194,12 @@ BUGS = {
             calm("write skew"),
         ),
         Bug(
-            "a joint INSERT leaves out a row", Shortcut, "repeat", "_sessions(runs,", "_sessions(runs[1:],", calm("set")
+            "a joint INSERT leaves out a row",
+            Shortcut,
+            "repeat",
+            "numbers in runs)",
+            "numbers in runs[1:])",
+            calm("set"),
         ),
         Bug(
             "a batch succeeds despite a conflict",
