@@ -144,3 +144,14 @@ def test_a_literal_that_does_not_fit_fails_although_its_row_is_not_read(database
     assert [database.rows(text(first)) for first in (1, 2, 3)] == [[]] * 3
     with pytest.raises(SqlError, match="smallint out of range"):
         database.rows(text(32_700))
+
+
+def test_the_first_use_of_a_parameter_decides_its_type(database):
+    text = f"INSERT INTO t (s) VALUES ($1), ($2), ($2::int){', (NULL)' * 100} RETURNING s"
+    assert database.rows(text, ("1", "007"))[:3] == [("1",), ("007",), ("7",)]
+
+
+@pytest.mark.parametrize(("value", "error"), [("0::positive", "violates"), ("'u'::regclass", "does not exist")])
+def test_a_constant_is_checked_although_its_column_is_not_read(database, value, error):
+    with pytest.raises(SqlError, match=error):
+        database.rows(f"SELECT count(*) FROM (VALUES {', '.join([f'(1, {value})'] * 50)}) AS v")

@@ -52,11 +52,11 @@ def plain_rows(
     None if the rows must be planned one by one, which also finds their first error.
 
     Args:
-        is_read_whole: whether the statement computes every value, so that `ParameterTypes.casts` need not list them.
+        is_read_whole: whether the statement computes every value.
     """
     if parameters.variables is not None or current_notes() is not None:
         return None
-    source = _Source(parameters, ids, lists_casts=not is_read_whole)
+    source = _Source(parameters, ids, is_read_whole=is_read_whole)
     try:
         columns = list(with_pauses(zip(*values.rows, strict=True)))
         keys = [[source.key_of(cell, at) for cell in with_pauses(cells)] for at, cells in enumerate(columns)]
@@ -69,22 +69,27 @@ def plain_rows(
 class _Source:
     """Collects the given values. Each has a place in one tuple: parameters from its start, constants from its end."""
 
-    def __init__(self, parameters: ParameterTypes, ids: ColumnIds, *, lists_casts: bool) -> None:
-        self._parameters, self._ids, self._lists_casts = parameters, ids, lists_casts
+    def __init__(self, parameters: ParameterTypes, ids: ColumnIds, *, is_read_whole: bool) -> None:
+        self._parameters, self._ids, self._is_read_whole = parameters, ids, is_read_whole
         self._constants: list[Value] = [None, True]
         self._places: dict[PlanColumn, list[int]] = {}
-        self._column_of: dict[int, int] = {}
+        self._uses: dict[int, Hashable] = {}
 
-    def key_of(self, cell: Cell, ordinal: int) -> Hashable:
-        """The same for cells of a column that are bound alike, apart from the number of their parameter."""
+    def key_of(self, cell: Cell, use: Hashable) -> Hashable:
+        """The same for cells of a column that are bound alike, apart from the number of their parameter.
+
+        Args:
+            use: the ordinal of the column, with the casts around the cell.
+        """
         if isinstance(cell, ast.Parameter):
-            if self._column_of.setdefault(cell.number, ordinal) != ordinal:
+            if self._uses.setdefault(cell.number, use) != use:
                 raise _NotPlain  # Its type would depend on the order of binding.
             return self._parameters.use(cell.number)
         if isinstance(cell, _LITERALS):
             return id(cell)
         if isinstance(cell, ast.Cast):
-            return self.key_of(cell.operand, ordinal), astuple(replace(cell.type, position=0))
+            type_ = astuple(replace(cell.type, position=0))
+            return self.key_of(cell.operand, (use, type_)), type_
         if isinstance(cell, ast.Default | ast.NullLiteral | ast.BooleanLiteral):
             return cell
         if isinstance(cell, ast.FunctionCall) and not cell.arguments:
@@ -125,9 +130,11 @@ class _Source:
             type_, infer = self._parameters.use(given.number), self._parameters.infer
             if any(infer(number, type_) is not type_ for number in with_pauses(numbers)):
                 raise _NotPlain
-            for number in with_pauses(numbers) if casts and self._lists_casts else ():
+            for number in with_pauses(numbers) if casts and not self._is_read_whole else ():
                 self._parameters.casts.append(Call(casts[-1], (_cast(ParameterValue(number, given.type), casts[:-1]),)))
             return (given.type, casts), [number - 1 for number in numbers]
+        if not self._is_read_whole and not isinstance(value, Constant):
+            raise _NotPlain  # Its error or its effect could be skipped.
         if not isinstance(given, Constant) or (casts and not isinstance(operands[0], _LITERALS)):
             return value, [_NULL] * len(operands)
         self._constants.append(given.value)
