@@ -606,3 +606,14 @@ async def test_nothing_is_prepared_after_an_error(client: Client, good) -> None:
     values = [*range(good), 0, *range(1_000, 1_300)]
     assert await client.ask(retyped(*values)) == ["INSERT 0 1"] * good + ["23505", "ZI"]
     assert await client.ask(run("SELECT count(*) FROM pg_prepared_statements")) == [str(good + 1), "SELECT 1", "ZI"]
+
+
+@pytest.mark.parametrize("bound", ["s0", "day"])
+async def test_a_statement_with_wrong_types_fails_and_leaves_its_name_free(client: Client, bound) -> None:
+    wrong = parse("INSERT INTO t VALUES ($1)", "day", 1082) + execute("20260102", statement=bound)
+    assert await client.ask(retyped(1) + wrong) == ["INSERT 0 1", "42804", "ZI"]
+    assert await client.ask(parse("SELECT count(*) FROM t", "day") + execute(statement="day")) == [
+        "0",
+        "SELECT 1",
+        "ZI",
+    ]

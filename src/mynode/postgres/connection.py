@@ -202,7 +202,7 @@ class PostgresConnection:
             error = earlier
         for portal, name in self._unconfirmed:
             if portal.completion is None:
-                del self._statements[name]
+                self._statements.pop(name, None)
         self._unconfirmed.clear()
         failed = error if isinstance(error, StatementFailed) else StatementFailed(ErrorInfo.of(error))
         self._exchange.replies += replies.error(failed.error, where=failed.where)
@@ -371,7 +371,7 @@ class PostgresConnection:
 
     async def _parse(self, request: Parse) -> None:
         name = request.statement
-        if name and name in self._statements:
+        if name and (old := self._statements.get(name)) and old.description:  # Without one, it may be invalid.
             raise DuplicatePreparedStatementError(f'prepared statement "{name}" already exists')
         sql = request.sql
         if ";" in sql or sql.lstrip().startswith(("--", "/*")):
@@ -380,10 +380,11 @@ class PostgresConnection:
                 raise SqlSyntaxError("cannot insert multiple commands into a prepared statement")
             sql = sql if located else ""
         statement = Statement.prepared(sql, request.parameter_types)
-        if (name and not self._is_retyped(request)) or not self._exchange.bind_follows():
-            await self._description(statement)  # Errors must be reported now: the client may never run it.
-        elif name:
+        following = self._exchange.peek()
+        if name and isinstance(following, Bind) and following.statement == name and self._is_retyped(request):
             self._unconfirmed.append((self._portals[""], name))
+        elif name or not self._exchange.bind_follows():
+            await self._description(statement)  # Errors must be reported now: the client may never run it.
         self._statements[name] = statement
         self._exchange.share.add(statement)
         self._exchange.replies += replies.PARSED
