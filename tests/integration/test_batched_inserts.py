@@ -3,6 +3,7 @@
 from itertools import product
 
 import pytest
+from msgspec.structs import replace
 from trio.testing import wait_all_tasks_blocked
 
 from mynode.base.limits import SHORT_RESULT_BYTES
@@ -222,3 +223,23 @@ async def test_a_value_that_needs_another_plan_runs_by_itself(joint, autojump_cl
         answers = await together(crowd, "INSERT INTO t VALUES ($1 * 2, 0) RETURNING id", [1, 2, 3.5, True])
         assert answers == [[(2,)], [(4,)], [(7,)], "42883"]
         assert joint == [0]
+
+
+@pytest.mark.parametrize("has_literals", [False, True])
+async def test_rows_with_other_declared_types_are_joint(has_literals, joint, autojump_clock):
+    sql, types = "INSERT INTO u VALUES ({}, {}) RETURNING *", {7: "smallint", 70_000: "integer", True: "boolean"}
+    rows = [row for row in product((7, None, 70_000), (True, None)) if any(row)]
+
+    def request(at, row):
+        if has_literals:
+            return crowd.request(at, sql.format(*row).replace("None", "NULL"))
+        return replace(crowd.request(at, sql.format("$1", "$2"), *row), parameter_types=tuple(map(types.get, row)))
+
+    async with crowd_on(1) as crowd:
+        await crowd.script(0, "CREATE TABLE u (n BIGINT, b BOOLEAN)")
+        await crowd.open(SESSIONS)
+        for row in rows:
+            await crowd.run([request(0, row)])
+        rows = [(n and n + has_literals, b) for n, b in rows if n]
+        assert await crowd.run([request(at, row) for at, row in enumerate(rows)]) == [[row] for row in rows]
+        assert joint == [len(rows) - 1]

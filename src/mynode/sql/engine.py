@@ -186,7 +186,7 @@ class SqlEngine:
         if parsed is None:
             if (tree := parse_frequent(text, lambda general: self.parse(general).ast)) is not None:
                 return parsed_from(text, tree)
-            shape = shape_of(text)
+            shape = self._shape_of(text)
             parsed = (shape and self._parse_as_general(text, shape)) or _parse(text)
             if shape is not None and shape.key not in self._similar:
                 self._similar.put(shape.key, len(text), shape)
@@ -195,9 +195,16 @@ class SqlEngine:
 
     def general_of(self, text: str) -> General | None:
         """The general statement for a new text, if similar texts have had one. This keeps nothing about the text."""
-        shape = None if text in self._parsed else shape_of(text)
+        shape = None if text in self._parsed else self._shape_of(text)
         opening = None if shape is None else self._similar.get(shape.key)
         return general_of(shape, opening) if shape is not None and isinstance(opening, Opening) else None
+
+    def _shape_of(self, text: str) -> Shape | None:
+        """If its slots have given no general statement, each pattern of their literals can still have one."""
+        shape = shape_of(text)
+        if shape is not None and shape.slots and self._similar.get(shape.key) is None and shape.key in self._similar:
+            return shape_of(text, with_slots=False)
+        return shape
 
     def _parse_as_general(self, text: str, shape: Shape) -> ParsedStatement | None:
         """Parse the text with its literals as parameters. None if its shape is new or has no such general form."""
@@ -218,7 +225,7 @@ class SqlEngine:
 
     def _narrow(self, text: str) -> None:
         """The general statement of this text is of no use."""
-        if (shape := shape_of(text)) is not None and isinstance(opening := self._similar.get(shape.key), Opening):
+        if (shape := self._shape_of(text)) is not None and isinstance(opening := self._similar.get(shape.key), Opening):
             self._similar.put(shape.key, len(text), narrowed(opening, shape))
 
     def prepare(

@@ -144,3 +144,19 @@ def test_a_word_inside_a_string_does_not_change_how_a_text_is_split():
 def test_the_statistics_show_no_pattern_of_the_first_run():
     text = "UPDATE t SET i = {}, b = {} WHERE d IS NULL"
     assert without_literals(text.format("NULL", "true")) == text.format("$1", "$2")
+
+
+@pytest.mark.parametrize(("type_", "value"), [("date", "'today'::date"), ("interval hour", "'1 day'::interval")])
+def test_a_value_that_needs_its_own_plan_leaves_the_others_theirs(database, monkeypatch, type_, value):
+    database.execute(f"CREATE TABLE e (i int, v {type_})")
+    for number, each in enumerate(["NULL", "NULL", value, "NULL", "NULL"]):
+        database.execute(f"INSERT INTO e (i, v) VALUES ({number}, {each}), (NULL, NULL)")
+    monkeypatch.delattr(engine, "_plan")
+    assert database.execute("INSERT INTO e (i, v) VALUES (9, NULL), (NULL, NULL)").completion.rows_affected == 2
+
+
+@pytest.mark.parametrize("test", ["$1 < $2", "small IN ($1, $2)", "$2 IN ($1, small)", "(i, $1) = (i, $2)"])
+def test_a_small_integer_gives_its_own_type_to_a_text(database, test):
+    text = f"SELECT {test} FROM t"
+    assert outcome(database, text, LARGE, ("70000", None)) != "22003"
+    assert outcome(database, text, SMALL, ("70000", None)) == "22003"

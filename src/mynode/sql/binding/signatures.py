@@ -26,7 +26,7 @@ _NUMBERS: Final = frozenset(("smallint", "int", "integer", "bigint", "numeric", 
 class Leeway:
     """The parameters of a statement whose exact types do not matter, unless users have defined casts or operators."""
 
-    __slots__ = ("_columns", "_converted", "_widened")
+    __slots__ = ("_columns", "_compared", "_converted", "_widened")
 
     def __init__(self, tree: ast.Statement) -> None:
         nodes = list(ast.walk(tree))
@@ -38,13 +38,17 @@ class Leeway:
         self._converted: set[int] = set()
         """Those that are only cast or assigned. A NULL of any type gives the same there."""
         self._widened: set[int] = set()
-        """Those that are only compared, assigned, or cast to a number."""
+        """Those that are only assigned, or cast to a number."""
+        self._compared: list[list[int]] = []
+        """Lists of those that are only compared with columns. One without a type gets that of the others."""
         self._columns: list[list[int]] = []
         """The columns of VALUES that have only parameters. A NULL can have the type of the first value there."""
         for node in with_pauses(nodes):
-            self._widened.update(whole := indexes(whole_values(node)))
             if isinstance(node, ast.Insert | ast.Assignment):
-                self._converted.update(whole)
+                self._converted.update(assigned := indexes(whole_values(node)))
+                self._widened.update(assigned)
+            elif (compared := _compared_with_columns(node)) and len(found := indexes(compared)) == len(compared):
+                self._compared.append(found)
             elif isinstance(node, ast.Cast):
                 self._converted.update(operand := indexes((node.operand,)))
                 self._widened.update(operand if node.type.name in _NUMBERS else ())
@@ -63,7 +67,8 @@ class Leeway:
         if len(known[0]) != count or len(own[1]) > count:
             return own
         types, names, known_names = list(own[0]), _padded(own[1], count), _padded(known[1], count)
-        widened = self._widened if names != known_names else ()
+        lists = (each for each in self._compared if max(each) < count and all(map(names.__getitem__, each)))
+        widened = self._widened.union(*lists) if names != known_names else ()
         for index, value in enumerate(values):
             if value is None and (names[index] == known_names[index] if names[index] else index in self._converted):
                 types[index], names[index] = known[0][index], known_names[index]
@@ -76,6 +81,17 @@ class Leeway:
                 if values[index] is None and names[index] is None:
                     types[index], names[index] = types[typed[0]], names[typed[0]]
         return tuple(types), known[1] if names == known_names else tuple(names)
+
+
+def _compared_with_columns(node: object) -> list[object]:
+    match node:
+        case ast.Binary(left=ast.ColumnReference()):
+            return list(whole_values(node))[1:]
+        case ast.InList(ast.ColumnReference()):
+            return list(whole_values(node))
+        case ast.InList(ast.RowValue(entries)) if all(isinstance(each, ast.ColumnReference) for each in entries):
+            return list(whole_values(node))
+    return []
 
 
 def _is_small(value: Value) -> bool:

@@ -131,7 +131,7 @@ class Opening(NamedTuple):
 
 
 @lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
-def shape_of(text: str) -> Shape | None:
+def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     """Split a text at its literals; None if no other text can be similar, or if that would take a parser."""
     if len(text) > SIMILAR_CHARS:
         return None
@@ -149,7 +149,7 @@ def shape_of(text: str) -> Shape | None:
         if may_be_unclear or "  -" in text or "( -" in text:
             _drop_extra_spaces(pieces)
         pad_literals(pieces, bare)
-    slots = list(cut_slots(pieces)) if has_words else ()
+    slots = list(cut_slots(pieces)) if has_words and with_slots else ()
     marked = pieces.copy()
     for number in range(1, len(pieces), 2):
         piece = pieces[number]
@@ -230,7 +230,7 @@ def widened(opening: Opening, shape: Shape) -> Opening | None:
 
 def narrowed(opening: Opening, shape: Shape) -> Opening | None:
     """What to try if the general statement has no plan: leave the nested literals alone."""
-    if opening.nested.isdisjoint(opening.ordinals):
+    if shape.slots or opening.nested.isdisjoint(opening.ordinals):
         return None
     fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if ordinal not in opening.nested}
     ordinals = [ordinal for ordinal in opening.ordinals if ordinal not in opening.nested]
