@@ -102,9 +102,10 @@ from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import SessionControl, TransactionControl
 from mynode.sql.syntax.ast.explain import ExplainFormat
+from mynode.sql.syntax.known_shapes import KnownShapes
 from mynode.sql.syntax.parser import parse, parse_stored_query
 from mynode.sql.syntax.parser.frequent import parse_frequent
-from mynode.sql.syntax.similar import General, Opening, Shape, general_of, narrowed, opening_of, shape_of, widened
+from mynode.sql.syntax.similar import General
 from mynode.values.types import JSON, TEXT, Row, SqlType, python_types, uncollated
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
@@ -115,6 +116,7 @@ _Meaning: TypeAlias = tuple[str, SessionContext, DatabaseId, int, object]
 """The text, and everything else on which its plan depends, except the types of its parameters."""
 _PlannedKey: TypeAlias = tuple[_Meaning, tuple[tuple[int, SqlType], ...]]
 _PreparedKey: TypeAlias = tuple[_Meaning, Signature]
+_LastSignature: TypeAlias = "tuple[Signature, signatures.Leeway | None]"
 _Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 
 _FORGOTTEN_AT_ONCE: Final = 16
@@ -167,11 +169,8 @@ class SqlEngine:
         self._parsed: RecentlyUsed[str, ParsedStatement] = RecentlyUsed(plan_cache_entries)
         self._prepared: RecentlyUsed[_PreparedKey, PreparedStatement] = RecentlyUsed(plan_cache_entries)
         self._planned: RecentlyUsed[_PlannedKey, _Planned] = RecentlyUsed(plan_cache_entries)
-        self._similar: RecentlyUsed[str, Shape | Opening | None] = RecentlyUsed(plan_cache_entries)
-        """By the key of a shape: its first text, until a second one comes."""
-        self._signatures: RecentlyUsed[_Meaning, tuple[Signature, signatures.Leeway | None]] = RecentlyUsed(
-            plan_cache_entries
-        )
+        self._shapes = KnownShapes(plan_cache_entries)
+        self._signatures: RecentlyUsed[_Meaning, _LastSignature] = RecentlyUsed(plan_cache_entries)
         """The last one for which a statement was prepared. Its leeway is found when another one comes."""
         self._planning = SingleFlight()
         self._catalogs: dict[DatabaseId, KnownCatalogs] = {}
@@ -186,47 +185,26 @@ class SqlEngine:
         if parsed is None:
             if (tree := parse_frequent(text, lambda general: self.parse(general).ast)) is not None:
                 return parsed_from(text, tree)
-            shape = self._shape_of(text)
-            parsed = (shape and self._parse_as_general(text, shape)) or _parse(text)
-            if shape is not None and shape.key not in self._similar:
-                self._similar.put(shape.key, len(text), shape)
+            if (parsed := self._parse_as_general(text)) is None:
+                parsed = _parse(text)
+                self._shapes.add(text)
             self._parsed.put(text, len(text), parsed)
         return parsed
 
     def general_of(self, text: str) -> General | None:
         """The general statement for a new text, if similar texts have had one. This keeps nothing about the text."""
-        shape = None if text in self._parsed else self._shape_of(text)
-        opening = None if shape is None else self._similar.get(shape.key)
-        return general_of(shape, opening) if shape is not None and isinstance(opening, Opening) else None
+        return None if text in self._parsed else self._shapes.general_of(text)
 
-    def _shape_of(self, text: str) -> Shape | None:
-        """If its slots have given no general statement, each pattern of their literals can still have one."""
-        shape = shape_of(text)
-        if shape is not None and shape.slots and self._similar.get(shape.key) is None and shape.key in self._similar:
-            return shape_of(text, with_slots=False)
-        return shape
-
-    def _parse_as_general(self, text: str, shape: Shape) -> ParsedStatement | None:
+    def _parse_as_general(self, text: str) -> ParsedStatement | None:
         """Parse the text with its literals as parameters. None if its shape is new or has no such general form."""
-        opening = self._similar.get(shape.key)
-        if opening is None:
-            return None
-        opening = opening_of(opening) if isinstance(opening, Shape) else opening
-        opening = opening and widened(opening, shape)
-        self._similar.put(shape.key, len(text), opening)
-        if opening is None or (general := general_of(shape, opening)) is None:
+        if (general := self._shapes.widen(text)) is None:
             return None
         try:
             statement = self.parse(general.text)
         except SqlError:
-            self._narrow(text)
+            self._shapes.narrow(text)
             return None
         return replace(statement, text=text, general=general)
-
-    def _narrow(self, text: str) -> None:
-        """The general statement of this text is of no use."""
-        if (shape := self._shape_of(text)) is not None and isinstance(opening := self._similar.get(shape.key), Opening):
-            self._similar.put(shape.key, len(text), narrowed(opening, shape))
 
     def prepare(
         self,
@@ -254,7 +232,7 @@ class SqlEngine:
             self._prepared.put((meaning, prepared.signature), len(parsed.text), prepared)
             return prepared
         prepared = self._prepare_for(self._parse_exactly(parsed), catalog, source, own)
-        self._narrow(parsed.text)
+        self._shapes.narrow(parsed.text)
         return prepared
 
     def _cached(self, key: _PreparedKey, catalog: Catalog, source: ReadView | Transaction) -> PreparedStatement | None:

@@ -222,7 +222,7 @@ def test_the_golden_scripts_answer_the_same_with_parameters(path, monkeypatch) -
     def parse_as_general(self, text):
         if "$" not in text and (shape := shape_of(text)) is not None:
             engine._parse(text)
-            self._similar.put(shape.key, 0, wide_opening(shape))
+            self._shapes._known.put(shape.key, 0, wide_opening(shape))
         return parse(self, text)
 
     monkeypatch.setattr(engine.SqlEngine, "parse", parse_as_general)

@@ -40,7 +40,7 @@ def _of_tokens(text: str) -> str:
         return "".join(_FIRST_WORD.findall(text))
     number = max((int(token.value or 0) for token in tokens if token.symbol == PARAMETER), default=0)
     pieces: list[str] = []
-    end, before_slots = 1, ("(", ",", "=") if may_have_slots(text) else ()
+    end, before_slots = 1, ("(", ",", "=") if may_have_slots(text.lower()) else ()
     for token in tokens:
         is_word = bool(pieces) and pieces[-1] in before_slots and token.text.lower() in WORDS
         if pieces and token.position > end:

@@ -44,12 +44,12 @@ _COMMENT: Final = re.compile(r"""("[^"]*+"|'[^']*+')|/\*[^*\0]*+(?<!/)\*/|(?<!\S
 _CONTINUED: Final = re.compile(r"'[^\S\r\n]*+[\r\n]\s*+'")
 """Joins two strings, but not if a comment stands between them."""
 _REST_OF_PIECE: Final = (
-    r"""(?<=")[^"]*+"|(?<=')(?:[^']++|'')*+'|"""
+    r"""(?<=")[^"]*+"(?>(?:[.,] ?"[^"]*+")*)|(?<=')(?:[^']++|'')*+'|"""
     r"""(?:(?<=[0-9])(?<![\w.$].)|(?<=[ (,=<>\[]-)[0-9](?![0-9.e+-]{0,70}+\s*+::))"""
     r"""[0-9]{0,30}+(?:\.[0-9]{1,30}+)?(?:e[-+][0-9]{1,3}+)?(?![\w.])"""
 )
 _PIECE: Final = re.compile(rf"""(["'0-9-](?:{_REST_OF_PIECE}))""")
-"""A quoted name, a string, or a number, with its sign unless a cast binds more tightly. With a set of first
+"""Quoted names, a string, or a number, with its sign unless a cast binds more tightly. With a set of first
 characters, `re` searches faster."""
 _PIECE_OR_WORD: Final = re.compile(
     rf"""(["'0-9nNtTfF-](?:{_REST_OF_PIECE}|"""
@@ -67,7 +67,7 @@ class Shape(NamedTuple):
 
     Attributes:
         key: the same for all texts that differ only in the values of their literals.
-        pieces: an equivalent text. Every second piece, from the second one on, is a literal or a quoted name.
+        pieces: an equivalent text. Every second piece, from the second one on, is a literal or quoted names.
         had_comments: whether the text had comments.
         slots: the ordinals of the pieces that are slots.
         sources: if lists of parameters are padded, the index of the client's value for each parameter.
@@ -138,7 +138,8 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     may_have_comments = "--" in text or "/*" in text  # These tests are much faster than the patterns.
     may_be_unclear = may_have_comments or "\\" in text or "$" in text or "\0" in text
     bare = _without_comments(text) if may_have_comments else text
-    has_words, had_comments = may_have_slots(bare), len(bare) < len(text)
+    lowered, had_comments = bare.lower(), len(bare) < len(text)
+    has_words = may_have_slots(lowered)
     pieces = (_PIECE_OR_WORD if has_words else _PIECE).split(bare)
     if may_be_unclear:
         pieces = _clear_pieces(pieces, bare)
@@ -148,17 +149,18 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     if len(pieces) > 2 * SHORT_LIST + 1:
         if may_be_unclear or "  -" in text or "( -" in text:
             _drop_extra_spaces(pieces)
-        pad_literals(pieces, bare)
-    slots = list(cut_slots(pieces)) if has_words and with_slots else ()
+        if "in (" in lowered or "in(" in lowered:
+            pad_literals(pieces, bare)
+    slots = cut_slots(pieces) if has_words and with_slots else ()
     marked = pieces.copy()
+    for number in slots:
+        marked[number] = _SLOT
     for number in range(1, len(pieces), 2):
-        piece = pieces[number]
+        piece = marked[number]
         if piece[0] == "'":
             marked[number] = piece if _is_prefix(pieces[number - 1][-1:]) else _STRING
         elif piece[-1].isdecimal():
             marked[number] = _INTEGER if len(piece) < 10 and piece.isdecimal() else _mark_of_number(piece)
-    for number in slots:
-        marked[number] = _SLOT
     return Shape("".join(marked), pieces, had_comments, slots, sources)
 
 
@@ -249,6 +251,8 @@ def _typed(literal: str) -> tuple[int | str | None, str | None]:
     if literal[0] == "'":
         text, _, cast = literal[1:].rpartition("'")
         return text.replace("''", "'"), cast[2:] or None
+    if len(literal) < 10 and literal.isdecimal():
+        return int(literal), "integer"
     if literal[0].isalpha():
         return WORDS[literal.lower()]
     mark = _mark_of_number(literal)

@@ -10,15 +10,15 @@ An ORM writes all columns of a row, so a wide table has countless patterns of NU
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from functools import lru_cache
 from typing import Final
 
 WORDS: Final = {"null": (None, None), "true": (True, "boolean"), "false": (False, "boolean")}
 """Their values and types."""
-_WRITE: Final = re.compile(r"\s*+(?ai:insert|update)\b")
-_WORD: Final = re.compile(r"[(,=] ?(?ai:null|true|false)\b")
+_WRITE: Final = re.compile(r"\s*+(?:insert|update)\b")
+_WORD: Final = re.compile(r"[(,=] ?(?:null|true|false)\b")
 _FIRST: Final = re.compile(r"values\s*\(|\sset\s")
-_LAST: Final = re.compile(r"select\b|where\b|\Z")
+_LAST: Final = re.compile(r"select\b|where\b")
 """In a select list, a cast names its column. In a condition, the plan can depend on TRUE or FALSE."""
 _CAST: Final = r"(::(?:date|time(?:stamp)?(?:tz)?|interval|uuid|jsonb?|bytea|inet))?"
 """Those that drivers write. No user's type can hide one of these."""
@@ -29,20 +29,34 @@ _ENDS: Final = {
 """What follows a slot, by the character before it."""
 
 
-def may_have_slots(text: str) -> bool:
-    """Whether this looks like a write with one of the `WORDS`. Other texts have few patterns."""
-    return _WRITE.match(text) is not None and _WORD.search(text) is not None
+def may_have_slots(lowered: str) -> bool:
+    """Whether a text in lower case looks like a write with one of the `WORDS`. Other texts have few patterns."""
+    has_word = "null" in lowered or "true" in lowered or "false" in lowered
+    return has_word and _WRITE.match(lowered) is not None and _WORD.search(lowered) is not None
 
 
-def cut_slots(pieces: list[str]) -> Iterator[int]:
+def cut_slots(pieces: list[str]) -> list[int]:
     """The ordinals of the slots in the pieces of a `Shape`. The cast of a string there moves into its piece."""
-    rest = "\0".join(pieces[::2]).lower().partition("returning")[0]
-    if not (first := _FIRST.search(rest)) or not (last := _LAST.search(rest, first.end())):
-        return
-    for ordinal in range(2 * rest.count("\0", 0, first.end()) + 1, 2 * rest.count("\0", 0, last.start()), 2):
-        piece = pieces[ordinal]
-        ending = piece[0] != '"' and _ENDS.get(pieces[ordinal - 1].rstrip()[-1:])
-        if ending and (end := ending.match(pieces[ordinal + 1])):
-            if end[1] and piece[0] == "'":
-                pieces[ordinal : ordinal + 2] = piece + end[1], pieces[ordinal + 1][end.end() :]
-            yield ordinal
+    slots = []
+    for ordinal, cast, rest in _places("\0".join(pieces[::2])):
+        if (first := pieces[ordinal][0]) != '"':
+            slots.append(ordinal)
+            if cast and first == "'":
+                pieces[ordinal] += cast
+                pieces[ordinal + 1] = rest
+    return slots
+
+
+@lru_cache(128)
+def _places(outline: str) -> list[tuple[int, str | None, str]]:
+    """For the text around the pieces: where slots can be, each with its cast and the text after that."""
+    lowered = outline.lower().partition("returning")[0]
+    if not (first := _FIRST.search(lowered)):
+        return []
+    stop = last.start() if (last := _LAST.search(lowered, first.end())) else len(lowered)
+    around = outline.split("\0")
+    return [
+        (2 * at + 1, end[1], around[at + 1][end.end() :])
+        for at in range(lowered.count("\0", 0, first.end()), lowered.count("\0", 0, stop))
+        if (ending := _ENDS.get(around[at].rstrip()[-1:])) and (end := ending.match(around[at + 1]))
+    ]
