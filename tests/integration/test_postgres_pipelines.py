@@ -617,3 +617,11 @@ async def test_a_statement_with_wrong_types_fails_and_leaves_its_name_free(clien
         "SELECT 1",
         "ZI",
     ]
+
+
+async def test_the_texts_of_a_batch_do_not_get_the_type_that_its_first_null_takes(client: Client) -> None:
+    sql, null = "INSERT INTO u VALUES ($1)", message(b"B", b"\0\0", pack("!hhih", 0, 1, -1, 0)) + go_on()
+    await client.ask(run("CREATE TABLE u (s TEXT)"))
+    await client.ask(parse(sql, "", 3802) + execute("[1,2]"))
+    await client.ask(run("BEGIN") + parse(sql) + null + execute("[3,4]") * 5 + run("COMMIT"))
+    assert await client.ask(run("SELECT max(s) FROM u")) == ["[3,4]", "SELECT 1", "ZI"]

@@ -510,7 +510,7 @@ class Runner:
                 return prepared_for(parameters).run_again(self._context(transaction, parameters, now))
 
             def begin_all(rows: Sequence[Row]) -> Execution | None:
-                return prepared.run_for_all(rows, prepared_for, self._context(transaction, (), now))
+                return prepared.run_for_all(rows, types, prepared_for, self._context(transaction, (), now))
 
             every = (request.parameters, *request.more)
             run = repeated.repeated(run, every, None if request.is_bulk else begin, begin_all, context, self.now)

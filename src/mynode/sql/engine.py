@@ -969,7 +969,11 @@ class PreparedStatement:
         return None if export is None else export(context)
 
     def run_for_all(
-        self, rows: Sequence[Row], prepared: Callable[[Row], PreparedStatement], context: ExecutionContext
+        self,
+        rows: Sequence[Row],
+        declared: tuple[str | None, ...],
+        prepared: Callable[[Row], PreparedStatement],
+        context: ExecutionContext,
     ) -> Execution | None:
         """Like `run_again`, but for all these rows of parameters at once. None if the statement cannot do that.
 
@@ -979,8 +983,9 @@ class PreparedStatement:
         bulk = None if self.columns else self._insert_all()
         if bulk is None or bulk.is_optimistic:
             return None
-        if self._text_types is not None and are_texts(map(type, chain.from_iterable(rows))):
-            converted = from_texts(self._text_types, rows)
+        types = self._text_types if declared == self.signature[1] else None  # A NULL may have taken another type.
+        if types is not None and are_texts(map(type, chain.from_iterable(rows))):
+            converted = from_texts(types, rows)
         else:
             converted = []
             for row in with_pauses(rows):
