@@ -52,8 +52,10 @@ def is_implied(wanted: Sequence[Expression], conditions: Sequence[Expression]) -
 
 def as_spelled_in(conditions: Sequence[Expression], key: Expression) -> Expression:
     """The key of an index as a condition or one of its operands spells it."""
+    if not any(part.type is BOOLEAN for part in walk(key)):
+        return key
     parts = [part for each in conditions for part in (each, *children(each)) if part.type is key.type]
-    if key in parts or not any(part.type is BOOLEAN for part in walk(key)):
+    if key in parts:
         return key
     common = normalized(key)
     return next((part for part in parts if normalized(part) == common), key)

@@ -91,7 +91,9 @@ def _edits(
 
     for old, new in {tuple(each.name for each in old.columns): (old, new) for old, new in changes}.values():
         expanded = rows.without_stars() if (rows := rows_in(query.query, old)) else query.query
-        if (rows := rows_in(expanded, old)) and (text := rows.following(new)) != query.query:
+        if expanded != query.query:
+            rows = rows_in(expanded, old)
+        if rows and (text := rows.following(new)) != query.query:
             yield with_text(expanded), with_text(text)
 
 

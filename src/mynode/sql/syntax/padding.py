@@ -25,6 +25,11 @@ _PARAMETER_LIST: Final = re.compile(rf"[\s)](?ai:in) ?\(({_VALUE}|\({_VALUE}(?:,
 """Without their numbers: the first item, the second with its comma, and the others."""
 
 
+def may_have_list(lowered: str) -> bool:
+    """A quick test of a text in lower case."""
+    return "in (" in lowered or "in(" in lowered
+
+
 def _missing(length: int) -> int:
     return -length % (1 << (length - 1).bit_length() - 2) if length > SHORT_LIST else 0
 

@@ -30,7 +30,7 @@ from typing import Final, NamedTuple, TypeVar
 from mynode.base.limits import SIMILAR_CHARS, SIMILAR_LITERALS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
-from mynode.sql.syntax.padding import SHORT_LIST, pad_literals, pad_parameters
+from mynode.sql.syntax.padding import SHORT_LIST, may_have_list, pad_literals, pad_parameters
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, replaceable_literals
 from mynode.sql.syntax.slots import WORDS, cut_slots, may_have_slots
@@ -143,13 +143,14 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     pieces = (_PIECE_OR_WORD if has_words else _PIECE).split(bare)
     if may_be_unclear:
         pieces = _clear_pieces(pieces, bare)
-    sources = pad_parameters(pieces, bare) if may_be_unclear and pieces and bare.count("$") > SHORT_LIST else ()
+    has_many_parameters = may_be_unclear and bare.count("$") > SHORT_LIST
+    sources = pad_parameters(pieces, bare) if has_many_parameters and pieces and may_have_list(lowered) else ()
     if not pieces or (len(pieces) == 1 and not had_comments and not sources):
         return None
     if len(pieces) > 2 * SHORT_LIST + 1:
         if may_be_unclear or "  -" in text or "( -" in text:
             _drop_extra_spaces(pieces)
-        if "in (" in lowered or "in(" in lowered:
+        if may_have_list(lowered):
             pad_literals(pieces, bare)
     slots = cut_slots(pieces) if has_words and with_slots else ()
     marked = pieces.copy()
