@@ -106,7 +106,7 @@ def test_transactions_that_change_the_schema_keep_their_plans(monkeypatch) -> No
         for sql in ("BEGIN ISOLATION LEVEL READ COMMITTED", f"CREATE TABLE {name} AS SELECT 1", f"TABLE {name}"):
             session.execute(sql)
     writer.execute("INSERT INTO w VALUES (1)")
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     assert one.execute("TABLE a") == two.execute("TABLE b") == [(1,)]
 
 

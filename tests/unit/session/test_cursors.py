@@ -44,7 +44,7 @@ def test_cursors_for_similar_queries_share_a_plan(session: LocalSession, monkeyp
     session.execute("BEGIN")
     for number in range(1, 5):
         if number == 3:
-            monkeypatch.delattr("mynode.sql.engine._plan")
+            monkeypatch.delattr("mynode.sql.engine.plan_statement")
         session.execute(f'DECLARE "cursor_{number}" NO SCROLL CURSOR FOR SELECT a FROM t WHERE a = {number}')
     assert [numbers(session, f"FETCH ALL cursor_{number}") for number in range(1, 5)] == [[1], [2], [3], [4]]
 

@@ -37,7 +37,7 @@ def test_a_plan_survives(sessions, change, monkeypatch) -> None:
     mine, other = sessions
     mine.execute(QUERY)
     run(other, change)
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     assert mine.execute(QUERY) == ([] if change == "TRUNCATE t" else [(1,)])
 
 

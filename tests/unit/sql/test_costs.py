@@ -14,7 +14,7 @@ from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation import records
 from mynode.relation.records import ROW_CACHE
-from mynode.sql import engine
+from mynode.sql import planned
 from mynode.sql.execution import context
 from mynode.sql.functions import json_reading
 from mynode.sql.functions.backtracking import Backtracking
@@ -210,7 +210,7 @@ def test_dynamic_statements_with_other_literals_share_a_plan(database: SqlDataba
           RETURN total;
         END"""
     database.execute(f"CREATE FUNCTION f(n int) RETURNS bigint LANGUAGE plpgsql AS $${body}$$")
-    with patch.object(engine, "optimize", wraps=engine.optimize) as optimize:
+    with patch.object(planned, "optimize", wraps=planned.optimize) as optimize:
         assert database.rows("SELECT f(50)") == [(sum(2 * i + len(f"x'{i}") for i in range(1, 51)),)]
     assert optimize.call_count <= 5
     database.execute("ALTER TABLE t ALTER v TYPE bigint USING 0")

@@ -25,7 +25,7 @@ from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import CATALOG_END, row_prefix, table_record_key
-from mynode.sql import engine
+from mynode.sql import planned
 from mynode.sql.engine import ExecutionContext, PreparedStatement, SqlEngine
 from mynode.sql.plan.result import ColumnInfo
 from mynode.values.key_codec import encode_key
@@ -369,8 +369,8 @@ def test_what_a_query_holds_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.parametrize(("declared", "plans"), [("integer", 1), ("bigint", 2)])
 def test_a_statement_is_not_planned_again_for_the_types_that_were_described(monkeypatch, declared, plans) -> None:
-    database, optimized, optimize = SqlDatabase(), [], engine.optimize
-    monkeypatch.setattr(engine, "optimize", lambda *args, **named: optimized.append(1) or optimize(*args, **named))
+    database, optimized, optimize = SqlDatabase(), [], planned.optimize
+    monkeypatch.setattr(planned, "optimize", lambda *args, **named: optimized.append(1) or optimize(*args, **named))
     parsed = database.engine.parse("SELECT $1 + 1")
     database.engine.describe(parsed, database.view, ())
     prepared = database.engine.prepare(parsed, database.view, (5,), (declared,))

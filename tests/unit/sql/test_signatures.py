@@ -86,7 +86,7 @@ def test_earlier_literals_do_not_change_an_outcome(database, statement):
 def test_all_patterns_of_parameters_share_a_plan(database, monkeypatch, text):
     outcome(database, text, NULL, SMALL, DAY)
     outcome(database, text, SMALL, NULL, NULL)
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     for row in product((NULL, SMALL, LARGE), (NULL, SMALL, LARGE), (NULL, DAY)):
         assert outcome(database, text, *row)[1] == [tuple(value for value, _ in row)]
 
@@ -94,7 +94,7 @@ def test_all_patterns_of_parameters_share_a_plan(database, monkeypatch, text):
 def test_a_list_of_small_and_large_integers_has_one_plan(database, monkeypatch):
     text = "SELECT i FROM t WHERE i IN ($1, $2, $3)"
     outcome(database, text, LARGE, LARGE, LARGE)
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     for row in product((SMALL, LARGE), repeat=3):
         assert outcome(database, text, *row)[1] == ([(7,)] if SMALL in row else [])
 
@@ -111,7 +111,7 @@ def test_all_patterns_of_literals_share_a_plan(database, monkeypatch, text):
     outcome(database, text.format(*["NULL"] * 4))
     outcome(database, text.format("5", "'2026-01-01'::date", "true", "'b'"))
     monkeypatch.delattr(engine, "_parse")
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     for row in product(("NULL", "1", " -1"), ("NULL", "'2026-01-02'::date"), ("true", "false"), ("NULL", "'a'")):
         assert outcome(database, text.format(*row))[1] == [tuple(map(values.get, row))]
 
@@ -151,7 +151,7 @@ def test_a_value_that_needs_its_own_plan_leaves_the_others_theirs(database, monk
     database.execute(f"CREATE TABLE e (i int, v {type_})")
     for number, each in enumerate(["NULL", "NULL", value, "NULL", "NULL"]):
         database.execute(f"INSERT INTO e (i, v) VALUES ({number}, {each}), (NULL, NULL)")
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     assert database.execute("INSERT INTO e (i, v) VALUES (9, NULL), (NULL, NULL)").completion.rows_affected == 2
 
 

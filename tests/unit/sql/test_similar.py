@@ -112,7 +112,7 @@ def test_a_third_text_is_neither_parsed_nor_planned(database: SqlDatabase, monke
     assert database.rows("SELECT name FROM t WHERE id = 1") == [("it's",)]
     assert database.rows("SELECT name FROM t WHERE id = 2") == [("b",)]
     monkeypatch.delattr(engine, "_parse")
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     assert database.rows("SELECT name FROM t WHERE id = 3") == [("c",)]
 
 
@@ -139,7 +139,7 @@ def test_a_third_text_is_neither_parsed_nor_planned(database: SqlDatabase, monke
 def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, text) -> None:
     first, second = (database.rows(text.format(number)) for number in (1, 2))
     monkeypatch.delattr(engine, "_parse")
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     assert database.rows(text.format(3)) == first == second != [(0,)]
 
 
@@ -172,7 +172,7 @@ def test_a_description_uses_the_shared_plan(database, monkeypatch) -> None:
     with pytest.raises(InvalidDatetimeError):
         described("never")
     monkeypatch.delattr(engine, "_parse")
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     assert described("2026-01-03") == ([], columns)
 
 
@@ -203,7 +203,7 @@ def test_a_nested_literal_that_must_stay_keeps_no_other_in_the_text(database, mo
     database.execute("CREATE INDEX ON t (left(name, 1))")
     text = "SELECT count(*) FROM t WHERE left(name, {}) <> '' AND id <> {}"
     assert [database.rows(text.format(1 + number % 2, 10 + number)) for number in range(8)] == [[(3,)]] * 8
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     assert [database.rows(text.format(length, 1)) for length in (1, 2)] == [[(2,)]] * 2
 
 
@@ -269,7 +269,7 @@ def test_literals_still_find_a_partial_index(database: SqlDatabase, monkeypatch:
         database.run(updating, f"UPDATE job SET tries = {tries} WHERE status = 'open'")
         database.execute(f"UPDATE job SET tries = {tries} WHERE id = 2")
         assert database.commit(updating)  # It did not read row 2, as a scan of the table would.
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     database.execute("UPDATE job SET tries = 5 WHERE id = 2")  # A statement that cannot use it shares its plan.
 
 
@@ -278,7 +278,7 @@ def test_literals_still_find_a_partial_index(database: SqlDatabase, monkeypatch:
 def test_texts_with_other_comments_around_them_share_a_plan(database, monkeypatch, text, statement) -> None:
     assert [database.rows(text.format(number, statement), (2,)) for number in (1, 2)] == [[("b",)]] * 2
     monkeypatch.delattr(engine, "_parse")
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     assert database.rows(text.format(3, statement), (3,)) == [("c",)]
 
 
@@ -287,7 +287,7 @@ def test_a_comment_inside_does_not_keep_texts_from_sharing_a_plan(database, monk
     text = f"SELECT {comment} name, '/* a */ -- b' FROM t {comment} WHERE id = {{}} {comment}"
     assert [database.rows(text.format(number))[0][0] for number in (1, 2)] == ["it's", "b"]
     monkeypatch.delattr(engine, "_parse")
-    monkeypatch.delattr(engine, "_plan")
+    monkeypatch.delattr(engine, "plan_statement")
     assert database.rows(text.format(3)) == [("c", "/* a */ -- b")]
 
 
@@ -374,7 +374,7 @@ def test_lists_of_parameters_of_about_one_length_share_a_plan(database, monkeypa
         assert [database.rows(text, ("b", *ids, limit)) for limit in (1, 2)] == [[(1,)], [(1,), (3,)]]
         if length == 18:
             monkeypatch.delattr(engine, "_parse")
-            monkeypatch.delattr(engine, "_plan")
+            monkeypatch.delattr(engine, "plan_statement")
 
 
 def test_an_error_counts_the_parameters_of_the_client(database) -> None:

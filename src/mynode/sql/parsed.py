@@ -1,0 +1,67 @@
+"""A statement after the first step of `sql.engine`: its syntax tree, and what that says about how it must run."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from mynode.base.frozen import Frozen
+from mynode.base.limits import LONG_BYTES, SHORT_STATEMENT_CHARS
+from mynode.sql.functions.sequences import calls_sequence
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.ast import SessionControl, TransactionControl
+from mynode.sql.syntax.similar import General
+
+_READ_ONLY: Final = (
+    ast.Query,
+    ast.Explain,
+    ast.ShowTables,
+    ast.ShowColumns,
+    ast.ShowIndexes,
+    ast.Maintain,
+    ast.SetConstraints,
+    ast.QueryOfMaterialized,
+)
+
+
+class ParsedStatement(Frozen):
+    """A statement's text and syntax tree.
+
+    Attributes:
+        is_read_only: whether it cannot change data, and needs no locks.
+        control: the tree, if the statement is about the transaction or the session, like COMMIT or SET. It then has no
+            plan.
+        general: the statement with parameters instead of literals. If given, `ast` is its tree.
+        locks_rows: whether it has FOR UPDATE or the like. A long write is not searched for that.
+    """
+
+    text: str
+    ast: ast.Statement
+    is_read_only: bool
+    control: TransactionControl | SessionControl | None
+    general: General | None = None
+    locks_rows: bool = False
+
+
+def parsed_from(text: str, tree: ast.Statement) -> ParsedStatement:
+    """The statement with this text and syntax tree."""
+    control = tree if isinstance(tree, TransactionControl | SessionControl) else None
+    only_reads = _is_read_only(tree) and not calls_sequence(text, tree)
+    locks_rows = (only_reads or len(text) <= SHORT_STATEMENT_CHARS) and _locks_rows(text, tree)
+    return ParsedStatement(text, tree, only_reads and not locks_rows, control, locks_rows=locks_rows)
+
+
+def _locks_rows(text: str, tree: ast.Statement) -> bool:
+    """Whether running the statement involves FOR UPDATE or the like."""
+    if isinstance(tree, ast.Explain) and not tree.options.analyze:
+        return False
+    return (len(text) > LONG_BYTES or "for" in text.lower()) and any(
+        isinstance(node, ast.Locking) for node in ast.walk(tree)
+    )
+
+
+def _is_read_only(tree: ast.Statement) -> bool:
+    if isinstance(tree, ast.Explain) and tree.options.analyze:
+        return isinstance(tree.statement, ast.Query)
+    if isinstance(tree, ast.Maintain) and tree.analyzed is not None:
+        return False
+    return isinstance(tree, _READ_ONLY)

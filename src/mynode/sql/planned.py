@@ -1,0 +1,360 @@
+"""The middle steps of `sql.engine`: plans a parsed statement, optimizes the plan, and builds a function for it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import cache, partial
+from typing import Final, NamedTuple, TypeAlias
+
+from mynode.base.frozen import Frozen
+from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import StatementTooComplexError, UndefinedColumnError
+from mynode.mvcc.locks import Locks
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.relation.catalog import Catalog, read_catalog
+from mynode.relation.catalog_codec import encode_view
+from mynode.relation.keys import routine_record_key, table_record_key
+from mynode.relation.names import RelationKey
+from mynode.relation.routines import Routine
+from mynode.relation.rows import TableRows, rows_in
+from mynode.relation.schema import View
+from mynode.sql import plan
+from mynode.sql.binding.late import CALLED, collations, extensions, held_queries, partitions, routines
+from mynode.sql.binding.names import SEARCHED, TableNames, use_types
+from mynode.sql.binding.parameters import (
+    ParameterTypes,
+)
+from mynode.sql.binding.privileges import Needs
+from mynode.sql.binding.reliance import Reliance, reliance_of
+from mynode.sql.execution import literal_casts
+from mynode.sql.execution.build import Builder
+from mynode.sql.execution.changes import BulkInsert
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
+from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
+from mynode.sql.execution.variants import by_answers, by_lengths, by_values, hedged
+from mynode.sql.functions.sequences import calls_sequence
+from mynode.sql.optimizer import array_parameters, index_constants, with_queries
+from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
+from mynode.sql.optimizer.optimizer import optimize, with_computed_paths, with_given_values
+from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
+from mynode.sql.optimizer.rewriting import Rule, change_top
+from mynode.sql.optimizer.usable_paths import depends_on_literals
+from mynode.sql.parsed import ParsedStatement
+from mynode.sql.plan.expressions import PlanColumn
+from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.plan.parts import is_volatile_plan, nodes
+from mynode.sql.plan.result import ColumnInfo, Notice
+from mynode.sql.schema.statements import Planner
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.ast.explain import ExplainFormat
+from mynode.sql.syntax.parser import parse_stored_query
+from mynode.values.types import JSON, TEXT, Row, SqlType, uncollated
+
+_Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
+
+_SKIPS_UNREAD: Final = (
+    plan.CreateIndex,
+    plan.DropIndex,
+    plan.CreateSchema,
+    plan.DropSchema,
+    plan.CreateSequence,
+    plan.ChangeTypes,
+    plan.Move,
+)
+"""If IF [NOT] EXISTS makes such a plan skip something, it reads no record that would show the reason."""
+
+
+class Planned(Frozen):
+    """A compiled plan, and the conditions under which it is valid.
+
+    Attributes:
+        columns: the result columns.
+        parameter_types: the types of the parameters in this plan.
+        tables: the tables that it uses.
+        expanded: the keys of the views and routines whose definitions it contains, and the records of the views.
+            Also the keys of relations that it looked for in vain.
+        assumptions: the row counts and statistics for which the optimizer chose the plan.
+        needs_literals: whether literals instead of the parameters could give a better plan, or another result.
+        needs: the privileges that it needs.
+        export, insert_all, uses_routines: see `Builder`.
+        is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
+        intents: see `LockNotes`.
+        reliance: the catalogs in which it is valid.
+        column_types: the types of `columns`, as a routine sees them.
+    """
+
+    columns: tuple[ColumnInfo, ...]
+    parameter_types: tuple[SqlType, ...]
+    tables: tuple[TableRows, ...]
+    expanded: tuple[tuple[bytes, bytes | None], ...]
+    assumptions: Assumptions
+    needs_literals: bool
+    needs: Needs
+    execute: Execute
+    export: Callable[[], Callable[[ExecutionContext], Export | None] | None]
+    insert_all: Callable[[], BulkInsert | None]
+    uses_routines: bool
+    is_read_only: bool
+    may_only_read: bool
+    intents: Locks
+    reliance: Reliance
+    column_types: tuple[SqlType, ...]
+    literal_checks: Callable[[bool], tuple[literal_casts.Check, ...]]
+
+
+class _Candidate(NamedTuple):
+    """A statement's plan before the optimizer (`bound`) and after it (`node`). See also `routines.inline`."""
+
+    tables: TableNames
+    bound: plan.Plan
+    inlined: tuple[Routine, ...]
+    gone: frozenset[int]
+    knowledge: Knowledge
+    node: plan.Plan
+    could_copy_all: bool
+
+
+def plan_statement(
+    parsed: ParsedStatement,
+    catalog: Catalog,
+    parameters: ParameterTypes,
+    source: ReadView | Transaction,
+    without_rule: Rule | None = None,
+    *,
+    counts_rows: bool = True,
+) -> Planned:
+    """Raises an `SqlError` if the statement is invalid. The last two arguments are those of `SqlEngine`."""
+    calls: list[tuple[Routine, ast.FunctionCall]] = []
+    searched: set[RelationKey] = set()
+
+    def candidate(*, copies_all: bool) -> _Candidate:
+        tables = TableNames(catalog)
+        tables.may_name_ctid = "ctid" in parsed.text.lower() and not isinstance(parsed.ast, ast.CreateView)
+        planner = Planner(tables, parameters.unbound() if copies_all else parameters, copies_all=copies_all)
+        bound, inlined, gone = planner.statement(parsed.ast), tuple[Routine, ...](), frozenset[int]()
+        if planner.uses.planned_once:
+            bound = change_top(bound, planner.uses.with_plans)
+        if any(routine.language == "sql" for routine, _ in calls):
+            bound, inlined, gone = routines.inline(bound, tables, planner.ids)
+        bound = with_given_values(with_computed_paths(bound))
+        knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
+        knowledge.can_restart = bool(knowledge.statistics) and _can_restart(bound, tables)
+        node = _optimized(bound, tables, knowledge, without_rule)
+        return _Candidate(tables, bound, inlined, gone, knowledge, node, planner.uses.could_copy_all)
+
+    token, searching = CALLED.set(calls), SEARCHED.set(searched)
+    try:
+        chosen = candidate(copies_all=False)
+        if chosen.could_copy_all and with_queries.has_narrow_use(chosen.node):
+            with suppress(StatementTooComplexError, RecursionError):  # The copies can exceed a limit.
+                copied = candidate(copies_all=True)
+                chosen = chosen if with_queries.sharing_pays(chosen.node, copied.node) else copied
+        tables, bound, inlined, gone, knowledge, node, _ = chosen
+        text = " ".join((parsed.text, *(routine.body for routine in inlined)))  # for a quick look at its words
+        new_builder = partial(
+            Builder,
+            [rows_in(catalog, table) for table in tables.used.values()],
+            [routine for routine, _ in calls if routine.id not in gone],
+            catalog if catalog.has_partitions else None,
+        )
+        builder = new_builder()
+        variant = partial(_variant, without_rule, new_builder, tables)
+        execute = _with_fallback(builder.statement(node), node, knowledge, partial(variant, bound))
+        has_arrays = bool(parameters.count) and "any" in text.lower()
+        execute = _by_parameters(execute, bound, knowledge, variant, has_arrays=has_arrays)
+        has_expressions = any(index.expressions for table in tables.used.values() for index in table.indexes)
+        tests = tests_of_parameters(bound, text) if parameters.count else ()
+        if parameters.count and has_expressions:
+            tests += index_constants.tests_for_indexes(bound)
+        if tests:
+            knowledge.is_used = True  # by the variants
+            execute = by_answers(execute, tests, partial(_answered, bound, knowledge, variant, has_arrays))
+        if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
+            execute = partitions.with_partitions_altered(execute, node, parsed, tables)
+        if catalog.holds_queries:
+            execute = held_queries.watched(execute, node, parsed.ast, tables)
+        if isinstance(node, plan.SchemaPlan) and catalog.has_routines:
+            execute = routines.with_dependents(execute, node, parsed.ast)
+        if catalog.additions and isinstance(node, plan.SchemaPlan):
+            execute = extensions.with_dependents(execute, node, parsed.ast)
+        if any(column.type.collation for column in _plan_columns(node)):
+            execute = _converted(execute, collations.plain_rows([column.type for column in _plan_columns(node)]))
+        if tables.skipping:
+            execute = _reading_exactly(execute)
+        if tables.notices:
+            execute = _with_notices(execute, tuple(tables.notices), reads_catalog=isinstance(node, _SKIPS_UNREAD))
+        execute = with_dependents(execute, parsed.ast, node, catalog)
+        if isinstance(node.plan if isinstance(node, plan.Explain) else node, plan.SchemaPlan):
+            execute = refusing_new_forms(execute, catalog)
+        if catalog.routines and isinstance(node, plan.SchemaPlan | plan.Compiled):
+            execute = routines.with_rebuilt_indexes(execute, catalog)
+        if uses_routines := builder.uses_routines or bool(calls):
+            execute = routines.with_routines(execute, node, parsed.ast, tables, calls)
+    except RecursionError:
+        raise StatementTooComplexError("the statement is nested too deeply") from None
+    except UndefinedColumnError as error:
+        if error.hint is None and error.position and parsed.text[error.position - 1] == '"':
+            error.hint = "Double quotes are for names. Write text in single quotes."
+        raise
+    finally:
+        CALLED.reset(token)
+        SEARCHED.reset(searching)
+    database = catalog.database
+    views = tuple((table_record_key(view.key, database), encode_view(view)) for view in tables.used_views.values())
+    assumptions = Assumptions(knowledge.rows if knowledge.is_used else (), source)
+    used = tuple(builder.tables.values())
+    needs_literals = parameters.needs_literals or (has_expressions and depends_on_literals(node))
+    needs = Needs(tuple(tables.needs.values()))
+    writes = bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
+    only_explains = isinstance(node, plan.Explain) and not node.options.analyze
+    may_only_read = only_explains or (not writes and (parsed.is_read_only or isinstance(parsed.ast, ast.Call)))
+    calls_writer = not only_explains and any(routine.volatility == "v" for routine, _ in calls)
+    absent = () if isinstance(node, plan.SchemaPlan) else [key for key in searched if catalog.relation(key) is None]
+    return Planned(
+        _column_infos(_plan_columns(node)),
+        parameters.types(),
+        used,
+        (
+            *views,
+            *((routine_record_key(routine.id, database), None) for routine in inlined),
+            *((table_record_key(key, database), None) for key in sorted(absent)),
+        ),
+        assumptions,
+        needs_literals,
+        needs,
+        execute,
+        export=cache(partial(builder.export, node)),
+        insert_all=cache(lambda: None if calls else builder.insert_all(node)),
+        uses_routines=uses_routines,
+        is_read_only=parsed.is_read_only and may_only_read and not calls_writer,
+        may_only_read=may_only_read,
+        intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
+        reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=uses_routines),
+        column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
+        literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
+    )
+
+
+def _no_checks(_has_written: bool) -> tuple[literal_casts.Check, ...]:
+    return ()
+
+
+def _reading_exactly(execute: Execute) -> Execute:
+    """For SKIP LOCKED: the rows that a scan would read ahead are those that other workers take next."""
+
+    def run(context: ExecutionContext) -> Execution:
+        context.transaction.notes.reads_exactly = context.transaction.records_searches
+        return execute(context)
+
+    return run
+
+
+def _by_parameters(
+    general: Execute, bound: plan.Plan, knowledge: Knowledge, variant: _Variant, *, has_arrays: bool = False
+) -> Execute:
+    """With variants for the lengths of arrays, and for the shares of rows that the optimizer has asked for."""
+    if knowledge.asked:
+        general = by_values(general, tuple(knowledge.asked), lambda shares: variant(bound, knowledge.assuming(shares)))
+    if not has_arrays or not (arrays := array_parameters.arrays_in(bound)):
+        return general
+    knowledge.is_used = True  # by the variants
+    return by_lengths(
+        general, arrays, lambda lists: _again(array_parameters.with_lists(bound, lists), knowledge, variant)
+    )
+
+
+def _answered(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, has_arrays: bool, answers: Answers) -> Execute:
+    return _again(with_answers(bound, answers), knowledge, variant, has_arrays=has_arrays)
+
+
+def _again(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, *, has_arrays: bool = False) -> Execute:
+    knowledge = knowledge.assuming({})
+    return _by_parameters(variant(bound, knowledge), bound, knowledge, variant, has_arrays=has_arrays)
+
+
+def _variant(
+    without_rule: Rule | None,
+    new_builder: Callable[[], Builder],
+    tables: TableNames,
+    bound: plan.Plan,
+    knowledge: Knowledge,
+) -> Execute:
+    """The statement, optimized once more while it runs."""
+    use_types(tables.catalog)
+    token = CALLED.set([])
+    try:
+        node = _optimized(bound, tables, knowledge, without_rule)
+        again = partial(_variant, without_rule, new_builder, tables, bound)
+        return _with_fallback(new_builder().statement(node), node, knowledge, again)
+    except RecursionError:
+        raise StatementTooComplexError("the statement is nested too deeply") from None
+    finally:
+        CALLED.reset(token)
+
+
+def _can_restart(bound: plan.Plan, tables: TableNames) -> bool:
+    query = bound.plan if isinstance(bound, plan.Explain) else bound
+    return isinstance(query, plan.Select) and not tables.locked and not is_volatile_plan(query.input)
+
+
+def _with_fallback(
+    execute: Execute, node: plan.Plan, knowledge: Knowledge, again: Callable[[Knowledge], Execute]
+) -> Execute:
+    """With a second plan, if a query makes a bet (`optimizer.bets`) and can start again."""
+    if not isinstance(node, plan.Select) or not knowledge.is_used or not knowledge.can_restart:
+        return execute
+    if not any(isinstance(part, plan.Scan | plan.LookupJoin) and part.stake for part in nodes(node.input)):
+        return execute
+    return hedged(execute, knowledge, cache(lambda: again(knowledge.without_bets())))
+
+
+def _optimized(bound: plan.Plan, tables: TableNames, knowledge: Knowledge, without_rule: Rule | None) -> plan.Plan:
+    node = optimize(bound, knowledge, without_rule)
+    is_partitioned = any(table.partitioning for table in tables.used.values())
+    return partitions.with_partition_scans(node, tables) if is_partitioned else node
+
+
+def _calls_sequence(view: View) -> bool:
+    lowered = view.query.lower()
+    return ("val" in lowered or "pg_notify" in lowered) and calls_sequence(view.query, parse_stored_query(view.query))
+
+
+def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalog: bool) -> Execute:
+    def run(context: ExecutionContext) -> Execution:
+        if reads_catalog:
+            read_catalog(context.transaction)
+        completion = yield from execute(context)
+        return replace(completion, notices=notices + completion.notices)
+
+    return run
+
+
+def _converted(execute: Execute, convert: Callable[[Row], Row]) -> Execute:
+    def run(context: ExecutionContext) -> Execution:
+        return (yield from map_batches(execute(context), lambda batch: list(map(convert, batch))))
+
+    return run
+
+
+def _plan_columns(node: plan.Plan) -> Sequence[PlanColumn]:
+    match node:
+        case plan.Select():
+            return node.input.columns
+        case plan.Insert() | plan.Update() | plan.Delete() if node.returning is not None:
+            return node.returning.columns
+        case plan.WithChanges(statement=statement):
+            return _plan_columns(statement)
+        case plan.Compiled():
+            return node.columns
+        case plan.Explain(options=options):
+            return (PlanColumn(0, "QUERY PLAN", JSON if options.format is ExplainFormat.JSON else TEXT, False),)
+        case plan.ShowTables():
+            return (PlanColumn(0, "table_name", TEXT, False),)
+    return ()
+
+
+def _column_infos(columns: Iterable[PlanColumn]) -> tuple[ColumnInfo, ...]:
+    return tuple(ColumnInfo.of(column.name, column.declared_type) for column in with_pauses(columns))

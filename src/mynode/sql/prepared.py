@@ -1,0 +1,224 @@
+"""The last step of `sql.engine`: runs a planned statement with the values of its parameters."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from copy import copy
+from itertools import chain
+from typing import TYPE_CHECKING
+
+from mynode.base.invariant import invariant, unreachable
+from mynode.base.pausing import with_pauses
+from mynode.mvcc.keyspace import DatabaseId
+from mynode.relation.counters import Numbers
+from mynode.relation.keys import ACCESS_CHANGED, table_record_key
+from mynode.relation.roles import FIRST_IDENTITY, identity
+from mynode.sql.binding import signatures
+from mynode.sql.binding.parameters import (
+    Convert,
+    Signature,
+    ValueTypes,
+    are_texts,
+    from_texts,
+)
+from mynode.sql.execution.context import Execution, ExecutionContext, Export
+from mynode.sql.execution.prepared import discreetly
+from mynode.sql.planned import Planned
+from mynode.sql.syntax.similar import General
+from mynode.values.types import Row, python_types
+
+if TYPE_CHECKING:
+    from mynode.sql.engine import SqlEngine
+
+
+class PreparedStatement:
+    """A statement that is ready to run. It can run any number of times, until the catalog changes.
+
+    Attributes:
+        columns: the result columns; empty if it returns no rows.
+        is_read_only: whether it cannot change data.
+        may_only_read: whether it changes data only if its VOLATILE functions or its procedure do.
+        literal_checks: `literal_casts.checks`, for parameters that stand for literals.
+        needs: the privileges that it needs.
+        assumptions: the row counts and statistics for which the optimizer chose the plan.
+        needs_literals: whether literals instead of the parameters could give a better plan, or another result.
+        reliance: see `Planned`.
+        signature, leeway: the types of the parameters, and how those of a run may differ (`binding.signatures`).
+        table_ids: the ids of the tables that it uses.
+        uses_routines: whether it calls user-defined functions or fires triggers, which can use other tables.
+    """
+
+    __slots__ = (
+        "_convert",
+        "_engine",
+        "_execute",
+        "_expanded",
+        "_export",
+        "_insert_all",
+        "_intents",
+        "_tables",
+        "_text_types",
+        "assumptions",
+        "column_types",
+        "columns",
+        "is_read_only",
+        "leeway",
+        "literal_checks",
+        "may_only_read",
+        "needs",
+        "needs_literals",
+        "reliance",
+        "signature",
+        "table_ids",
+        "uses_routines",
+    )
+
+    def __init__(self, planned: Planned, convert: Convert, signature: Signature, engine: SqlEngine) -> None:
+        self.signature = signature
+        self.leeway: signatures.Leeway | None = None
+        self.columns = planned.columns
+        self.column_types = planned.column_types
+        self.is_read_only, self.may_only_read = planned.is_read_only, planned.may_only_read
+        self.uses_routines = planned.uses_routines
+        self.needs = planned.needs
+        self.assumptions, self.reliance = planned.assumptions, planned.reliance
+        self.needs_literals, self.literal_checks = planned.needs_literals, planned.literal_checks
+        self.table_ids = frozenset([rows.table.id for rows in planned.tables])
+        self._tables = planned.tables
+        self._intents = planned.intents
+        self._expanded = planned.expanded
+        self._convert = convert
+        self._execute = planned.execute
+        self._export = planned.export
+        self._insert_all = planned.insert_all
+        self._text_types = planned.parameter_types if are_texts(signature[0]) else None
+        self._engine = engine
+
+    def accepts(self, values: Row, declared: tuple[str | None, ...]) -> bool:
+        """Whether it can run with these parameters."""
+        own, signature = (python_types(values, str), declared), self.signature
+        return own == signature or (self.leeway is not None and self.leeway.shared(values, own, signature) == signature)
+
+    def completed_by(self, general: General, values: Row, declared: tuple[str | None, ...]) -> PreparedStatement:
+        """The general statement as one that takes only the client's parameters. `values` are those of all.
+
+        Raises an `SqlError` if the values do not fit.
+        """
+        convert = self._convert
+        converted = convert(values)
+        for check in self.literal_checks(False):
+            check(converted)
+        completed = copy(self)
+        completed._convert = lambda own: convert(general.all_values(own))
+        completed._text_types = None
+        types, names = self.signature
+        if general.sources:  # The copies of a NULL can have taken different types, so no later run may match it.
+            types, completed.leeway = python_types(values), None
+        types, names = general.of_client(types), general.of_client(names)
+        completed.signature = types, names if any(names[len(declared) :]) else names[: len(declared)]
+        return completed
+
+    def run(self, context: ExecutionContext) -> Execution:
+        """Start an execution. This call, or the execution, raises an `SqlError` for invalid values and data.
+
+        After an error, the transaction can contain a part of the statement's writes, which must not be committed.
+        """
+        transaction = context.transaction
+        if transaction.record_reads:
+            for rows in self._tables:
+                invariant(
+                    rows.is_current(transaction), f'"{rows.table.name}" has changed since the statement was planned'
+                )
+            for key, record in self._expanded:
+                invariant(record in (transaction.get(key), None), "a view has changed since the statement was planned")
+            if identity() is not FIRST_IDENTITY:
+                transaction.get(ACCESS_CHANGED)  # so that it conflicts if the role loses a privilege meanwhile
+        return self.run_again(context)
+
+    def records(self, database: DatabaseId) -> tuple[bytes, ...]:
+        """The keys that `run` adds to the read set of a transaction in this database, for the current user."""
+        keys = [table_record_key(rows.table.key, database) for rows in self._tables]
+        keys += [key for key, _ in self._expanded]
+        return tuple(keys) if identity() is FIRST_IDENTITY else (*keys, ACCESS_CHANGED)
+
+    def run_again(self, context: ExecutionContext) -> Execution:
+        """Like `run`, for a transaction whose read set has the `records`, and whose catalog is that of the plan."""
+        notes = context.transaction.notes
+        notes.statements += 1
+        if self._intents and notes.intents is not self._intents:
+            notes.intents = {**notes.intents, **self._intents} if notes.intents else self._intents
+        context.engine = self._engine
+        context.parameters = self._convert(context.parameters)
+        return self._execute(context) if identity() is FIRST_IDENTITY else discreetly(self._execute, context)
+
+    def export(self, context: ExecutionContext) -> Export | None:
+        """After `run` with this context: an execution to use instead, if it can return the rows as records."""
+        export = self._export()
+        return None if export is None else export(context)
+
+    def run_for_all(
+        self,
+        rows: Sequence[Row],
+        declared: tuple[str | None, ...],
+        prepared: Callable[[Row], PreparedStatement],
+        context: ExecutionContext,
+    ) -> Execution | None:
+        """Like `run_again`, but for all these rows of parameters at once. None if the statement cannot do that.
+
+        Args:
+            prepared: returns this statement, prepared for one of the rows.
+        """
+        bulk = None if self.columns else self._insert_all()
+        if bulk is None or bulk.is_optimistic:
+            return None
+        types = self._text_types if declared == self.signature[1] else None  # A NULL may have taken another type.
+        if types is not None and are_texts(map(type, chain.from_iterable(rows))):
+            converted = from_texts(types, rows)
+        else:
+            converted = []
+            for row in with_pauses(rows):
+                statement = prepared(row)
+                if not statement.has_plan_of(self):
+                    return None
+                converted.append(statement._convert(row))
+        context.engine = self._engine
+        return bulk.insert(bulk.compute(converted, context))(context)
+
+    def for_any_values(
+        self, declared: tuple[str | None, ...], prepare: Callable[[Row], PreparedStatement]
+    ) -> Callable[[Row], PreparedStatement]:
+        """Finds the statement for any values of these declared types. It calls `prepare` only for new types."""
+        known: dict[ValueTypes, PreparedStatement] = {}
+        last = self
+
+        def prepared_for(values: Row) -> PreparedStatement:
+            nonlocal last
+            if (types := python_types(values)) not in known:
+                last = known[types] = last if last.accepts(values, declared) else prepare(values)
+            return known[types]
+
+        return prepared_for
+
+    def has_plan_of(self, other: PreparedStatement) -> bool:
+        """Whether the two differ only in how they convert their parameters."""
+        return self._execute is other._execute
+
+    def can_run_for_sessions(self) -> bool:
+        """Whether `run_for_sessions` is possible. The first call compiles what it needs."""
+        return not self.needs_literals and self._insert_all() is not None
+
+    def run_for_sessions(
+        self, runs: Iterable[tuple[PreparedStatement, Row, Numbers]], context: ExecutionContext
+    ) -> Execution:
+        """Like `run_for_all`, for statements that all have this plan. Each row takes its session's numbers."""
+        bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
+        context.engine = self._engine
+        rows: list[Row] = []
+        checks = self.literal_checks(False)
+        for prepared, parameters, context.numbers in with_pauses(runs):
+            converted = prepared._convert(parameters)
+            for check in checks:
+                check(converted)
+            rows += bulk.compute((converted,), context)
+        context.numbers = numbers
+        return bulk.insert(rows)(context)
