@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from random import Random
+
 import pytest
 
 from mynode.base.sql_errors import SqlError, SqlSyntaxError
+from mynode.sql.syntax import tokens
 from mynode.sql.syntax.tokens import UnterminatedError, is_complete, split_statements, tokenize
+from tests.support.examples import IS_SOAK
 
 
 def symbols(text: str) -> list[str]:
@@ -168,3 +172,19 @@ def test_split_statements(script: str, expected: list[str]) -> None:
 )
 def test_is_complete(text: str, complete: bool) -> None:
     assert is_complete(text) is complete
+
+
+def test_a_run_of_common_tokens_is_read_as_the_other_patterns_would(monkeypatch) -> None:
+    def outcome(text):
+        try:
+            return list(tokenize(text))
+        except SqlError as error:
+            return error.message, error.position
+
+    parts = [*"abEuU_01  \n\t''\"$$.,()[];:=<>-+*/&|!\\é\u212a٣", "'a'", '"A"', "a" * 62, " " * 31, "1" * 19, "Select"]
+    random = Random(1)
+    texts = ["".join(random.choices(parts, k=random.randrange(1, 8))) for _ in range(400_000 if IS_SOAK else 10_000)]
+    found = list(map(outcome, texts))
+    monkeypatch.setattr(tokens, "_PATTERNS", [*tokens._PATTERNS[1:], ("[,()]", tokens._OPERATOR_KIND)])
+    monkeypatch.setattr(tokens, "_LEXER", tokens._make_lexer())
+    assert found == list(map(outcome, texts))

@@ -21,6 +21,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Iterator
+from functools import lru_cache
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -94,9 +95,16 @@ _OPERATOR_PART: Final = r"(?:[+*/<>=~!@#%^&|]|-(?!-))"
 
 `==` is left out, because it is a common mistake that gets a hint.
 """
+_COMMON: Final = re.compile(
+    r"""(?:[,();\[\]]|[A-Za-z_][A-Za-z0-9_]{0,62}+(?![\w$'&])|"[A-Za-z0-9_]{1,63}+"(?!")|\.(?![.0-9])|::"""
+    r"|\$?[0-9]{1,20}+(?![\w.])|'[^']{0,63}+'(?![\t-\r']| [\t-\r '])|(?:[-+*=]|[<>]=?|<>)(?![-+*/<>=~!@#%^&|]))"
+    r"[ \n]{0,32}+"
+)
+"""A short and valid token, with the spaces after it. The other patterns would read it in the same way, but each step
+of the lexer takes microseconds. So one step takes a run of these."""
 
+_RUN_KIND: Final = kinds.Generic
 _SPACE_KIND: Final = kinds.Whitespace
-_PUNCTUATION_KIND: Final = kinds.Punctuation
 _WORD_KIND: Final = kinds.Name
 _QUOTED_NAME_KIND: Final = kinds.Name.Quoted
 _PARAMETER_KIND: Final = kinds.Name.Placeholder
@@ -113,8 +121,8 @@ _OTHER_OPERATOR_KIND: Final = kinds.Operator.Other
 _COMMENT_KIND: Final = kinds.Comment
 
 _PATTERNS: Final = [
+    (rf"(?-i:{_COMMON.pattern}){{1,32}}", _RUN_KIND),
     (r"[ \t\n\r\f\v]++", _SPACE_KIND),
-    (r"[,()]|\.(?![.0-9])", _PUNCTUATION_KIND),
     (rf"(?![bBeExX]'|[uU]&['\"]){_WORD}", _WORD_KIND),
     (r"[0-9]++(?!\w|\.(?!\.))", _INTEGER_KIND),
     (rf'{_QUOTED_NAME}"', _QUOTED_NAME_KIND),
@@ -172,21 +180,12 @@ def tokenize(text: str, start: int = 0) -> Iterator[Token]:
     for kind, part in _LEXER.get_tokens(seen[start:]) if len(text) <= _WINDOW else _in_windows(blanked, start):
         pause_if_due()
         written = part if seen is blanked else blanked[position - 1 : position - 1 + len(part)]
-        if kind is _WORD_KIND:
-            value = written.lower() if written.isascii() else _fold(written)
-            if len(written) * 4 > MAX_IDENTIFIER_BYTES:
-                value = _cut(value)
-            yield Token(SYMBOLS.get(value, IDENTIFIER), written, value, position)
-        elif kind is _PUNCTUATION_KIND:
-            yield Token(written, written, written, position)
-        elif kind is _INTEGER_KIND:
-            yield Token(INTEGER, written, written, position)
-        elif kind is _PLAIN_STRING_KIND:
-            yield Token(STRING, written, _plain_string(written), position)
-        elif kind is _OPERATOR_KIND:
-            symbol = "<>" if written == "!=" else written
-            yield Token(symbol, written, symbol, position)
-        elif kind is not _SPACE_KIND and kind is not _COMMENT_KIND:
+        if kind is _RUN_KIND:
+            for common in _COMMON.findall(written):
+                yield tuple.__new__(Token, (*_common_token(common), position))
+                position += len(common)
+            continue
+        if kind is not _SPACE_KIND and kind is not _COMMENT_KIND:
             yield _rarer_token(kind, text, written, position)
         position += len(written)
     invariant(position == len(text) + 1, "sqlparse's lexer yields every character")
@@ -214,19 +213,47 @@ def _in_windows(text: str, start: int) -> Iterator[tuple[object, str]]:
         for kind, part in _LEXER.get_tokens(_for_lexer(text[start : start + _WINDOW])):
             if kind is kinds.Error or start + len(part) > sure_until:
                 break
-            yield kind, text[start : start + len(part)]
+            yield kind, (written := text[start : start + len(part)])
             start += len(part)
-            count += kind is not _SPACE_KIND
+            count += _count(kind, written)
         else:
             return
         matches = ((kind, re.compile(pattern, re.IGNORECASE).match(text, start)) for pattern, kind in _PATTERNS)
         kind, end = next(((kind, found.end()) for kind, found in matches if found), (kinds.Error, start + 1))
         pause_if_due()
-        yield kind, text[start:end]
-        start = end
+        yield kind, (written := text[start:end])
+        start, count = end, count + _count(kind, written)
+
+
+def _count(kind: object, written: str) -> int:
+    return len(_COMMON.findall(written)) if kind is _RUN_KIND else kind is not _SPACE_KIND
+
+
+@lru_cache(512)
+def _common_token(spaced: str) -> tuple[str, str, str]:
+    """The fields of a `_COMMON` token, without its position."""
+    found, first = spaced.rstrip(), spaced[0]
+    if first.isdecimal():
+        return INTEGER, found, found
+    if first == "$":
+        return PARAMETER, found, found[1:]
+    if first in "'\"":
+        return STRING if first == "'" else IDENTIFIER, found, found[1:-1]
+    value = found.lower()
+    return SYMBOLS.get(value, IDENTIFIER) if first.isidentifier() else found, found, value
 
 
 def _rarer_token(kind: object, text: str, found: str, position: int) -> Token:
+    if kind is _WORD_KIND:
+        value = _cut(_fold(found))
+        return Token(SYMBOLS.get(value, IDENTIFIER), found, value, position)
+    if kind is _INTEGER_KIND:
+        return Token(INTEGER, found, found, position)
+    if kind is _PLAIN_STRING_KIND:
+        return Token(STRING, found, _plain_string(found), position)
+    if kind is _OPERATOR_KIND:
+        symbol = "<>" if found == "!=" else found
+        return Token(symbol, found, symbol, position)
     if kind is _PARAMETER_KIND:
         return Token(PARAMETER, found, _parameter_number(found, position), position)
     if kind is _OTHER_OPERATOR_KIND:
