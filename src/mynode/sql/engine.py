@@ -103,6 +103,7 @@ class SqlEngine:
 
     Attributes:
         numbers: the numbers that the node has reserved for identity columns.
+        planning: the plans that are being made, also for routines.
     """
 
     def __init__(
@@ -120,7 +121,7 @@ class SqlEngine:
         self._shapes = KnownShapes(plan_cache_entries)
         self._signatures: RecentlyUsed[_Meaning, _LastSignature] = RecentlyUsed(plan_cache_entries)
         """The last one for which a statement was prepared. Its leeway is found when another one comes."""
-        self._planning = SingleFlight()
+        self.planning = SingleFlight()
         self._catalogs: dict[DatabaseId, KnownCatalogs] = {}
         self._forgotten: set[tuple[int, CatalogVersion]] = set()
         self.numbers = NumberPool()
@@ -273,7 +274,7 @@ class SqlEngine:
             self._planned.put(key, len(parsed.text), made)
             return made
 
-        planned = find() or self._planning.get(key, find, make)
+        planned = find() or self.planning.get(key, find, make)
         planned.needs.check(catalog)
         return planned
 

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from itertools import zip_longest
+from unittest.mock import patch
+
 import pytest
 
 from mynode.base.errors import QueryCanceledError
 from mynode.base.pausing import Pause, TooLongError, counted_turns, paced, pause_if_due, without_pause
+from mynode.sql import engine
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.functions.sleeping import Sleep
+from mynode.sql.routines.invocation import body_of
+from tests.support.sql_database import SqlDatabase
 
 
 @pytest.fixture(autouse=True)
@@ -74,3 +80,19 @@ def test_a_batch_gives_up_once_and_tries_again_later() -> None:
         with pytest.raises(TooLongError):
             without_pause(work.get)
         assert work.begun == begun
+
+
+def test_concurrent_calls_of_a_routine_plan_its_statement_once() -> None:
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT 7 AS a")
+    database.execute("CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT max(a) FROM t); END'")
+    database.engine.prepare(database.engine.parse("SELECT f()"), database.view)
+    body_of.cache_clear()
+    rows = []
+
+    def call():
+        yield rows.extend(database.rows("SELECT f()"))
+
+    with counted_turns(20), patch.object(engine, "plan_statement", wraps=engine.plan_statement) as plan:
+        list(zip_longest(*[paced(call()) for _ in range(8)]))
+    assert (rows, plan.call_count) == ([(7,)] * 8, 1)

@@ -57,14 +57,19 @@ class ParameterTypes:
 
     Args:
         values: in the body of an inlined function, its arguments.
+        user_casts: in the body of a routine, its `Routine.casts`.
     """
 
-    __slots__ = ("_declared", "_types", "_values", "casts", "count", "needs_literals", "variables")
+    __slots__ = ("_declared", "_types", "_values", "casts", "count", "needs_literals", "user_casts", "variables")
 
     def __init__(
-        self, declared: Mapping[int, SqlType], variables: Variables | None = None, values: Sequence[Expression] = ()
+        self,
+        declared: Mapping[int, SqlType],
+        variables: Variables | None = None,
+        values: Sequence[Expression] = (),
+        user_casts: Sequence[object] | None = None,
     ) -> None:
-        self.variables = variables
+        self.variables, self.user_casts = variables, user_casts
         self._values = values
         self._declared = declared
         self._types = dict(declared)
@@ -77,7 +82,7 @@ class ParameterTypes:
 
     def unbound(self) -> ParameterTypes:
         """The types as they were declared, to bind the same statement again. Its casts are noted here too."""
-        again = ParameterTypes(self._declared, self.variables, self._values)
+        again = ParameterTypes(self._declared, self.variables, self._values, self.user_casts)
         again.casts = self.casts
         return again
 

@@ -20,6 +20,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     AmbiguousColumnError,
@@ -38,7 +39,7 @@ from mynode.relation.routines import Routine
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import TableNames
-from mynode.sql.binding.parameters import ParameterTypes, Variables
+from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.row_values import entry_named
 from mynode.sql.binding.scope import ColumnIds, Scope
@@ -468,20 +469,27 @@ class Frame:
 
         A query that locks rows or has other effects gets `most` as its LIMIT. Other queries may read ahead instead.
         """
-        if sql.parsed.general is not None and self.context.engine is not None:
-            return self.context.engine.prepare(sql.parsed, self.context.transaction)
         catalog = self.context.unrecorded_catalog()
+        engine = self.context.engine or unreachable("a catalog was loaded")
+        if sql.parsed.general is not None:
+            return engine.prepare(sql.parsed, self.context.transaction)
         plans, who = plans_of(catalog), catalog.has_row_security and viewer()
         key = self._key(sql, types), who, most, *[(name, slot, types[slot]) for name, slot in tables.items()]
-        planned: PreparedStatement | None = plans.get(key)
-        if planned is None or not planned.assumptions.still_hold(self.context.transaction):
+
+        def find() -> PreparedStatement | None:
+            found: PreparedStatement | None = plans.get(key)
+            return found if found is not None and found.assumptions.still_hold(self.context.transaction) else None
+
+        def make() -> PreparedStatement:
             tree, more = with_rows_expanded(sql, types, tables), tuple(tables.values())
             planned = nested(changed(sql.parsed, ast=tree), parameters_of(sql, types, more), self.context)
             if most and not planned.is_read_only and _may_have_many_rows(tree):
                 tree = replace(tree, limit=ast.IntegerLiteral(most, 0))
                 planned = nested(changed(sql.parsed, ast=tree), parameters_of(sql, types, more), self.context)
             plans.put(key, len(sql.text), planned)
-        return planned
+            return planned
+
+        return find() or engine.planning.get((id(plans), key), find, make)
 
     @staticmethod
     def _key(sql: Sql, types: Sequence[SqlType]) -> object:
@@ -489,22 +497,6 @@ class Frame:
 
 
 # --- names of variables -----------------------------------------------------------------------------------------------
-
-
-class _Variables(Frozen):
-    """Finds the variables of a statement. The views and defaults that it uses are bound without them."""
-
-    sql: Sql
-    find: Variables
-
-    def __call__(self, node: ast.ColumnReference, is_column: bool) -> Expression | None:
-        return self.find(node, is_column)
-
-
-def may_use_cast(parameters: ParameterTypes, cast: Routine) -> bool:
-    """Whether the text that is bound with these parameters can use the cast; see `Routine.casts`."""
-    known = parameters.variables.sql.casts if isinstance(parameters.variables, _Variables) else None
-    return known is None or cast.function in known
 
 
 def parameters_of(
@@ -532,7 +524,7 @@ def parameters_of(
             )
         return value
 
-    parameters = ParameterTypes(declared, _Variables(sql, variable), values)
+    parameters = ParameterTypes(declared, variable, values, sql.casts)
     return parameters
 
 

@@ -142,7 +142,8 @@ class Instance:
     ) -> list[Value]:
         if (body := self._body) is None:
             parsed = body_of(self.routine)
-            body = self._body = Layout(parsed, self.routine, self.parameters) if isinstance(parsed, Program) else parsed
+            body = Layout(parsed, self.routine, self.parameters) if isinstance(parsed, Program) else parsed
+            body = self._body = self._body or body  # Calls share plans only if they share the body, and parsing pauses.
         if isinstance(body, Layout):
             interpreter = Interpreter(frame, body, self.routine, self.result)
             return interpreter.resume(arguments) if isinstance(arguments, Rest) else interpreter.run(arguments, tables)

@@ -28,7 +28,6 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import choose, resolve_operator
 from mynode.sql.plan.expressions import Call, Expression
 from mynode.sql.routines.data_types import referenced_type
-from mynode.sql.routines.frames import may_use_cast
 from mynode.sql.routines.resolution import arranged, call_of
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel, find_cast
@@ -136,7 +135,7 @@ def bind_cast(value: Expression, target: SqlType, level: CastLevel, parameters: 
         return None
     catalog = current_catalog()
     cast = next((each for each, type_ in _casts_from(value.type, level, catalog) if type_ is target), None)
-    if cast is None or not may_use_cast(parameters, cast):
+    if cast is None or (parameters.user_casts is not None and cast.function not in parameters.user_casts):
         return None
     if cast.function is None and find_cast(value.type, target, level):  # Both go through text.
         return None
