@@ -128,6 +128,8 @@ PLAN_CACHE_CHARS: Final = 4 * MIB
 SIMILAR_CHARS: Final = 20_000
 SIMILAR_LITERALS: Final = 1_000
 """Texts up to this length share a plan if they differ in at most so many literals."""
+SHORT_LIST_ITEMS: Final = 4
+"""Longer lists share a plan with those of about the same length (`sql.syntax.padding`)."""
 LONG_VALUES_ROWS: Final = 4
 LONG_VALUES_CELLS: Final = 100
 """A VALUES with so many rows and values is planned by its columns, if the values are plain."""

@@ -31,6 +31,9 @@ STATEMENTS = [
     "INSERT INTO t (s) SELECT pg_typeof(a) || a::text FROM (VALUES ({}, 1), ({}, 2), ({}, 3)) v (a) RETURNING s",
     "UPDATE t SET s = {}, small = {} WHERE i = {} RETURNING *",
     "UPDATE t SET s = {}::bit(20), n = {} * 20000::smallint WHERE s IS NULL RETURNING *",
+    "UPDATE t SET s = (CASE WHEN (i = 1) THEN {} WHEN (i = 7) THEN {} WHEN (i = 8) THEN {} ELSE NULL END) RETURNING s",
+    "UPDATE t SET s = pg_typeof(CASE i WHEN 1 THEN {} WHEN 7 THEN {} ELSE {} END) RETURNING s",
+    "UPDATE t SET s = CASE WHEN b THEN {} WHEN i = 1 THEN json '1' END, b = NULL RETURNING s",
     "SELECT {0}::integer, pg_typeof({0}), small IN ({1}, {2}) FROM t",
 ]
 

@@ -149,8 +149,8 @@ def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, tex
         ("a IN (1, 2, 3, 4, 5) AND b NOT IN (6,7,8,9,10,11,12)", (1, 2, 3, 4, 5, 5, 6, 7, 8, 9, 10, 11, 12, 12)),
         ("a in('a'::uuid, 'b'::uuid, 'c'::uuid, 'd'::uuid, 'e'::uuid)", tuple("abcdee")),
         ("a IN (1, 2, 3, 4, 5 + b)", (1, 2, 3, 4, 5)),
-        ("a IN ('a'::text, 'b'::text, 'c'::text, 'd'::text, 'e'::char)", tuple("abcde")),
-        ("a IN (1, 2, 3, 4, 5, $1)", (1, 2, 3, 4, 5)),
+        ("a IN ('a'::text, 'b'::text, 'c'::text, 'd'::text, 'e'::char(1))", tuple("abcde")),
+        ("a IN (1, 2, 3, 4, $1)", (1, 2, 3, 4)),
         ("a = twin(1, 2, 3, 4, 5)", (1, 2, 3, 4, 5)),
         (f"a IN {tuple(range(999))}", tuple(range(999))),
     ],
@@ -375,6 +375,57 @@ def test_lists_of_parameters_of_about_one_length_share_a_plan(database, monkeypa
         if length == 18:
             monkeypatch.delattr(engine, "_parse")
             monkeypatch.delattr(engine, "plan_statement")
+
+
+LISTS = [
+    ("SELECT id FROM t WHERE (id, id) IN ({})", "(?, ?)", ", "),
+    ("SELECT id FROM t WHERE id = ANY(ARRAY[{}]::int[])", "?", ","),
+    ("SELECT id FROM t WHERE ({})", '("t"."id" = ? AND "t"."id" = ?)', " OR "),
+    ("SELECT id FROM t WHERE {}", "t.id = ?::INTEGER and id=?", " or "),
+    ("UPDATE t SET id = CASE {} ELSE id END WHERE id > 1 RETURNING id", 'WHEN ("t"."id" = ?) THEN ?', " "),
+    ("UPDATE t SET id = CASE id {} ELSE id END WHERE id > 1 RETURNING id", "WHEN ? THEN ?", " "),
+]
+
+
+@pytest.mark.parametrize("has_literals", [False, True])
+@pytest.mark.parametrize(("statement", "item", "between"), LISTS)
+def test_other_lists_of_about_one_length_share_a_plan(database, monkeypatch, statement, item, between, has_literals):
+    for length in range(17, 25):
+        ids = [number for number in range(length + 1, 1, -1) for _ in range(item.count("?"))]
+        ids = [each + 100 for each in ids] if length == 17 else ids
+        first, *others = statement.format(between.join([item] * length)).split("?")
+        written = ids if has_literals else [f"${number}" for number in range(1, len(ids) + 1)]
+        rows = database.rows(first + "".join(map("{}{}".format, written, others)), () if has_literals else tuple(ids))
+        assert length == 17 or sorted(rows) == [(2,), (3,)]
+        if length == 18:
+            monkeypatch.delattr(engine, "_parse")
+            monkeypatch.delattr(engine, "plan_statement")
+
+
+def test_bulk_updates_share_a_plan_whatever_their_nulls(database, monkeypatch) -> None:
+    for at, words in enumerate(["true " * 5, "false " * 5, "NULL true false NULL true", "false NULL true " * 2]):
+        branches = " ".join(f"WHEN (id = {key + 9 * (at == 0)}) THEN {each}" for key, each in enumerate(words.split()))
+        rows = database.rows(f"UPDATE t SET name = (CASE {branches} ELSE NULL END)::text RETURNING name")
+        assert at == 0 or [name or "NULL" for (name,) in rows] == words.split()[1:4]
+        if at == 1:
+            monkeypatch.delattr(engine, "plan_statement")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT ALL (ARRAY[1, 2, 3, 4, 5])",
+        "SELECT 5 = ANY (ARRAY[1, 2, 3, 4, 5] # 2)",
+        "SELECT " + " OR ".join(["random() = 1"] * 7),
+        "SELECT " + " OR ".join(['a = "f"(1)'] * 7),
+        "SELECT " + " OR ".join(['"a", "b" = 1'] * 7),
+        "SELECT (" + " OR ".join(["a = 1) AND (b = 2"] * 7) + ")",
+        "SELECT CASE" + " WHEN a = 1 THEN 2" * 5 + " END",
+        "UPDATE t SET a = 1 WHERE 2 = CASE" + " WHEN a = 1 THEN 2" * 5 + " END",
+    ],
+)
+def test_no_item_is_repeated_where_that_could_matter(text) -> None:
+    assert "".join(shape_of(text).pieces) == text
 
 
 def test_an_error_counts_the_parameters_of_the_client(database) -> None:

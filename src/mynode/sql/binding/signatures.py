@@ -42,7 +42,7 @@ class Leeway:
         self._compared: list[list[int]] = []
         """Lists of those that are only compared with columns. One without a type gets that of the others."""
         self._columns: list[list[int]] = []
-        """The columns of VALUES that have only parameters. A NULL can have the type of the first value there."""
+        """Columns of VALUES and results of a CASE, with only parameters. A NULL can have the first value's type."""
         for node in with_pauses(nodes):
             if isinstance(node, ast.Insert | ast.Assignment):
                 self._converted.update(assigned := indexes(whole_values(node)))
@@ -52,6 +52,12 @@ class Leeway:
             elif isinstance(node, ast.Cast):
                 self._converted.update(operand := indexes((node.operand,)))
                 self._widened.update(operand if node.type.name in _NUMBERS else ())
+            elif isinstance(node, ast.Case):
+                results = [each.result for each in node.branches]
+                if isinstance(node.otherwise, ast.NullLiteral | None) and len(found := indexes(results)) == len(
+                    results
+                ):
+                    self._columns.append(found)
             elif isinstance(node, ast.Values) and len(node.rows) > 1:
                 for column in with_pauses(zip(*node.rows, strict=False)):
                     operands = [each.operand for each in column if isinstance(each, ast.Cast)]

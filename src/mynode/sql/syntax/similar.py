@@ -11,7 +11,7 @@ From the second such text on, both become one general statement with parameters,
 
 A literal becomes a parameter once two texts have differed in it. Until then the plan can use its value, for example to
 choose a partial index. Literals that are more than a value always stay, such as the 1 of LIMIT or of ORDER BY. Lists
-after IN of about the same length are similar, too (`syntax.padding`). So are writes that differ in NULL, TRUE and
+of about the same length are similar, too (`syntax.padding`). So are writes that differ in NULL, TRUE and
 FALSE (`syntax.slots`).
 
 To recognize a similar text, this module does not parse it. A regular expression splits it at the literals, and what is
@@ -27,10 +27,9 @@ from itertools import accumulate
 from operator import ne
 from typing import Final, NamedTuple, TypeVar
 
-from mynode.base.limits import SIMILAR_CHARS, SIMILAR_LITERALS
-from mynode.sql.syntax import ast
+from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_CHARS, SIMILAR_LITERALS
+from mynode.sql.syntax import ast, padding
 from mynode.sql.syntax.ast.walking import walk
-from mynode.sql.syntax.padding import SHORT_LIST, may_have_list, pad_literals, pad_parameters
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, replaceable_literals
 from mynode.sql.syntax.slots import WORDS, cut_slots, may_have_slots
@@ -53,7 +52,7 @@ _PIECE: Final = re.compile(rf"""(["'0-9-](?:{_REST_OF_PIECE}))""")
 characters, `re` searches faster."""
 _PIECE_OR_WORD: Final = re.compile(
     rf"""(["'0-9nNtTfF-](?:{_REST_OF_PIECE}|"""
-    r"(?:(?<=[(,=].)|(?<=[(,=] .))(?ai:(?<=n)ull|(?<=t)rue|(?<=f)alse)(?=[,):\s])))"
+    r"(?:(?<=[(,=].)|(?<=[(,=] .)|(?<= (?ai:then) .))(?ai:(?<=n)ull|(?<=t)rue|(?<=f)alse)(?=[,):\s])))"
 )
 """It finds a word only if `may_have_slots`, so texts with the same key are split in the same way."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
@@ -143,15 +142,13 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     pieces = (_PIECE_OR_WORD if has_words else _PIECE).split(bare)
     if may_be_unclear:
         pieces = _clear_pieces(pieces, bare)
-    has_many_parameters = may_be_unclear and bare.count("$") > SHORT_LIST
-    sources = pad_parameters(pieces, bare) if has_many_parameters and pieces and may_have_list(lowered) else ()
+    has_many = len(pieces) > 2 * SHORT_LIST_ITEMS + 1
+    if has_many and (may_be_unclear or "  -" in text or "( -" in text):
+        _drop_extra_spaces(pieces)
+    has_many = has_many or (may_be_unclear and bare.count("$") > SHORT_LIST_ITEMS)
+    sources = padding.pad(pieces) if has_many and pieces and _may_have_list(lowered) else ()
     if not pieces or (len(pieces) == 1 and not had_comments and not sources):
         return None
-    if len(pieces) > 2 * SHORT_LIST + 1:
-        if may_be_unclear or "  -" in text or "( -" in text:
-            _drop_extra_spaces(pieces)
-        if may_have_list(lowered):
-            pad_literals(pieces, bare)
     slots = cut_slots(pieces) if has_words and with_slots else ()
     marked = pieces.copy()
     for number in slots:
@@ -165,9 +162,13 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     return Shape("".join(marked), pieces, had_comments, slots, sources)
 
 
+def _may_have_list(lowered: str) -> bool:
+    return "in (" in lowered or "in(" in lowered or "[" in lowered or " or " in lowered or " when " in lowered
+
+
 def _drop_extra_spaces(pieces: list[str]) -> None:
     """psycopg writes a space before a negative number, and before a string with escapes."""
-    pieces[:-1:2] = [each[:-1] if each.endswith((",  ", "=  ", "( ")) else each for each in pieces[:-1:2]]
+    pieces[:-1:2] = [each[:-1] if each.endswith((",  ", "=  ", "( ", "THEN  ")) else each for each in pieces[:-1:2]]
 
 
 def _is_prefix(character: str) -> bool:

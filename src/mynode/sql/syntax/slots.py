@@ -16,7 +16,7 @@ from typing import Final
 WORDS: Final = {"null": (None, None), "true": (True, "boolean"), "false": (False, "boolean")}
 """Their values and types."""
 _WRITE: Final = re.compile(r"\s*+(?:insert|update)\b")
-_WORD: Final = re.compile(r"[(,=] ?(?:null|true|false)\b")
+_WORD: Final = re.compile(r"(?:[(,=] ?| then )(?:null|true|false)\b")
 _FIRST: Final = re.compile(r"values\s*\(|\sset\s")
 _LAST: Final = re.compile(r"select\b|where\b")
 """In a select list, a cast names its column. In a condition, the plan can depend on TRUE or FALSE."""
@@ -24,9 +24,9 @@ _CAST: Final = r"(::(?:date|time(?:stamp)?(?:tz)?|interval|uuid|jsonb?|bytea|ine
 """Those that drivers write. No user's type can hide one of these."""
 _ENDS: Final = {
     before: re.compile(rf"{_CAST}(?=(?:::\w+(?:\[])?)?(?ai:{after}))")
-    for before, after in (("(", ","), (",", "[,)]"), ("=", r",|\s+where\b"))
+    for before, after in (("(", ","), (",", "[,)]"), ("=", r",|\s+where\b"), ("then", " (?:when|else|end)"))
 }
-"""What follows a slot, by the character before it."""
+"""What follows a slot, by what precedes it."""
 
 
 def may_have_slots(lowered: str) -> bool:
@@ -58,5 +58,9 @@ def _places(outline: str) -> list[tuple[int, str | None, str]]:
     return [
         (2 * at + 1, end[1], around[at + 1][end.end() :])
         for at in range(lowered.count("\0", 0, first.end()), lowered.count("\0", 0, stop))
-        if (ending := _ENDS.get(around[at].rstrip()[-1:])) and (end := ending.match(around[at + 1]))
+        if (ending := _ENDS.get(_last_of(around[at]))) and (end := ending.match(around[at + 1]))
     ]
+
+
+def _last_of(text: str) -> str:
+    return "then" if text[-6:].lower() == " then " else text.rstrip()[-1:]
