@@ -14,7 +14,8 @@ import msgspec
 def _fields_of(cls: type[Frozen]) -> dict[str, Field[object]]:
     types = {name: type_ for base in reversed(cls.__mro__) for name, type_ in get_annotations(base).items()}
     described = [(name, types[name]) for name in cls.__struct_fields__]
-    twin = make_dataclass(cls.__name__, described, init=False, repr=False, eq=False)
+    namespace = {"__doc__": cls.__name__}  # Making up a docstring would take most of the time.
+    twin = make_dataclass(cls.__name__, described, namespace=namespace, init=False, repr=False, eq=False)
     return {field.name: field for field in fields(twin)}
 
 

@@ -49,6 +49,7 @@ TYPE_OF: Final = Function("pg_typeof", (REGTYPE,), TEXT, str)
 """Its result is a text, as in d7b95e6. Where no text fits, it is a `regtype`, as in PostgreSQL."""
 _REGTYPE_OF: Final = Function("pg_typeof", (TEXT, REGTYPE), REGTYPE, lambda _, type_: type_)
 """It keeps the call as an argument, because a grouping set can replace that by NULL."""
+_LOOKED_UP: Final = frozenset((*REGISTERED, *SEARCH_NAMES))
 
 
 def as_regtype(expression: Expression) -> Expression:
@@ -72,6 +73,8 @@ def coerce(
     constant that cannot be converted.
     """
     pause_if_due()
+    if expression.type is target and target.unmodified is None and target is not UNKNOWN:
+        return expression
     written = expression
     try:
         if target.base is INTERVAL and target.modifiers and target.modifiers[0] != FIELDS[""]:
@@ -80,7 +83,7 @@ def coerce(
         if target.base is BIT and expression.type in INTEGERS and level is CastLevel.EXPLICIT:
             return _call_or_constant(from_integer(expression.type, target), expression)
         converted = _converted(expression, target.base, level, parameters)
-        restrict = restricting_function(target, explicit=level is CastLevel.EXPLICIT)
+        restrict = restricting_function(target, explicit=level is CastLevel.EXPLICIT) if target.unmodified else None
         result = converted if converted is None or restrict is None else _call_or_constant(restrict, converted)
     except SqlError as error:
         error.position = error.position or position
@@ -108,11 +111,11 @@ def _with_unit(constant: Constant, target: SqlType) -> Constant:
 def _converted(
     expression: Expression, target: SqlType, level: CastLevel, parameters: ParameterTypes
 ) -> Expression | None:
-    if target is REGTYPE or target is OID or target in INTEGERS:
+    if isinstance(expression, Call) and (target is REGTYPE or target is OID or target in INTEGERS):
         expression = as_regtype(expression)
     if target in SEARCH_NAMES and (name := _constant_name(expression, level)) is not None:
         return Constant(text_search.full_name(target, name, current_additions()), target)
-    if expression.type is UNKNOWN and (target in (*REGISTERED, *SEARCH_NAMES) or target.element in REGISTERED):
+    if expression.type is UNKNOWN and (target in _LOOKED_UP or (target.element and target.element in REGISTERED)):
         # A name in the catalog is looked up when the statement runs.
         source = _converted(expression, TEXT, level, parameters)
         return source and _converted(source, target, CastLevel.EXPLICIT, parameters)

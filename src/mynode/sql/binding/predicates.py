@@ -10,10 +10,21 @@ from mynode.sql.binding.coercion import matching_type
 from mynode.sql.binding.typed_calls import TypedCalls, has_collations
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.registry import resolve_function
-from mynode.sql.plan.expressions import And, Call, Constant, Expression, InList, IsDistinct, Not, Or, is_fixed
+from mynode.sql.plan.expressions import (
+    And,
+    Call,
+    Constant,
+    Expression,
+    InList,
+    IsDistinct,
+    Not,
+    Or,
+    ParameterValue,
+    is_fixed,
+)
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import CITEXT, INTEGERS, TEXT, TEXTS, UNKNOWN
+from mynode.values.types import CITEXT, INTEGERS, TEXT, TEXTS, UNKNOWN, SqlType
 
 
 def negated(expression: Expression, is_negated: bool) -> Expression:
@@ -47,12 +58,19 @@ def in_list(calls: TypedCalls, node: ast.InList, operand: Expression, items: Seq
     fixed = [item for item in with_pauses(items) if is_fixed(item)]
     common = matching_type([operand.type, *(item.type for item in fixed)]) if len(fixed) > 1 else None
     lists: dict[Expression, list[Expression]] = {}
+    without_cast: dict[SqlType, list[Expression]] = {}  # The operator is chosen once for the values of such a type.
     for item, source in with_pauses(zip(items, node.items, strict=True)):
         typed = item
         if common is not None and is_fixed(item):
             typed = calls.coerced(item, common, CastLevel.IMPLICIT, source.position)
+        is_value = isinstance(typed, (Constant, ParameterValue))
+        if is_value and (known := without_cast.get(typed.type)):
+            known.append(typed)
+            continue
         left, right, _ = calls.compared("=", operand, typed, source.position)
         lists.setdefault(left, []).append(right)
+        if is_value and right is typed:
+            without_cast[typed.type] = lists[left]
     tests = tuple(InList(left, tuple(right_sides)) for left, right_sides in lists.items())
     return negated(Or(tests) if len(tests) > 1 else tests[0], node.negated)
 

@@ -11,7 +11,7 @@ from typing import Final
 
 from mynode.base.limits import MAX_REPEATED_PARTS
 from mynode.base.sql_errors import StatementTooComplexError
-from mynode.sql.plan.expressions import Expression, children
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, ParameterValue, children
 
 _FEW_PARTS: Final = 4
 """Such an operand can be repeated freely, as in `(lower(a), b) IN (…)`, and takes no memory here."""
@@ -29,6 +29,8 @@ class Repetitions:
 
     def count(self, expression: Expression, position: int) -> None:
         """Add what a new expression repeats, after its operands. Raises `StatementTooComplexError`."""
+        if isinstance(expression, (Constant, ParameterValue, ColumnValue)):
+            return
         self._size(expression, set())
         if self._repeated > MAX_REPEATED_PARTS:
             raise StatementTooComplexError(

@@ -202,7 +202,7 @@ class TypedCalls:
         """The expression cast to a type. The cast exists if the function was chosen for this type, so this fails only
         for a parameter that already has another type.
         """
-        if wanted in (ANY, ANY_ARRAY):
+        if wanted is ANY or wanted is ANY_ARRAY:
             plain = TEXT if wanted is ANY else TEXT_ARRAY
             wanted = plain if expression.type is UNKNOWN else expression.type
         coerced = coerce(expression, wanted, level, self._parameters, position)

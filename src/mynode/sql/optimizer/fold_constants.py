@@ -38,6 +38,7 @@ from mynode.sql.plan.expressions import (
     IsNull,
     Not,
     Or,
+    ParameterValue,
     conjuncts,
     rewrite,
 )
@@ -71,6 +72,8 @@ def folded(expression: Expression) -> Expression:
 
 
 def _fold(expression: Expression) -> Expression | None:
+    if isinstance(expression, (Constant, ParameterValue, ColumnValue)):
+        return None
     match expression:
         case Call(_, (ColumnValue(),)):
             return as_implicit(expression)

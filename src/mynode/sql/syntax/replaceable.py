@@ -11,6 +11,7 @@ from mynode.sql.syntax.ast.walking import walk
 TYPES_OF_TIMES: Final = "date", "time", "timestamp", "timestamptz", "interval"
 _COMPARISONS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
 _LITERALS: Final = (ast.IntegerLiteral, ast.DecimalLiteral, ast.StringLiteral)
+_LEAVES: Final = (int, str, tuple, type(None), ast.ColumnReference, *_LITERALS)
 
 
 def replaceable_literals(tree: ast.Statement) -> tuple[set[int], set[int]]:
@@ -38,6 +39,7 @@ def _in_parts(parts: list[object]) -> set[int]:
 
 
 def _positions(nodes: list[object]) -> tuple[set[int], set[int]]:
+    nodes = [node for node in nodes if not isinstance(node, _LEAVES)]
     whole = (_without_cast(value) for node in nodes for value in whole_values(node))
     nested = (_without_cast(value) for node in nodes for value in _nested_values(node))
     return _of_literals(whole), _of_literals(nested)

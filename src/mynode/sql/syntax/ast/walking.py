@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Final
 
 from mynode.base.pausing import pause_if_due
+
+_SIMPLE: Final = frozenset((int, str, bool, type(None)))
 
 
 def parts(node: object) -> Sequence[object]:
@@ -21,4 +24,5 @@ def walk(tree: object) -> Iterator[object]:
     while waiting:
         node = waiting.pop()
         yield node
-        waiting += parts(node)
+        if type(node) not in _SIMPLE:
+            waiting += parts(node)
