@@ -1,8 +1,8 @@
-"""A change of a table or type does not break a view that reaches its columns through a function."""
+"""A change of a table or type does not break a view that reaches its columns through a row value."""
 
 import pytest
 
-from mynode.base.sql_errors import DependentObjectsError
+from mynode.base.sql_errors import DependentObjectsError, InvalidColumnReferenceError
 from tests.support.sql_sessions import SessionDatabase
 
 
@@ -24,6 +24,20 @@ def run():
         ("x FROM f() AS f (x)", "TABLE t DROP a"),
         ("(f()).a", "TABLE t ALTER a TYPE TEXT"),
         ("a FROM f() NATURAL JOIN (SELECT 1 AS z) AS s", "TABLE t ADD z INT"),
+        ("c FROM f()", "TABLE t DROP c, ADD c mood"),
+        ("(r).a FROM (SELECT t AS r FROM t) AS s", "TABLE t DROP a"),
+        ("(r).a, (q).a AS x FROM (SELECT t AS r, q FROM t, (TABLE t) AS q) AS s", "TABLE t RENAME a TO z"),
+        ("ROW(f.*)::text FROM f()", "TABLE t DROP b"),
+        ("ROW((f.*))::text FROM f()", "TABLE t ADD z INT"),
+        ("(f).* FROM f()", "TABLE t DROP a"),
+        ("(SELECT a FROM f()) FROM (SELECT 9 AS a) AS f", "TABLE t DROP a"),
+        ("(SELECT z FROM f()) FROM (SELECT 9 AS z) AS f", "TABLE t ADD z INT"),
+        ("to_json(s) FROM t, LATERAL (SELECT t.*) AS s", "TABLE t DROP a"),
+        ("to_json(f) FROM f() WITH ORDINALITY", "TABLE t ADD z INT"),
+        ("to_json(f) FROM f() AS f (x)", "TABLE t DROP a"),
+        ("y FROM (t CROSS JOIN (SELECT 9) AS s) AS j (x, y)", "TABLE t DROP a"),
+        ("count(*) FROM f() JOIN (SELECT 1 AS a) AS s USING (a)", "TABLE t DROP a, ADD a INT"),
+        ("(ROW(1, NULL, NULL)::t).b", "TABLE t DROP a, ADD z INT"),
     ],
 )
 def test_a_change_that_would_break_the_view_is_refused(run, query, change):
@@ -58,6 +72,12 @@ def test_a_change_that_would_break_the_view_is_refused(run, query, change):
         ("t.*, (t).b AS x FROM t, f()", "TABLE t RENAME b TO z"),
         ("(t).* FROM t, f()", "TABLE t ADD z INT"),
         ("a FROM json_populate_record(NULL::t, '{}')", "TABLE t RENAME TO z"),
+        ("(r).a FROM (SELECT t AS r FROM t) AS s", "TABLE t RENAME a TO z"),
+        ("(r).* FROM (SELECT t AS r FROM t) AS s", "TABLE t ADD z INT"),
+        ("ROW(f.*)::text FROM (SELECT) AS s LEFT JOIN f() ON true", "TABLE t ADD z INT"),
+        ("(f).* FROM f() WITH ORDINALITY", "TABLE t ADD z INT"),
+        ("to_json(s) FROM f(), LATERAL (SELECT f.*) AS s", "TABLE t RENAME a TO z"),
+        ("a FROM unnest(ARRAY(SELECT t FROM t), ARRAY[1])", "TABLE t RENAME a TO z"),
     ],
 )
 def test_other_changes_keep_its_rows(run, query, change):
@@ -65,6 +85,63 @@ def test_other_changes_keep_its_rows(run, query, change):
     rows = run("TABLE w")
     run(f"ALTER {change}")
     assert run("TABLE w") == rows
+
+
+@pytest.mark.parametrize("source", ["t", "f() AS t"])
+def test_a_whole_row_changes_with_its_table(run, source):
+    run(f"CREATE VIEW w AS SELECT to_json(t)::text FROM {source}")
+    run("ALTER TABLE t DROP c, ADD d INT, ALTER b TYPE TEXT")
+    run("ALTER TABLE t RENAME a TO z")
+    assert run("TABLE w") == [('{"z":1,"b":"2","d":null}',)]
+
+
+@pytest.mark.parametrize("change", ["ALTER VIEW v RENAME a TO z", "CREATE OR REPLACE VIEW v AS TABLE t"])
+@pytest.mark.parametrize("query", ["(g()).*", "* FROM g()", "(r).* FROM (SELECT v AS r FROM v) AS s"])
+def test_the_rows_of_a_view_are_followed(run, query, change):
+    run("CREATE VIEW v AS SELECT a, b FROM t")
+    run("CREATE FUNCTION g() RETURNS SETOF v LANGUAGE sql AS 'TABLE v'")
+    run(f"CREATE VIEW w AS SELECT {query}")
+    run(change)
+    assert run("SELECT a, b FROM w") == [(1, 2)]
+
+
+def test_ordinary_views_are_not_bound(run, monkeypatch):
+    run("CREATE VIEW w AS SELECT *, to_json(t), count(*) OVER () FROM t")
+    monkeypatch.delattr("mynode.sql.routines.row_uses.meaning_of")
+    run("ALTER TABLE t ADD z INT")
+
+
+def test_a_view_that_an_older_version_has_broken_says_so(run, monkeypatch):
+    run("CREATE VIEW w AS SELECT (f()).*")
+    with monkeypatch.context() as older:
+        older.setattr("mynode.sql.execution.dependents._changes_columns", lambda _: False)
+        run("ALTER TABLE t ADD z INT")
+    with pytest.raises(InvalidColumnReferenceError, match="expands a row"):
+        run("TABLE w")
+
+
+def test_a_view_on_an_edited_view_follows_too(run):
+    run("CREATE VIEW w AS SELECT a FROM f()")
+    run("CREATE VIEW v AS SELECT w.a + f.a FROM w, f()")
+    run("ALTER TABLE t RENAME a TO z")
+    assert run("TABLE v") == [(2,)]
+
+
+def test_the_rows_of_an_operator_are_followed(run):
+    run("CREATE FUNCTION g(INT, INT) RETURNS t LANGUAGE sql AS 'TABLE t'")
+    run("CREATE OPERATOR <=> (LEFTARG = INT, RIGHTARG = INT, FUNCTION = g)")
+    run("CREATE VIEW w AS SELECT (1 <=> 1).a")
+    run("ALTER TABLE t RENAME a TO z")
+    assert run("TABLE w") == [(1,)]
+
+
+def test_the_rows_of_partitions_are_followed(run):
+    run("CREATE TABLE p (a INT, b INT) PARTITION BY LIST (b)")
+    run("CREATE TABLE q PARTITION OF p DEFAULT")
+    run("INSERT INTO p VALUES (1, 2)")
+    run("CREATE VIEW w AS SELECT (p).a + (q).a FROM (SELECT p, q FROM p, q) AS s")
+    run("ALTER TABLE p RENAME a TO z")
+    assert run("TABLE w") == [(2,)]
 
 
 def test_policies_and_materialized_views_follow_too(run):

@@ -374,12 +374,17 @@ class Binder:
         found = None if self._outer is None else self._outer._whole_row(table, position, as_written=as_written)
         return found and as_outer(found, columns_in(found))
 
-    def row_to_take_apart(self, node: ast.Expression) -> Expression:
+    def row_to_take_apart(self, user: ast.Field | ast.WholeRow | ast.Star) -> Expression:
         """The row in `(row).name`, `(row).*` or `ROW(row.*)`. In a view, these name columns, so they do not change."""
+        node = user.row if isinstance(user, ast.Field) else user
+        if isinstance(node, ast.Star):
+            node = ast.WholeRow(node.table or "", node.position)
         bound = self.value(node)
         match node:
             case ast.WholeRow(table) | ast.ColumnReference(None, table) if isinstance(bound, Call | Case):
-                return self._whole_row(table, node.position, as_written=True) or bound
+                bound = self._whole_row(table, node.position, as_written=True) or bound
+        if (notes := current_notes()) is not None:
+            notes.rows[id(user)] = bound
         return bound
 
     def _use(self, columns: Iterable[PlanColumn], position: int) -> None:
@@ -640,7 +645,7 @@ class Binder:
     def _field(self, node: ast.Field) -> Expression:
         if node.name is None:
             raise FeatureNotSupportedError('row expansion via "*" is not supported here', position=node.position)
-        entry = entry_named(self.row_to_take_apart(node.row), node.name, node.position)
+        entry = entry_named(self.row_to_take_apart(node), node.name, node.position)
         note_columns(columns_in(entry))
         return entry
 

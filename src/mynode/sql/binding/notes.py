@@ -26,12 +26,14 @@ class Notes:
 
     Attributes:
         columns: the columns that the text names. A whole row names none.
+        entries: the row type and ordinal of each column of a function's rows.
         routines: the user-defined functions that it calls, by the `id()` of the call.
         keys: the oids of the tables whose primary keys let GROUP BY select their other columns.
     """
 
     __slots__ = (
-        "_bound", "_casts", "_join_columns", "_kept", "_results", "_sources", "_twins", "columns", "keys", "routines",
+        "_bound", "_casts", "_join_columns", "_kept", "_results", "_sources", "_twins",
+        "columns", "entries", "keys", "routines", "rows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -43,8 +45,10 @@ class Notes:
         self._twins: dict[int, object] = {}
         self._kept: list[object] = []  # so that no id is used again
         self.columns: set[PlanColumn] = set()
+        self.entries: dict[PlanColumn, tuple[SqlType, int]] = {}
         self.keys: set[int] = set()
         self.routines: dict[int, Routine] = {}
+        self.rows: dict[int, Expression] = {}
 
     def add(self, node: ast.Expression, bound: Expression) -> Expression:
         """Note what the node means. The binder must continue with the result, a copy that no other node shares."""
@@ -109,6 +113,10 @@ class Notes:
     def result(self, call: ast.FunctionCall) -> SqlType | None:
         """The type that a function in FROM returns; None for `unnest(a, b)`, which stands for several calls."""
         return self._results.get(self._key(call))
+
+    def row(self, node: object) -> Expression | None:
+        """The row that a node takes apart."""
+        return self.rows.get(self._key(node))
 
     def routine(self, call: ast.FunctionCall | ast.Unary | ast.Binary) -> Routine | None:
         """The user-defined function or operator that a node means, if it means one."""

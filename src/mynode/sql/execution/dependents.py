@@ -20,7 +20,7 @@ from functools import partial
 from typing import TypeAlias
 
 from mynode.relation.catalog import Catalog
-from mynode.relation.schema import Table
+from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import (
     Definition,
@@ -44,7 +44,6 @@ from mynode.values.datetime_texts import names_now
 from mynode.values.text import parse_text
 
 _Renaming: TypeAlias = Callable[[Name], Name | None]
-_RESHAPING = (plan.AlterTable, plan.ChangeTypes)
 
 
 def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan, before: Catalog) -> Execute:
@@ -59,7 +58,9 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
     has_moments = any(isinstance(part, ast.StringLiteral) and names_now(part.value) for part in ast.walk(statement))
     only_adds = isinstance(node, plan.CreateTable | plan.CreateView | plan.CreateIndex | plan.CreateSequence)
     named = set() if only_adds else named_objects(before)
-    if not named and not has_moments:
+    may_use_rows = before.views or before.holds_queries or any(name.kind is not Kind.RELATION for name in named)
+    follows = may_use_rows and _changes_columns(node)
+    if not (named or has_moments or follows):
         return execute
     new_name = _renaming(node)
 
@@ -76,8 +77,8 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         kept = {name for name in named if new_name(name) is None and exists(name, before)}
         check = partial(cascade.check_cascade, statement, node)
         dropped = list(cascade.drop_dependents(transaction, before, kept, check))
-        if isinstance(node, _RESHAPING) and any(name.kind is not Kind.RELATION for name in named):
-            dropped += routines.follow_columns(statement, named, before, context)
+        if follows:
+            dropped += routines.follow_columns(statement, before, context)
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
 
     return run
@@ -93,6 +94,13 @@ def refusing_new_forms(execute: Execute, before: Catalog) -> Execute:
         return completion
 
     return run
+
+
+def _changes_columns(node: plan.Plan) -> bool:
+    match node:
+        case plan.CreateView(new, View() as old) | plan.Move(_, [View() as old], [View() as new]):
+            return old.columns != new.columns
+    return isinstance(node, plan.AlterTable | plan.ChangeTypes)
 
 
 def _renaming(node: plan.Plan) -> _Renaming:

@@ -201,11 +201,14 @@ class FromPlanner:
 
     def _with_entries(self, node: plan.QueryNode) -> plan.Project:
         """The node with a column for each entry of its row values."""
-        entries: list[tuple[str, Expression]] = []
-        for value in map(ColumnValue, node.columns):
-            entries += all_entries(value, 0) if value.type.fields else [(value.column.name, value)]
-        columns = tuple(self._ids.column(name, value.type, nullable=True) for name, value in entries)
-        return plan.Project(node, tuple(value for _, value in entries), columns)
+        values, notes = dict[PlanColumn, Expression](), current_notes()
+        for row in map(ColumnValue, node.columns):
+            for at, (name, value) in enumerate(all_entries(row, 0) if row.type.fields else [(row.column.name, row)]):
+                column = self._ids.column(name, value.type, nullable=True)
+                values[column] = value
+                if notes is not None and row.type.fields:
+                    notes.entries[column] = row.type, at
+        return plan.Project(node, tuple(values.values()), tuple(values))
 
     def _joined(
         self, kind: ast.JoinKind, left: plan.QueryNode, right: plan.QueryNode, condition: Expression | None

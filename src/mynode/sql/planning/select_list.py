@@ -87,24 +87,22 @@ def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Outpu
         if item.table is None and not scope.sources:
             raise SqlSyntaxError("SELECT * with no tables specified is not valid", position=item.position)
         if item.table is not None and not scope.has_source(item.table):  # It can be a table of an outer query.
-            return outputs_of(_all_fields(item.table, item.position), scope, binder)
+            return _entries(binder.row_to_take_apart(item), item.position)
         known = scope.columns() if item.table is None else scope.source(item.table, item.position).columns
         columns = [column for column in known if not column.name.startswith(HIDDEN)]
         binder.bare_columns.extend((column, item.position) for column in columns)
         note_columns(columns)
         return [Output(column.name, ColumnValue(column)) for column in columns]
     if isinstance(item.expression, ast.Field) and item.expression.name is None:
-        row = binder.row_to_take_apart(item.expression.row)
-        note_columns(columns_in(row))
-        return [Output(name, entry) for name, entry in all_entries(row, item.position)]
+        return _entries(binder.row_to_take_apart(item.expression), item.position)
     value = binder.bind(item.expression)
     cast = resolve_type(item.expression.type) if isinstance(item.expression, ast.Cast) else None
     return [Output(item.alias or implied_name(item.expression), value, cast)]
 
 
-def _all_fields(table: str, position: int) -> ast.SelectExpression:
-    """`(table.*).*`."""
-    return ast.SelectExpression(ast.Field(ast.WholeRow(table, position), None, position), None, position)
+def _entries(row: Expression, position: int) -> list[Output]:
+    note_columns(columns_in(row))
+    return [Output(name, entry) for name, entry in all_entries(row, position)]
 
 
 def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, clause: str = "ORDER BY") -> Expression:

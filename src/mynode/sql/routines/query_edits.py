@@ -14,15 +14,14 @@ from collections.abc import Iterator
 from mynode.base.pausing import with_pauses
 from mynode.relation.schema import Table
 from mynode.sql.binding.column_names import implied_name
-from mynode.sql.binding.notes import Notes
-from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
+from mynode.sql.plan.expressions import ColumnValue, OuterValue
+from mynode.sql.routines.column_reads import Reads
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.editing import parse_stored
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.queries import parse_query
-from mynode.values.types import SqlType
 
 
 def with_column_names(text: str, original: str) -> str:
@@ -34,70 +33,58 @@ def with_column_names(text: str, original: str) -> str:
     return text
 
 
-class RowsOfTable:
-    """The places where a bound query takes apart values of a table's row type.
+def without_stars(reads: Reads, table: Table) -> str:
+    """The text with `row.a, row.b` in place of each `row.*` that would change with the table."""
+    stars: dict[int, list[str]] = {}
+    for node in with_pauses(reads.nodes):
+        match node:
+            case ast.SelectExpression(ast.Field(name=None) as field, None):
+                entries = reads.named_by(field)
+            case ast.WholeRow() | ast.Star():
+                entries = reads.named_by(node)
+            case _:
+                continue
+        if any(read.is_from(table) for _, read in entries) and len(dict(entries)) == len(entries):
+            stars[node.position] = [name for name, _ in entries]
+    text = reads.text
+    for position, names in with_pauses(sorted(stars.items(), reverse=True)):
+        written = _expression_at(text, position)
+        row, _, rest = written.rpartition("*")
+        text = _replaced(text, position, written, ", ".join(row + quoted(name) + rest for name in names))
+    # In `ROW((f.*))`, the list would become a row of its own.
+    return text if stars and _count_rows(text) == _count_rows(reads.text) else reads.text
 
-    A row type has no identity, so rows with the same columns also count. The caller must check the edited texts.
+
+def _count_rows(text: str) -> int:
+    return sum(isinstance(node, ast.RowValue) for node in with_pauses(ast.walk(parse_stored(text))))
+
+
+def following(reads: Reads, old: Table, new: Table) -> str:
+    """The text for the changed table. A column that a new name could hide gets the name of its source.
+
+    Other rows with the same column names are edited too, so the caller must check the result.
     """
+    text = reads.text
+    for position, name in with_pauses(sorted(dict(_references(reads, old, new)).items(), reverse=True)):
+        text = _replaced(text, position, *name)
+    return text if text == reads.text else with_column_names(text, reads.text)
 
-    def __init__(self, table: Table, text: str, tree: object, notes: Notes) -> None:
-        self._table, self._text, self._tree, self._notes = table, text, tree, notes
-        self._columns = set(self._columns_of_functions())
 
-    def without_stars(self) -> str:
-        """The text with `(row).a, (row).b` in place of `(row).*`."""
-        text = self._text
-        for item in with_pauses(_items(self._tree)):
-            star = item.expression
-            if isinstance(star, ast.Field) and star.name is None and item.alias is None and self._is_row(star.row):
-                written = _expression_at(text, item.position)
-                row, _, rest = written.rpartition("*")
-                entries = ", ".join(row + quoted(column.name) + rest for column in self._table.columns)
-                text = _replaced(text, item.position, written, entries)
-        return text
-
-    def following(self, new: Table) -> str:
-        """The text for the changed table. A column that a new name could hide gets the name of its source."""
-        text = self._text
-        for position, name in with_pauses(sorted(dict(self._references(new)).items(), reverse=True)):
-            text = _replaced(text, position, *name)
-        return with_column_names(text, self._text)
-
-    def _references(self, new: Table) -> Iterator[tuple[int, tuple[str, str]]]:
-        """The positions of the names that must change, with their old and new texts."""
-        old = {column.slot: column.name for column in self._table.columns}
-        fresh = {column.name for column in new.columns if old.get(column.slot) != column.name}
-        renamed = {old[each.slot]: each.name for each in new.columns if each.slot in old and each.name in fresh}
-        for node in with_pauses(ast.walk(self._tree)):
+def _references(reads: Reads, old: Table, new: Table) -> Iterator[tuple[int, tuple[str, str]]]:
+    """The positions of the names that must change, with their old and new texts."""
+    names = {column.slot: column.name for column in old.columns}
+    fresh = {column.name for column in new.columns if names.get(column.slot) != column.name}
+    renamed = {names[each.slot]: each.name for each in new.columns if each.slot in names}
+    for node in with_pauses(reads.nodes):
+        for name, read in reads.named_by(node):
+            now = renamed.get(name, name) if read.is_from(old) and not read.has_alias else name
             match node:
-                case ast.Field(row, str() as name, _, at) if name in renamed and self._is_row(row):
-                    yield at, (_cursor_at(self._text, at).token.text, quoted(renamed[name]))
-                case ast.ColumnReference(table, name, at) if (column := self._column(node)) and column.source:
-                    now = renamed.get(name, name) if column in self._columns else name
-                    if now != name or (table is None and name in fresh):
-                        yield at, (_name_at(self._text, at), f"{quoted(column.source)}.{quoted(now)}")
-
-    def _column(self, node: ast.Expression) -> PlanColumn | None:
-        value = self._notes.bound(node)
-        return value.column if isinstance(value, ColumnValue | OuterValue) else None
-
-    def _columns_of_functions(self) -> Iterator[PlanColumn]:
-        """The columns without aliases of the functions in FROM that return such rows."""
-        for node in with_pauses(ast.walk(self._tree)):
-            if isinstance(node, ast.FunctionTable) and (source := self._notes.source(node)):
-                results = filter(None, map(self._notes.result, node.calls))
-                yield from source.columns[len(node.columns) :] if any(map(self._is_row_type, results)) else ()
-
-    def _is_row_type(self, type_: SqlType) -> bool:
-        return [name for name, _ in type_.fields] == [column.name for column in self._table.columns]
-
-    def _is_row(self, node: ast.Expression) -> bool:
-        if (value := self._notes.bound(node)) is None or not self._is_row_type(value.type):
-            return False
-        if not isinstance(node, ast.WholeRow | ast.ColumnReference) or self._column(node):
-            return True
-        # The row of a table or sub-query in FROM keeps the columns that it had; see `Binder.row_to_take_apart`.
-        return any(isinstance(part, ColumnValue | OuterValue) and part.column in self._columns for part in walk(value))
+                case ast.Field(_, str(), _, at) if now != name:
+                    yield at, (_cursor_at(reads.text, at).token.text, quoted(now))
+                case ast.ColumnReference(table, _, at) if now != name or (table is None and name in fresh):
+                    value = reads.notes.bound(node)
+                    if isinstance(value, ColumnValue | OuterValue) and value.column.source:
+                        yield at, (_name_at(reads.text, at), f"{quoted(value.column.source)}.{quoted(now)}")
 
 
 def _items(tree: object) -> list[ast.SelectExpression]:

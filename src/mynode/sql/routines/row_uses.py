@@ -1,39 +1,60 @@
-"""Protects the columns that a definition reaches without naming their table, as in `FROM f()` or `(f()).name`.
+"""Protects the columns that a definition reaches through a row value, as in `FROM f()` or `(r).name`.
 
-`View.uses` does not list them. So a query is edited to follow a change of the table (`query_edits`), and each
-definition is bound before and after the change to check that it reads the same columns.
+`View.uses` does not list them. So a query is edited to follow a change of the table or view (`query_edits`), and each
+definition is bound before and after the change to check that it reads the same columns (`column_reads`).
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Set
 from dataclasses import replace
+from functools import lru_cache
+from typing import Final
 
+from mynode.base.limits import KEPT_RELATIONS
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import DependentObjectsError
 from mynode.relation.catalog import Catalog
-from mynode.relation.schema import Policy, Table, View
-from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, names_in
+from mynode.relation.names import RelationKey
+from mynode.relation.schema import Table, View
+from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, named_objects, names_in
 from mynode.sql.binding.names import use_types
-from mynode.sql.binding.notes import Notes
 from mynode.sql.execution.cascade import Loss, change_definitions, drop_definitions, has_cascade
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.plan.expressions import ColumnValue, Expression, OuterValue
+from mynode.sql.routines.column_reads import Changes, Reads
 from mynode.sql.routines.dependents import called_as, meaning_of, query_of
-from mynode.sql.routines.query_edits import RowsOfTable
+from mynode.sql.routines.query_edits import following, without_stars
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import parse_stored_query
+
+_TAKING_ANY_ROW: Final = frozenset((
+    "count", "json_agg", "json_build_object", "jsonb_agg", "jsonb_build_object", "row_to_json", "to_json", "to_jsonb",
+))  # fmt: skip
+"""The usual uses of whole rows. No change of a table can break them, so their views need not be bound."""
 
 
-def follow_columns(statement: ast.Statement, named: set[Name], before: Catalog, context: ExecutionContext) -> list[str]:
+def follow_columns(statement: ast.Statement, before: Catalog, context: ExecutionContext) -> list[str]:
     """Edit the definitions that a statement affects, and drop those that it has broken. Returns their descriptions.
 
     Raises `DependentObjectsError` unless all its actions have CASCADE: it is not known which one broke them.
     """
-    affected = _affected(named, before, context.unrecorded_catalog())
-    if texts := {(each.identity, each.text): text for each, text in affected if text not in (None, each.text)}:
-        change_definitions(context.transaction, lambda each: texts.get((each.identity, each.text), each.text))
-    if not (broken := [each for each, text in affected if text is None]):
+    after = context.unrecorded_catalog()
+    changes = {old.key: (old, new) for old, new in _changes(before, after)}
+    if not changes or not (suspects := _suspects(changes.keys(), before)):
+        return []
+    replaced = changes.keys() if isinstance(statement, ast.CreateView) else ()  # Its new query may read anything.
+    now = _by_identity(after)
+    pairs = [
+        (old, new)
+        for identity, texts in with_pauses(_by_identity(before).items())
+        if identity in suspects
+        for old, new in zip(texts, now[identity], strict=False)
+        if not (isinstance(old.owner, View) and old.owner.key in replaced)
+    ]
+    # Partitions mostly have the same columns, so one of them can stand for all.
+    layouts = {tuple(each.name for each in old.columns): (old, new) for old, new in changes.values()}
+    if not (broken := _edit(pairs, list(layouts.values()), before, context)):
         return []
     if not all(map(has_cascade, statement.alterations if isinstance(statement, ast.AlterTable) else (statement,))):
         raise DependentObjectsError(
@@ -43,58 +64,50 @@ def follow_columns(statement: ast.Statement, named: set[Name], before: Catalog, 
     return drop_definitions(context.transaction, [Loss.of(each, "a column") for each in broken], before)
 
 
-def _affected(named: set[Name], before: Catalog, after: Catalog) -> list[tuple[Definition, str | None]]:
-    """The definitions that can reach a changed table, with their `_same_text`. `named` is `named_objects(before)`."""
-    changed = {key: old for key, old in before.tables.items() if after.tables.get(key, old).columns != old.columns}
+def _changes(before: Catalog, after: Catalog) -> Iterator[tuple[Table, Table]]:
+    """The tables and views whose rows have changed their type."""
+    tables = [(old, new) for key, old in before.tables.items() if (new := after.tables.get(key, old)) is not old]
+    views = [(old, view) for key, old in before.views.items() if (view := after.views.get(key, old)) is not old]
+    for pair in with_pauses(tables + [(old.as_table, new.as_table) for old, new in views]):
+        was, now = ([(each.slot, each.name, each.type) for each in table.columns] for table in pair)
+        if was != now:
+            yield pair
+
+
+def _suspects(changed: Set[RelationKey], catalog: Catalog) -> set[Hashable]:
+    """The identities of the definitions that can have rows of these tables and views. Binding all would be slow."""
     names = {Name.of(key, Kind.TYPE) for key in changed}
-    for routine in before.routines.values():
+    for routine in catalog.routines.values():
         if any(isinstance(each, tuple) and each[0] in changed for each in routine.types):
+            if not routine.is_called and isinstance(routine.result, tuple):  # `names_in` does not find operators.
+                return {each.identity for each in definitions(catalog)}
             names.add(called_as(routine))
-    if names.isdisjoint(named):
-        return []
-    now, changes = _by_identity(after), [(old, after.tables[key]) for key, old in changed.items()]
-    found = [
-        (new, _same_text(old, new, changes, before, after))
-        for identity, texts in with_pauses(_by_identity(before).items())
-        for old, new in zip(texts, now[identity], strict=False)
-        if not names.isdisjoint(names_in(old.text))
-    ]
-    use_types(after)
-    return found
+    naming = () if names.isdisjoint(named_objects(catalog)) else definitions(catalog)
+    queries = [(Definition(view, None, view.query), view) for view in catalog.views_on(changed)]
+    for table in catalog.tables.values() if catalog.holds_queries else ():
+        queries += [(Definition(table, policy, query.query), query) for policy, query in table.held_queries()]
+    found = [each for each in with_pauses(naming) if not names.isdisjoint(names_in(each.text))]
+    found += [each for each, query in with_pauses(queries) if query.uses_any(changed) and _has_whole_row(each.text)]
+    return {each.identity for each in found}
 
 
-def _same_text(
-    old: Definition, new: Definition, changes: Sequence[tuple[Table, Table]], before: Catalog, after: Catalog
-) -> str | None:
-    """A text that reads the same columns as before; None if none is found."""
-    may_shift = any([each.slot for each in was.columns] != [each.slot for each in now.columns] for was, now in changes)
-    if (read := _reads(old, before, may_shift=may_shift)) is None:
-        return new.text
-    query = query_of(old) if old.text == new.text else None
-    for expanded, edited in _edits(query, changes, before) if query else ():
-        if _reads(expanded, before, may_shift=may_shift) == _reads(edited, after, may_shift=may_shift):
-            return edited.text
-    return new.text if read == _reads(new, after, may_shift=may_shift) else None
-
-
-def _edits(
-    query: View, changes: Sequence[tuple[Table, Table]], before: Catalog
-) -> Iterator[tuple[Definition, Definition]]:
-    """The query without `(row).*`, as written for the old and the new columns. Partitions mostly share these."""
-
-    def with_text(text: str) -> Definition:
-        return Definition(replace(query, query=text), None, text)
-
-    def rows_in(text: str, table: Table) -> RowsOfTable | None:
-        meaning = meaning_of(with_text(text), before)
-        return None if meaning is None else RowsOfTable(table, text, *meaning)
-
-    for old, new in {tuple(each.name for each in old.columns): (old, new) for old, new in changes}.values():
-        expanded = rows.without_stars() if (rows := rows_in(query.query, old)) else query.query
-        if expanded != query.query:
-            rows = rows_in(expanded, old)
-        if rows and (text := rows.following(new)) != query.query:
-            yield with_text(expanded), with_text(text)
+@lru_cache(KEPT_RELATIONS)
+def _has_whole_row(query: str) -> bool:
+    """Whether the query may use a table's row as one value, or give aliases to the row of a join."""
+    tables, columns, harmless = set[str](), set[str](), set[int]()
+    for node in with_pauses(ast.walk(parse_stored_query(query))):
+        match node:
+            case ast.FunctionCall(name, arguments, schema=None) if name in _TAKING_ANY_ROW:
+                harmless.update(map(id, arguments))
+            case ast.WholeRow() | ast.ColumnReference() if id(node) in harmless:
+                pass
+            case ast.WholeRow() | ast.Star() | ast.JoinedTables(alias=str()):
+                return True
+            case ast.NamedTable():
+                tables.add(node.alias or node.table.name)
+            case ast.ColumnReference(None, name):
+                columns.add(name)
+    return not tables.isdisjoint(columns)
 
 
 def _by_identity(catalog: Catalog) -> defaultdict[Hashable, list[Definition]]:
@@ -104,28 +117,40 @@ def _by_identity(catalog: Catalog) -> defaultdict[Hashable, list[Definition]]:
     return found
 
 
-def _reads(definition: Definition, catalog: Catalog, *, may_shift: bool) -> list[object] | None:
-    """What must stay the same; None if it cannot be bound. A check or an index may follow a column to a new type."""
-    if (meaning := meaning_of(definition, catalog)) is None:
-        return None
-    is_query = definition.is_query or isinstance(definition.part, Policy)
-    return list(_columns(*meaning, may_shift=may_shift)) if is_query else []
+def _edit(
+    pairs: list[tuple[Definition, Definition]], changes: Changes, before: Catalog, context: ExecutionContext
+) -> list[Definition]:
+    """Store the `_same_text` of each definition, given before and after the changes. Returns those that have none."""
+    after = context.unrecorded_catalog()
+    found = [(old, new, _same_text(old, new, changes, before, after)) for old, new in with_pauses(pairs)]
+    use_types(after)
+    broken = [(old, new) for old, new, text in found if text is None]
+    if not (texts := {(new.identity, new.text): text for _, new, text in found if text not in (None, new.text)}):
+        return [new for _, new in broken]
+    change_definitions(context.transaction, lambda each: texts.get((each.identity, each.text), each.text))
+    return _edit(broken, changes, before, context)  # They may only have failed because of a view that is now edited.
 
 
-def _columns(tree: object, notes: Notes, *, may_shift: bool) -> Iterator[object]:
-    for node in with_pauses(ast.walk(tree)):
-        match node:
-            case ast.Field(row, None) if (value := notes.bound(row)) and not _is_table_row(row, value):
-                yield [(name if may_shift else None, type_.oid) for name, type_ in value.type.fields]
-            case ast.ColumnReference() | ast.Field() if value := notes.bound(node):
-                yield value.type.oid, isinstance(value, ColumnValue | OuterValue) and value.column.source
-            case ast.Join():
-                yield notes.join_columns(node)
-            case ast.FunctionTable() if may_shift:  # Its aliases go by position.
-                results = filter(None, map(notes.result, node.calls))
-                yield [name for each in results for name, _ in each.fields or [("", each)]][: len(node.columns)]
+def _same_text(old: Definition, new: Definition, changes: Changes, before: Catalog, after: Catalog) -> str | None:
+    """A text that reads the same columns as before; None if none is found."""
+    if (reads := _reads(old, old.text, before)) is None:
+        return new.text
+    if query_of(old) is None:  # A check or an index may follow a column to a new type.
+        return new.text if meaning_of(new, after) else None
+    for was, now in changes if old.text == new.text else ():
+        text = without_stars(reads, was)
+        expanded = reads if text == old.text else _reads(old, text, before)
+        if expanded and (text := following(expanded, was, now)) != old.text:
+            edited = _reads(new, text, after)
+            if edited and expanded.is_same(edited, changes):
+                return text
+    unedited = _reads(new, new.text, after)
+    return new.text if unedited and reads.is_same(unedited, changes) else None
 
 
-def _is_table_row(node: ast.Expression, value: Expression) -> bool:
-    """`(t).*` keeps the columns that it had; see `Binder.row_to_take_apart`."""
-    return isinstance(node, ast.WholeRow | ast.ColumnReference) and not isinstance(value, ColumnValue | OuterValue)
+def _reads(definition: Definition, text: str, catalog: Catalog) -> Reads | None:
+    """What the definition reads if its query has this text; None if it cannot be bound."""
+    if (query := query_of(definition)) is not None:
+        definition = Definition(replace(query, query=text), None, text)
+    meaning = meaning_of(definition, catalog)
+    return None if meaning is None else Reads(text, *meaning)

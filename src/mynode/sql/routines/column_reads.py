@@ -1,0 +1,143 @@
+"""The columns that a bound definition reads, in a form that can be compared before and after a change of a table.
+
+Plans cannot be compared instead: a new column changes all their ids, and a whole row is meant to change with its table.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import chain
+from typing import NamedTuple, TypeAlias
+
+from mynode.base.pausing import with_pauses
+from mynode.relation.schema import Table
+from mynode.sql.binding.notes import Notes
+from mynode.sql.binding.row_values import all_entries
+from mynode.sql.binding.scope import Source
+from mynode.sql.plan.expressions import Call, Case, ColumnValue, Expression, OuterValue, PlanColumn
+from mynode.sql.syntax import ast
+from mynode.values.types import UNKNOWN, SqlType, is_composite
+
+Changes: TypeAlias = Sequence[tuple[Table, Table]]
+"""Tables and views before and after a statement."""
+
+
+class Read(NamedTuple):
+    """A column, or an entry of a row value.
+
+    Attributes:
+        name: for an entry, its name in the row type, whatever its alias is.
+        row: the names of all entries of that type; empty for other columns.
+        source: the number of its item of FROM. An alias would not do, because an outer query can have it too.
+    """
+
+    name: str
+    type: SqlType = UNKNOWN
+    row: tuple[str, ...] = ()
+    source: int | None = None
+    has_alias: bool = False
+
+    def is_from(self, table: Table) -> bool:
+        """Whether its row has the table's column names. Row types have no other identity."""
+        return self.row == tuple(column.name for column in table.columns)
+
+    def is_same(self, new: Read, changes: Changes) -> bool:
+        """Whether `new` is the same column after the changes."""
+        if (self.source, self.type.oid, self.type.collation) != (new.source, new.type.oid, new.type.collation):
+            return False
+        slots = ((self._slot(was), new._slot(now)) for was, now in changes)
+        return next((was == now for was, now in slots if None not in (was, now)), self.name == new.name)
+
+    def _slot(self, table: Table) -> int | None:
+        """Its slot, if its row can be one of the table. The other entries can have aliases."""
+        if not self.row or len(self.row) != len(table.columns):
+            return None
+        column = table.columns[self.row.index(self.name)]
+        return column.slot if column.name == self.name else None
+
+
+class Reads:
+    """What each node of a definition reads."""
+
+    def __init__(self, text: str, tree: object, notes: Notes) -> None:
+        self.text, self.notes = text, notes
+        self.nodes = list(with_pauses(ast.walk(tree)))
+        self._columns: dict[PlanColumn, Read] = {}
+        items = (node for node in self.nodes if isinstance(node, ast.NamedTable | ast.DerivedTable | ast.FunctionTable))
+        for number, item in with_pauses(enumerate(items)):
+            for ordinal, column in enumerate(source.columns if (source := notes.source(item)) else ()):
+                read = _entry(*notes.entries[column]) if column in notes.entries else Read(column.name, column.type)
+                self._columns[column] = read._replace(source=number, has_alias=ordinal < len(item.columns))
+
+    def is_same(self, new: Reads, changes: Changes) -> bool:
+        """Whether `new` reads the same columns after the changes. The two texts differ only in names."""
+        was, now = list(self._all()), list(new._all())
+        if list(map(len, was)) != list(map(len, now)):
+            return False
+        pairs = list(zip(chain(*was), chain(*now), strict=True))
+        for row, new_row in with_pauses(zip(self._whole_rows(), new._whole_rows(), strict=True)):
+            if new_row.keys() - row.keys():
+                return False
+            pairs += [(row[name], read) for name, read in new_row.items()]
+        return all(read.is_same(other, changes) for read, other in with_pauses(pairs))
+
+    def named_by(self, node: object) -> list[tuple[str, Read]]:
+        """What a name or a `*` stands for, with the names that the text can use."""
+        if isinstance(node, ast.ColumnReference):
+            value = self.notes.bound(node)
+            return [] if value is None else [(node.column, self._column(value) or Read("", value.type))]
+        if (row := self.notes.row(node)) is None or not row.type.fields:
+            return []
+        is_source = not isinstance(node, ast.Field) or isinstance(node.row, ast.ColumnReference | ast.WholeRow)
+        if is_source and isinstance(row, Case):  # the optional side of an outer join
+            ((_, row),) = row.branches
+        return [
+            (name, self._column(value) or _entry(row.type, ordinal))
+            for ordinal, (name, value) in enumerate(all_entries(row, 0))
+            if not isinstance(node, ast.Field) or node.name in (None, name)
+        ]
+
+    def _column(self, value: Expression) -> Read | None:
+        return self._columns.get(value.column) if isinstance(value, ColumnValue | OuterValue) else None
+
+    def _all(self) -> Iterator[list[Read]]:
+        notes = self.notes
+        for node in with_pauses(self.nodes):
+            match node:
+                case ast.ColumnReference() | ast.Field() | ast.WholeRow() | ast.Star():
+                    yield [read for _, read in self.named_by(node)]
+                case ast.Join() if names := notes.join_columns(node):
+                    yield list(map(Read, names))
+                    yield [read for each, read in self._columns.items() if each.name in names and each in notes.columns]
+                case ast.RowValue() | ast.StringLiteral():  # The entries of `ROW(1, 2)::t` go by position.
+                    rows = [each.type.element or each.type for each in notes.casts(node)]
+                    yield [_entry(row, at)._replace(type=UNKNOWN) for row in rows for at in range(len(row.fields))]
+
+    def _whole_rows(self) -> Iterator[dict[str, Read]]:
+        """For each name in the text, its `_fixed_columns` if it means a whole row, as in `to_json(s)`."""
+        fixed = defaultdict[str, dict[str, Read]](dict)
+        for node in with_pauses(self.nodes):
+            if isinstance(node, ast.TableReference) and (source := self.notes.source(node)):
+                for column in (each for each in _fixed_columns(node, source) if each in self._columns):
+                    fixed[source.name][column.name] = self._columns[column]._replace(type=UNKNOWN)
+        taken_apart = {id(node.row) for node in self.nodes if isinstance(node, ast.Field)}
+        for node in with_pauses(self.nodes):
+            match node:
+                case ast.WholeRow(name) | ast.ColumnReference(_, name) if id(node) not in taken_apart:
+                    is_value = isinstance(self.notes.bound(node), Call | Case) and not self.notes.row(node)
+                    yield fixed[name] if is_value else {}
+
+
+def _fixed_columns(item: ast.TableReference, source: Source) -> Sequence[PlanColumn]:
+    """The columns that must keep their names. As in PostgreSQL, only a row of a table's type follows the table."""
+    if isinstance(item, ast.FunctionTable) and len(item.calls) == 1 and not item.with_ordinality:
+        return source.columns[: len(item.columns)]
+    return () if source.row else source.columns
+
+
+def _entry(row: SqlType, ordinal: int) -> Read:
+    name, type_ = row.fields[ordinal]
+    if is_composite(row):  # `type_uses` protects its attributes.
+        return Read("", type_)
+    return Read(name, type_, tuple(each for each, _ in row.fields))
