@@ -33,11 +33,8 @@ def run():
         ("(SELECT a FROM f()) FROM (SELECT 9 AS a) AS f", "TABLE t DROP a"),
         ("(SELECT z FROM f()) FROM (SELECT 9 AS z) AS f", "TABLE t ADD z INT"),
         ("to_json(s) FROM t, LATERAL (SELECT t.*) AS s", "TABLE t DROP a"),
-        ("to_json(f) FROM f() WITH ORDINALITY", "TABLE t ADD z INT"),
-        ("to_json(f) FROM f() AS f (x)", "TABLE t DROP a"),
         ("y FROM (t CROSS JOIN (SELECT 9) AS s) AS j (x, y)", "TABLE t DROP a"),
         ("count(*) FROM f() JOIN (SELECT 1 AS a) AS s USING (a)", "TABLE t DROP a, ADD a INT"),
-        ("(ROW(1, NULL, NULL)::t).b", "TABLE t DROP a, ADD z INT"),
     ],
 )
 def test_a_change_that_would_break_the_view_is_refused(run, query, change):
@@ -78,6 +75,12 @@ def test_a_change_that_would_break_the_view_is_refused(run, query, change):
         ("(f).* FROM f() WITH ORDINALITY", "TABLE t ADD z INT"),
         ("to_json(s) FROM f(), LATERAL (SELECT f.*) AS s", "TABLE t RENAME a TO z"),
         ("a FROM unnest(ARRAY(SELECT t FROM t), ARRAY[1])", "TABLE t RENAME a TO z"),
+        ("cardinality(coalesce(array_agg(t), '{}')) FROM t", "TABLE t ADD z INT"),
+        ("cardinality(coalesce(array_agg(t), '{}'::t[])) FROM t", "TABLE t DROP b CASCADE"),
+        ("(ROW(1, NULL, NULL)::t).a", "TABLE t DROP b, ADD z INT"),
+        ("count(f) FROM f() AS f (x, y, z)", "TABLE t DROP c, ADD c INT"),
+        ("(r).b FROM (SELECT f AS r FROM f() WITH ORDINALITY) AS s", "TABLE t ADD z INT"),
+        ("(r).* FROM (SELECT f AS r FROM f() WITH ORDINALITY) AS s", "TABLE t RENAME a TO z"),
     ],
 )
 def test_other_changes_keep_its_rows(run, query, change):

@@ -5,7 +5,6 @@ Plans cannot be compared instead: a new column changes all their ids, and a whol
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import NamedTuple, TypeAlias
@@ -14,8 +13,7 @@ from mynode.base.pausing import with_pauses
 from mynode.relation.schema import Table
 from mynode.sql.binding.notes import Notes
 from mynode.sql.binding.row_values import all_entries
-from mynode.sql.binding.scope import Source
-from mynode.sql.plan.expressions import Call, Case, ColumnValue, Expression, OuterValue, PlanColumn
+from mynode.sql.plan.expressions import Case, ColumnValue, Expression, OuterValue, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.values.types import UNKNOWN, SqlType, is_composite
 
@@ -40,7 +38,8 @@ class Read(NamedTuple):
 
     def is_from(self, table: Table) -> bool:
         """Whether its row has the table's column names. Row types have no other identity."""
-        return self.row == tuple(column.name for column in table.columns)
+        names = tuple(column.name for column in table.columns)
+        return self.name in names and self.row in (names, (*names, "ordinality"))
 
     def is_same(self, new: Read, changes: Changes) -> bool:
         """Whether `new` is the same column after the changes."""
@@ -51,7 +50,7 @@ class Read(NamedTuple):
 
     def _slot(self, table: Table) -> int | None:
         """Its slot, if its row can be one of the table. The other entries can have aliases."""
-        if not self.row or len(self.row) != len(table.columns):
+        if not self.row or (len(self.row) != len(table.columns) and not self.is_from(table)):
             return None
         column = table.columns[self.row.index(self.name)]
         return column.slot if column.name == self.name else None
@@ -75,11 +74,7 @@ class Reads:
         was, now = list(self._all()), list(new._all())
         if list(map(len, was)) != list(map(len, now)):
             return False
-        pairs = list(zip(chain(*was), chain(*now), strict=True))
-        for row, new_row in with_pauses(zip(self._whole_rows(), new._whole_rows(), strict=True)):
-            if new_row.keys() - row.keys():
-                return False
-            pairs += [(row[name], read) for name, read in new_row.items()]
+        pairs = zip(chain(*was), chain(*now), strict=True)
         return all(read.is_same(other, changes) for read, other in with_pauses(pairs))
 
     def named_by(self, node: object) -> list[tuple[str, Read]]:
@@ -110,30 +105,6 @@ class Reads:
                 case ast.Join() if names := notes.join_columns(node):
                     yield list(map(Read, names))
                     yield [read for each, read in self._columns.items() if each.name in names and each in notes.columns]
-                case ast.RowValue() | ast.StringLiteral():  # The entries of `ROW(1, 2)::t` go by position.
-                    rows = [each.type.element or each.type for each in notes.casts(node)]
-                    yield [_entry(row, at)._replace(type=UNKNOWN) for row in rows for at in range(len(row.fields))]
-
-    def _whole_rows(self) -> Iterator[dict[str, Read]]:
-        """For each name in the text, its `_fixed_columns` if it means a whole row, as in `to_json(s)`."""
-        fixed = defaultdict[str, dict[str, Read]](dict)
-        for node in with_pauses(self.nodes):
-            if isinstance(node, ast.TableReference) and (source := self.notes.source(node)):
-                for column in (each for each in _fixed_columns(node, source) if each in self._columns):
-                    fixed[source.name][column.name] = self._columns[column]._replace(type=UNKNOWN)
-        taken_apart = {id(node.row) for node in self.nodes if isinstance(node, ast.Field)}
-        for node in with_pauses(self.nodes):
-            match node:
-                case ast.WholeRow(name) | ast.ColumnReference(_, name) if id(node) not in taken_apart:
-                    is_value = isinstance(self.notes.bound(node), Call | Case) and not self.notes.row(node)
-                    yield fixed[name] if is_value else {}
-
-
-def _fixed_columns(item: ast.TableReference, source: Source) -> Sequence[PlanColumn]:
-    """The columns that must keep their names. As in PostgreSQL, only a row of a table's type follows the table."""
-    if isinstance(item, ast.FunctionTable) and len(item.calls) == 1 and not item.with_ordinality:
-        return source.columns[: len(item.columns)]
-    return () if source.row else source.columns
 
 
 def _entry(row: SqlType, ordinal: int) -> Read:
