@@ -26,7 +26,6 @@ def run():
         ("a FROM f() NATURAL JOIN (SELECT 1 AS z) AS s", "TABLE t ADD z INT"),
         ("c FROM f()", "TABLE t DROP c, ADD c mood"),
         ("(r).a FROM (SELECT t AS r FROM t) AS s", "TABLE t DROP a"),
-        ("(r).a, (q).a AS x FROM (SELECT t AS r, q FROM t, (TABLE t) AS q) AS s", "TABLE t RENAME a TO z"),
         ("ROW(f.*)::text FROM f()", "TABLE t DROP b"),
         ("ROW((f.*))::text FROM f()", "TABLE t ADD z INT"),
         ("(f).* FROM f()", "TABLE t DROP a"),
@@ -81,6 +80,7 @@ def test_a_change_that_would_break_the_view_is_refused(run, query, change):
         ("count(f) FROM f() AS f (x, y, z)", "TABLE t DROP c, ADD c INT"),
         ("(r).b FROM (SELECT f AS r FROM f() WITH ORDINALITY) AS s", "TABLE t ADD z INT"),
         ("(r).* FROM (SELECT f AS r FROM f() WITH ORDINALITY) AS s", "TABLE t RENAME a TO z"),
+        ("(r).a, (q).a AS x FROM (SELECT t AS r, q FROM t, (TABLE t) AS q) AS s", "TABLE t RENAME a TO z"),
     ],
 )
 def test_other_changes_keep_its_rows(run, query, change):
@@ -143,7 +143,9 @@ def test_the_rows_of_partitions_are_followed(run):
     run("CREATE TABLE q PARTITION OF p DEFAULT")
     run("INSERT INTO p VALUES (1, 2)")
     run("CREATE VIEW w AS SELECT (p).a + (q).a FROM (SELECT p, q FROM p, q) AS s")
+    run("CREATE VIEW v AS SELECT (q).* FROM (SELECT q FROM q) AS s")
     run("ALTER TABLE p RENAME a TO z")
+    assert run("SELECT a, b FROM v") == [(1, 2)]
     assert run("TABLE w") == [(2,)]
 
 

@@ -10,6 +10,8 @@ The edits are made at the change, not at CREATE VIEW, so they also reach the vie
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain, combinations, islice
+from typing import Final
 
 from mynode.base.pausing import with_pauses
 from mynode.relation.schema import Table
@@ -22,6 +24,9 @@ from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.queries import parse_query
+
+_MOST_TEXTS: Final = 64
+"""Enough for every set of six rows."""
 
 
 def with_column_names(text: str, original: str) -> str:
@@ -59,19 +64,26 @@ def _count_rows(text: str) -> int:
     return sum(isinstance(node, ast.RowValue) for node in with_pauses(ast.walk(parse_stored(text))))
 
 
-def following(reads: Reads, old: Table, new: Table) -> str:
-    """The text for the changed table. A column that a new name could hide gets the name of its source.
+def following(reads: Reads, old: Table, new: Table) -> Iterator[str]:
+    """Possible texts for the changed table. A column that a new name could hide gets the name of its source.
 
-    Other rows with the same column names are edited too, so the caller must check the result.
+    A row with the same column names can be from another table. So each text renames the columns of a different set of
+    rows, and the caller must check it.
     """
-    text = reads.text
-    for position, name in with_pauses(sorted(dict(_references(reads, old, new)).items(), reverse=True)):
-        text = _replaced(text, position, *name)
-    return text if text == reads.text else with_column_names(text, reads.text)
+    edits = sorted(dict(_references(reads, old, new)).items(), reverse=True)
+    rows = [row for _, (row, _, _) in edits]
+    numbers = sorted({rows.index(row) for row in with_pauses(rows) if row is not None})
+    choices = chain.from_iterable(combinations(numbers, size) for size in range(len(numbers) + 1))
+    for skipped in islice(choices, _MOST_TEXTS):
+        text = reads.text
+        for position, (row, was, now) in with_pauses(edits):
+            if rows.index(row) not in skipped:
+                text = _replaced(text, position, was, now)
+        yield text if text == reads.text else with_column_names(text, reads.text)
 
 
-def _references(reads: Reads, old: Table, new: Table) -> Iterator[tuple[int, tuple[str, str]]]:
-    """The positions of the names that must change, with their old and new texts."""
+def _references(reads: Reads, old: Table, new: Table) -> Iterator[tuple[int, tuple[object, str, str]]]:
+    """The positions of the names that must change, with their row if they are renamed, and their old and new texts."""
     names = {column.slot: column.name for column in old.columns}
     fresh = {column.name for column in new.columns if names.get(column.slot) != column.name}
     renamed = {names[each.slot]: each.name for each in new.columns if each.slot in names}
@@ -80,11 +92,12 @@ def _references(reads: Reads, old: Table, new: Table) -> Iterator[tuple[int, tup
             now = renamed.get(name, name) if read.is_from(old) and not read.has_alias else name
             match node:
                 case ast.Field(_, str(), _, at) if now != name:
-                    yield at, (_cursor_at(reads.text, at).token.text, quoted(now))
+                    yield at, (reads.notes.row(node), _cursor_at(reads.text, at).token.text, quoted(now))
                 case ast.ColumnReference(table, _, at) if now != name or (table is None and name in fresh):
                     value = reads.notes.bound(node)
                     if isinstance(value, ColumnValue | OuterValue) and value.column.source:
-                        yield at, (_name_at(reads.text, at), f"{quoted(value.column.source)}.{quoted(now)}")
+                        row = None if now == name else read.source
+                        yield at, (row, _name_at(reads.text, at), f"{quoted(value.column.source)}.{quoted(now)}")
 
 
 def _items(tree: object) -> list[ast.SelectExpression]:

@@ -137,12 +137,13 @@ def _same_text(old: Definition, new: Definition, changes: Changes, before: Catal
         return new.text
     if query_of(old) is None:  # A check or an index may follow a column to a new type.
         return new.text if meaning_of(new, after) else None
-    for was, now in changes if old.text == new.text else ():
+    for was, now in changes:
         text = without_stars(reads, was)
         expanded = reads if text == old.text else _reads(old, text, before)
-        if expanded and (text := following(expanded, was, now)) != old.text:
-            edited = _reads(new, text, after)
-            if edited and expanded.is_same(edited, changes):
+        if expanded is None:
+            continue
+        for text in following(expanded, was, now):
+            if (edited := _reads(new, text, after)) and expanded.is_same(edited, changes):
                 return text
     unedited = _reads(new, new.text, after)
     return new.text if unedited and reads.is_same(unedited, changes) else None
