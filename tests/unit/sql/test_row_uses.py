@@ -2,7 +2,7 @@
 
 import pytest
 
-from mynode.base.sql_errors import DependentObjectsError, InvalidColumnReferenceError
+from mynode.base.sql_errors import DependentObjectsError, InvalidColumnReferenceError, SqlError
 from tests.support.sql_sessions import SessionDatabase
 
 
@@ -34,6 +34,7 @@ def run():
         ("to_json(s) FROM t, LATERAL (SELECT t.*) AS s", "TABLE t DROP a"),
         ("y FROM (t CROSS JOIN (SELECT 9) AS s) AS j (x, y)", "TABLE t DROP a"),
         ("count(*) FROM f() JOIN (SELECT 1 AS a) AS s USING (a)", "TABLE t DROP a, ADD a INT"),
+        ("a FROM json_populate_record(NULL::t, '{}') NATURAL JOIN (SELECT 1 AS z) AS s", "TABLE t ADD z DATE"),
     ],
 )
 def test_a_change_that_would_break_the_view_is_refused(run, query, change):
@@ -106,6 +107,36 @@ def test_the_rows_of_a_view_are_followed(run, query, change):
     run(f"CREATE VIEW w AS SELECT {query}")
     run(change)
     assert run("SELECT a, b FROM w") == [(1, 2)]
+
+
+@pytest.mark.parametrize("condition", ["t = u", "t IS NOT DISTINCT FROM u", "t IN (SELECT u FROM u)"])
+@pytest.mark.parametrize(
+    "changes",
+    [
+        ("t ADD z INT", "u ADD z INT"),
+        ("t DROP b CASCADE", "u DROP b"),
+        ("t ADD z INT", "t RENAME a TO y", "t DROP z"),
+    ],
+)
+def test_tables_with_compared_rows_change_one_at_a_time(run, condition, changes):
+    run("CREATE TABLE u AS TABLE t")
+    run(f"CREATE VIEW w AS SELECT (r).a FROM (SELECT t AS r FROM t, u WHERE {condition}) AS s")
+    for change in changes[:-1]:
+        run(f"ALTER TABLE {change}")
+        assert run("SELECT pg_get_viewdef('w')")
+        with pytest.raises(SqlError):
+            run("TABLE w")
+    run(f"ALTER TABLE {changes[-1]}")
+    assert run("TABLE w") == [(1,)]
+
+
+@pytest.mark.parametrize("query", ["(coalesce(t, u)).a FROM t, u", "t.a FROM t, u WHERE t = ANY (ARRAY[u])"])
+def test_tables_with_mixed_rows_get_a_column_one_at_a_time(run, query):
+    run("CREATE TABLE u AS TABLE t")
+    run(f"CREATE VIEW w AS SELECT {query}")
+    run("ALTER TABLE t ADD z INT")
+    run("ALTER TABLE u ADD z INT")
+    assert run("TABLE w") == [(1,)]
 
 
 def test_ordinary_views_are_not_bound(run, monkeypatch):

@@ -12,9 +12,10 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import Final
 
+from mynode.base.invariant import unreachable
 from mynode.base.limits import KEPT_RELATIONS
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import DependentObjectsError
+from mynode.base.sql_errors import DatatypeMismatchError, DependentObjectsError, SqlError, UndefinedFunctionError
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
 from mynode.relation.schema import Table, View
@@ -22,6 +23,7 @@ from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions,
 from mynode.sql.binding.names import use_types
 from mynode.sql.execution.cascade import Loss, change_definitions, drop_definitions, has_cascade
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.planning.views import bind_view
 from mynode.sql.routines.column_reads import Changes, Reads
 from mynode.sql.routines.dependents import called_as, meaning_of, query_of
 from mynode.sql.routines.query_edits import following, without_stars
@@ -68,10 +70,13 @@ def _changes(before: Catalog, after: Catalog) -> Iterator[tuple[Table, Table]]:
     """The tables and views whose rows have changed their type."""
     tables = [(old, new) for key, old in before.tables.items() if (new := after.tables.get(key, old)) is not old]
     views = [(old, view) for key, old in before.views.items() if (view := after.views.get(key, old)) is not old]
-    for pair in with_pauses(tables + [(old.as_table, new.as_table) for old, new in views]):
-        was, now = ([(each.slot, each.name, each.type) for each in table.columns] for table in pair)
-        if was != now:
-            yield pair
+    for was, now in with_pauses(tables + [(old.as_table, new.as_table) for old, new in views]):
+        if _layout(was) != _layout(now):
+            yield was, now
+
+
+def _layout(table: Table) -> list[object]:
+    return [(each.slot, each.name, each.type) for each in table.columns]
 
 
 def _suspects(changed: Set[RelationKey], catalog: Catalog) -> set[Hashable]:
@@ -145,8 +150,20 @@ def _same_text(old: Definition, new: Definition, changes: Changes, before: Catal
         for text in following(expanded, was, now):
             if (edited := _reads(new, text, after)) and expanded.is_same(edited, changes):
                 return text
+            only_adds = _layout(was) == _layout(now)[: len(was.columns)]
+            if not edited and only_adds and not reads.notes.routines and _has_unfit_rows(new, text, after):
+                return text
     unedited = _reads(new, new.text, after)
     return new.text if unedited and reads.is_same(unedited, changes) else None
+
+
+def _has_unfit_rows(definition: Definition, text: str, catalog: Catalog) -> bool:
+    """Whether the text fails only for its types, as `coalesce(t, u)` does until `u` gets the new column too."""
+    try:
+        bind_view(replace(query_of(definition) or unreachable("it is a query"), query=text), catalog)
+    except SqlError as error:
+        return isinstance(error, DatatypeMismatchError | UndefinedFunctionError) and _has_whole_row(text)
+    return False
 
 
 def _reads(definition: Definition, text: str, catalog: Catalog) -> Reads | None:
