@@ -82,6 +82,8 @@ def test_a_change_that_would_break_the_view_is_refused(run, query, change):
         ("(r).b FROM (SELECT f AS r FROM f() WITH ORDINALITY) AS s", "TABLE t ADD z INT"),
         ("(r).* FROM (SELECT f AS r FROM f() WITH ORDINALITY) AS s", "TABLE t RENAME a TO z"),
         ("(r).a, (q).a AS x FROM (SELECT t AS r, q FROM t, (TABLE t) AS q) AS s", "TABLE t RENAME a TO z"),
+        ("(r).* FROM (SELECT x AS r FROM t AS x (p)) AS s", "TABLE t ADD z INT"),
+        ("(r).b FROM (SELECT x AS r FROM t AS x (p)) AS s", "TABLE t RENAME b TO z"),
     ],
 )
 def test_other_changes_keep_its_rows(run, query, change):

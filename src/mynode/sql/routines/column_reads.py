@@ -36,24 +36,21 @@ class Read(NamedTuple):
     source: int | None = None
     has_alias: bool = False
 
-    def is_from(self, table: Table) -> bool:
-        """Whether its row has the table's column names. Row types have no other identity."""
-        names = tuple(column.name for column in table.columns)
-        return self.name in names and self.row in (names, (*names, "ordinality"))
+    def fits(self, table: Table) -> bool:
+        """Whether its row can be one of the table. Row types have no identity, and their entries can have aliases."""
+        return len(self.row) >= len(table.columns) > 0 and self.row[len(table.columns) :] in ((), ("ordinality",))
 
     def is_same(self, new: Read, changes: Changes) -> bool:
         """Whether `new` is the same column after the changes."""
         if (self.source, self.type.oid, self.type.collation) != (new.source, new.type.oid, new.type.collation):
             return False
-        slots = ((self._slot(was), new._slot(now)) for was, now in changes)
+        slots = ((self.slot_in(was), new.slot_in(now)) for was, now in changes)
         return next((was == now for was, now in slots if None not in (was, now)), self.name == new.name)
 
-    def _slot(self, table: Table) -> int | None:
-        """Its slot, if its row can be one of the table. The other entries can have aliases."""
-        if not self.row or (len(self.row) != len(table.columns) and not self.is_from(table)):
-            return None
-        column = table.columns[self.row.index(self.name)]
-        return column.slot if column.name == self.name else None
+    def slot_in(self, table: Table) -> int | None:
+        """The slot of the table's column with the same name and place, if its row fits."""
+        pairs = zip(self.row, table.columns, strict=False) if self.fits(table) else ()
+        return next((column.slot for name, column in pairs if name == column.name == self.name), None)
 
 
 class Reads:

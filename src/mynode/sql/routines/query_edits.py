@@ -39,7 +39,7 @@ def with_column_names(text: str, original: str) -> str:
 
 
 def without_stars(reads: Reads, table: Table) -> str:
-    """The text with `row.a, row.b` in place of each `row.*` that would change with the table."""
+    """The text with `row.a, row.b` in place of each `row.*` that could change with the table."""
     stars: dict[int, list[str]] = {}
     for node in with_pauses(reads.nodes):
         match node:
@@ -49,7 +49,7 @@ def without_stars(reads: Reads, table: Table) -> str:
                 entries = reads.named_by(node)
             case _:
                 continue
-        if any(read.is_from(table) for _, read in entries) and len(dict(entries)) == len(entries):
+        if any(read.fits(table) for _, read in entries) and len(dict(entries)) == len(entries):
             stars[node.position] = [name for name, _ in entries]
     text = reads.text
     for position, names in with_pauses(sorted(stars.items(), reverse=True)):
@@ -89,7 +89,7 @@ def _references(reads: Reads, old: Table, new: Table) -> Iterator[tuple[int, tup
     renamed = {names[each.slot]: each.name for each in new.columns if each.slot in names}
     for node in with_pauses(reads.nodes):
         for name, read in reads.named_by(node):
-            now = renamed.get(name, name) if read.is_from(old) and not read.has_alias else name
+            now = renamed.get(name, name) if read.slot_in(old) is not None and not read.has_alias else name
             match node:
                 case ast.Field(_, str(), _, at) if now != name:
                     yield at, (reads.notes.row(node), _cursor_at(reads.text, at).token.text, quoted(now))
