@@ -197,3 +197,9 @@ def test_cascade_drops_the_view_with_the_column(run, change):
     run("CREATE VIEW w AS SELECT c::text FROM f()")
     run(change)
     assert run("SELECT to_regclass('w')") == [(None,)]
+
+
+def test_a_new_column_does_not_hide_the_alias_of_an_entry(run):
+    run("CREATE VIEW w AS SELECT (r).p FROM (SELECT x AS r FROM t AS x (p)) AS s")
+    run("ALTER TABLE t ADD p INT")
+    assert run("TABLE w") == [(1,)]

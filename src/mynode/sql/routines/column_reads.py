@@ -84,11 +84,13 @@ class Reads:
         is_source = not isinstance(node, ast.Field) or isinstance(node.row, ast.ColumnReference | ast.WholeRow)
         if is_source and isinstance(row, Case):  # the optional side of an outer join
             ((_, row),) = row.branches
-        return [
+        entries = [
             (name, self._column(value) or _entry(row.type, ordinal))
             for ordinal, (name, value) in enumerate(all_entries(row, 0))
-            if not isinstance(node, ast.Field) or node.name in (None, name)
         ]
+        if isinstance(node, ast.Field) and node.name is not None:  # A later column can have the name of an alias.
+            return [each for each in entries if each[0] == node.name][:1]
+        return entries
 
     def _column(self, value: Expression) -> Read | None:
         return self._columns.get(value.column) if isinstance(value, ColumnValue | OuterValue) else None
