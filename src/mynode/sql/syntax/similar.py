@@ -163,7 +163,9 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
 
 
 def _may_have_list(lowered: str) -> bool:
-    return "in (" in lowered or "in(" in lowered or "[" in lowered or " or " in lowered or " when " in lowered
+    if "in (" in lowered or "in(" in lowered:
+        return True
+    return "(array[" in lowered or lowered.count(" or ") + lowered.count(" when ") >= SHORT_LIST_ITEMS
 
 
 def _drop_extra_spaces(pieces: list[str]) -> None:
