@@ -157,7 +157,8 @@ def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, tex
     ids=range(7),
 )
 def test_only_whole_lists_after_in_are_padded(text, values) -> None:
-    assert general(f"SELECT a FROM t WHERE {text}")[1] == values
+    shape = shape_of(f"SELECT a FROM t WHERE {text}")._replace(copies=())
+    assert general_of(shape, wide_opening(shape)).values == values
 
 
 def test_a_description_uses_the_shared_plan(database, monkeypatch) -> None:
@@ -403,7 +404,7 @@ def test_other_lists_of_about_one_length_share_a_plan(database, monkeypatch, sta
 
 
 def test_bulk_updates_share_a_plan_whatever_their_nulls(database, monkeypatch) -> None:
-    for at, words in enumerate(["true " * 5, "false " * 5, "NULL true false NULL true", "false NULL true " * 2]):
+    for at, words in enumerate(["true " * 6, "false " * 5, "NULL true false NULL true", "false NULL true " * 2]):
         branches = " ".join(f"WHEN (id = {key + 9 * (at == 0)}) THEN {each}" for key, each in enumerate(words.split()))
         rows = database.rows(f"UPDATE t SET name = (CASE {branches} ELSE NULL END)::text RETURNING name")
         assert at == 0 or [name or "NULL" for (name,) in rows] == words.split()[1:4]
@@ -414,6 +415,7 @@ def test_bulk_updates_share_a_plan_whatever_their_nulls(database, monkeypatch) -
 @pytest.mark.parametrize(
     "text",
     [
+        "SELECT a = 1" + " OR a = 2" * 15 + " AND a = 3" * 15 + " OR a = 4",
         "SELECT ALL (ARRAY[1, 2, 3, 4, 5])",
         "SELECT 5 = ANY (ARRAY[1, 2, 3, 4, 5] # 2)",
         "SELECT " + " OR ".join(["random() = 1"] * 7),
@@ -426,6 +428,36 @@ def test_bulk_updates_share_a_plan_whatever_their_nulls(database, monkeypatch) -
 )
 def test_no_item_is_repeated_where_that_could_matter(text) -> None:
     assert "".join(shape_of(text).pieces) == text
+
+
+@pytest.mark.parametrize(
+    "test",
+    ["a NOT IN (1, 2, 3, 4, 5)", "a <> ALL (ARRAY[1,2,3,4,5])", " OR ".join(['("a" = 1 AND b = 2::int)'] * 9)],
+)
+def test_a_list_of_fixed_length_stays_as_an_index_would_have_it(test) -> None:
+    statements = engine.SqlEngine()
+    for ids in (range(5), range(1, 6), range(2, 8), range(3, 8)):
+        general = statements.parse(f"SELECT a FROM t WHERE id IN {tuple(ids)} AND ({test})").general
+    assert general.text == f"SELECT a FROM t WHERE id IN ($1, $2, $3, $4, $5, $6) AND ({test})"
+
+
+def test_a_list_stays_the_key_of_its_grouping_set(database) -> None:
+    key = " OR ".join(f"id = {number}" for number in range(5))
+    text = f"SELECT {key} FROM t WHERE id < {{}} GROUP BY id, ROLLUP (({key.replace(' OR', '  OR')}))"
+    assert [database.rows(text.format(limit)).count((None,)) for limit in (7, 8, 9)] == [3] * 3
+
+
+@pytest.mark.parametrize(("statement", "item", "between"), LISTS[:4])
+def test_earlier_lengths_do_not_change_a_result(database, statement, item, between) -> None:
+    random = Random(1)
+    for _ in range(200 if IS_SOAK else 5):
+        database.engine = engine.SqlEngine()
+        for _ in range(8):
+            ids = random.choices([1, 2, 3, 9], [1, 1, 1, 20], k=random.choice([9, 9, 9, 10, 12]))
+            ids = [random.randrange(9, 99) if each == 9 else each for each in ids]
+            text = statement.format(between.join(item.replace("?", str(each)) for each in ids))
+            rows = database.rows(f"{text} LIMIT {random.choice('45')}")
+            assert sorted(rows) == [(each,) for each in sorted({*ids} & {1, 2, 3})]
 
 
 def test_an_error_counts_the_parameters_of_the_client(database) -> None:

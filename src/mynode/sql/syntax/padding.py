@@ -6,7 +6,7 @@ An item is repeated, where that cannot change the result, until there are 4, 6, 
     IN ($1, $2, $3, $4, $5) LIMIT $6          IN ($1, $2, $3, $4, $5, $6) LIMIT $7, with the fifth value twice
 
 The same goes for `= ANY (ARRAY[…])`, `… OR (a = 1 AND b = 2) OR …`, and the `WHEN id = 7 THEN 'a'` of an UPDATE.
-Other CASEs stay, since an index or GROUP BY may have the same expression. Items have no calls, which can be volatile.
+Items have no calls, which can be volatile. A plan has the copies of literals only once their number has varied.
 
 The patterns match the *outline* of a text: it has a NUL for each literal and for quoted names.
 """
@@ -15,7 +15,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from itertools import count
+from functools import lru_cache
+from itertools import count, islice
 from typing import Final
 
 from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_LITERALS
@@ -42,39 +43,52 @@ _ASSIGNMENTS: Final = re.compile(r"\s*update\b(?s:.*?)(?:where|select|\Z)", _FLA
 _PARAMETER: Final = re.compile(r"\$(?<=[\n\t (\[,=<>+*/|-].)([0-9]++)(?!\w)")
 
 
-def pad(pieces: list[str]) -> list[int]:
-    """Pad the lists in the pieces of a `Shape`; those with parameters only if the text uses each once and in order.
+def pad(pieces: list[str], most_chars: int) -> tuple[list[int], set[range]]:
+    """Add up to so many characters to the lists in the pieces of a `Shape`. Returns its `sources` and `copies`.
 
-    Returns the index of the client's value for each parameter that the pieces now have; nothing if none was repeated.
+    Parameters are repeated only if the text uses each once and in order.
     """
     outline = "\0".join(pieces[::2])
-    if not (gaps := sorted(_gaps(outline), reverse=True)):
-        return []
-    given, literals = outline.count("$"), pieces[1::2]
-    sources, is_in_order = list(range(given)), _PARAMETER.findall(outline) == list(map(str, range(1, given + 1)))
-    for end, item, missing in gaps:
-        literal, source = outline.count("\0", 0, end), outline.count("$", 0, end)
-        copied = literals[literal - item.count("\0") : literal]
+    if not (gaps := _gaps(outline)):
+        return [], set()
+    given, rest = outline.count("$"), iter(pieces[1::2])
+    is_in_order = _PARAMETER.findall(outline) == list(map(str, range(1, given + 1)))
+    parts, literals, sources, copies = list[str](), list[str](), list[int](), set[range]()
+    start, indexes = 0, count()
+    for end, item, missing in (*gaps, (len(outline), "", 0)):
+        parts.append(outline[start:end])
+        literals += islice(rest, parts[-1].count("\0"))
+        sources += islice(indexes, parts[-1].count("$"))
+        start, first = end, len(literals) - item.count("\0")
+        chars = (len(item) + sum(map(len, copied := literals[first:]))) * missing
         has_several_names = any(each[0] == '"' and "," in each for each in copied)
-        if not has_several_names and (is_in_order or "$" not in item):
-            literals[literal:literal] = copied * missing
-            sources[source:source] = sources[source - item.count("$") : source] * missing
-            outline = outline[:end] + item * missing + outline[end:]
+        if 0 < chars <= most_chars and not has_several_names and (is_in_order or "$" not in item):
+            most_chars -= chars
+            parts.append(item * missing)
+            literals += copied * missing
+            if "$" in item:
+                sources += sources[-item.count("$") :] * missing
+            else:
+                copies.add(range(2 * first + 1, 2 * (first + len(copied) * missing) + 1))
     if len(literals) > SIMILAR_LITERALS and sum(each[0] != '"' for each in literals) > SIMILAR_LITERALS:
-        return []
+        return [], set()
+    outline = "".join(parts)
     if len(sources) > given:
-        first, *others = _PARAMETER.split(outline)[::2]
-        outline = first + "".join(map("${}{}".format, count(1), others))
+        head, *others = _PARAMETER.split(outline)[::2]
+        outline = head + "".join(map("${}{}".format, count(1), others))
     pieces[:] = [""] * (2 * len(literals) + 1)
     pieces[::2], pieces[1::2] = outline.split("\0"), literals
-    return sources if len(sources) > given else []
+    return sources if len(sources) > given else [], copies
 
 
-def _gaps(outline: str) -> Iterator[tuple[int, str, int]]:
+@lru_cache(128)
+def _gaps(outline: str) -> list[tuple[int, str, int]]:
     """Where an item is missing, its outline, and how many times."""
-    for found, length in _lists(outline, outline.lower()):
-        if length > SHORT_LIST_ITEMS and (missing := -length % (1 << (length - 1).bit_length() - 2)):
-            yield found.end(2), found[2], missing
+    return sorted(
+        (found.end(2), found[2], missing)
+        for found, length in _lists(outline, outline.lower())
+        if length > SHORT_LIST_ITEMS and (missing := -length % (1 << (length - 1).bit_length() - 2))
+    )
 
 
 def _lists(outline: str, lowered: str) -> Iterator[tuple[re.Match[str], int]]:

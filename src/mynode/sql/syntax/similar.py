@@ -21,7 +21,7 @@ left between them, the *shape*, is looked up.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
 from itertools import accumulate
 from operator import ne
@@ -70,6 +70,7 @@ class Shape(NamedTuple):
         had_comments: whether the text had comments.
         slots: the ordinals of the pieces that are slots.
         sources: if lists of parameters are padded, the index of the client's value for each parameter.
+        copies: for each padded list of literals, the ordinals of the pieces that only make it longer.
     """
 
     key: str
@@ -77,6 +78,7 @@ class Shape(NamedTuple):
     had_comments: bool
     slots: Sequence[int]
     sources: Sequence[int]
+    copies: Collection[range]
 
 
 class General(NamedTuple):
@@ -117,6 +119,8 @@ class Opening(NamedTuple):
         first: the number of the first parameter.
         fixed: the pieces that could become parameters, but were the same in all texts so far, by their ordinals.
         nested: the ordinals of the literals that are not just compared or written, such as the arguments of functions.
+        omitted: the `Shape.copies` that all texts have had so far, with those of them that could become parameters.
+            The general statement leaves them out. So a list of fixed length still matches an index, and is no slower.
         ordinals, types: those of the parameters; see `General`. A text with slots has its own types.
         text: that of the general statement, if it is the same for all texts that have the `fixed` pieces.
     """
@@ -124,6 +128,7 @@ class Opening(NamedTuple):
     first: int
     fixed: Mapping[int, str]
     nested: frozenset[int]
+    omitted: Mapping[range, frozenset[int]]
     ordinals: tuple[int, ...] = ()
     types: tuple[str | None, ...] = ()
     text: str | None = None
@@ -146,7 +151,7 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     if has_many and (may_be_unclear or "  -" in text or "( -" in text):
         _drop_extra_spaces(pieces)
     has_many = has_many or (may_be_unclear and bare.count("$") > SHORT_LIST_ITEMS)
-    sources = padding.pad(pieces) if has_many and pieces and _may_have_list(lowered) else ()
+    sources, copies = padding.pad(pieces, len(text)) if has_many and pieces and _may_have_list(lowered) else ((), ())
     if not pieces or (len(pieces) == 1 and not had_comments and not sources):
         return None
     slots = cut_slots(pieces) if has_words and with_slots else ()
@@ -159,7 +164,7 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
             marked[number] = piece if _is_prefix(pieces[number - 1][-1:]) else _STRING
         elif piece[-1].isdecimal():
             marked[number] = _INTEGER if len(piece) < 10 and piece.isdecimal() else _mark_of_number(piece)
-    return Shape("".join(marked), pieces, had_comments, slots, sources)
+    return Shape("".join(marked), pieces, had_comments, slots, sources, copies)
 
 
 def _may_have_list(lowered: str) -> bool:
@@ -222,16 +227,21 @@ def opening_of(shape: Shape) -> Opening | None:
         and not (pieces[ordinal][0] == '"' or _is_prefix(pieces[ordinal - 1][-1:]))
     }
     first = 1 + max((node.number for node in walk(tree) if isinstance(node, ast.Parameter)), default=0)
-    return Opening(first, fixed, frozenset(each for each in fixed if starts[each] in nested))
+    inner = frozenset(each for each in fixed if starts[each] in nested)
+    omitted = {copies: frozenset(each for each in copies if fixed.pop(each, None)) for copies in shape.copies}
+    return Opening(first, fixed, inner, omitted)
 
 
 def widened(opening: Opening, shape: Shape) -> Opening | None:
     """The opening with further parameters for the literals in which this text differs. None if they are too many."""
     fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if piece == shape.pieces[ordinal]}
-    if len(fixed) == len(opening.fixed):
+    omitted = {copies: ordinals for copies, ordinals in opening.omitted.items() if copies in shape.copies}
+    if len(fixed) == len(opening.fixed) and len(omitted) == len(opening.omitted):
         return opening
-    ordinals = sorted([*opening.ordinals, *opening.fixed.keys() - fixed.keys()])
-    return _opened(opening._replace(fixed=fixed), ordinals, shape) if len(ordinals) <= SIMILAR_LITERALS else None
+    added = [each for copies, some in opening.omitted.items() if copies not in omitted for each in some]
+    ordinals = sorted([*opening.ordinals, *opening.fixed.keys() - fixed.keys(), *added])
+    wider = opening._replace(fixed=fixed, omitted=omitted)
+    return _opened(wider, ordinals, shape) if len(ordinals) <= SIMILAR_LITERALS else None
 
 
 def narrowed(opening: Opening, shape: Shape) -> Opening | None:
@@ -240,13 +250,14 @@ def narrowed(opening: Opening, shape: Shape) -> Opening | None:
         return None
     fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if ordinal not in opening.nested}
     ordinals = [ordinal for ordinal in opening.ordinals if ordinal not in opening.nested]
-    return _opened(Opening(opening.first, fixed, frozenset()), ordinals, shape)
+    omitted = {copies: some - opening.nested for copies, some in opening.omitted.items()}
+    return _opened(Opening(opening.first, fixed, frozenset(), omitted), ordinals, shape)
 
 
 def _opened(opening: Opening, ordinals: Sequence[int], shape: Shape) -> Opening:
     types = tuple([_typed(shape.pieces[ordinal])[1] for ordinal in ordinals])
-    has_all = shape.key.count("\0") == len(ordinals) + len(opening.fixed)
-    text = _with_parameters(shape, ordinals, opening.first) if has_all else None
+    has_all = shape.key.count("\0") == len(ordinals) + len(opening.fixed) + sum(map(len, opening.omitted.values()))
+    text = _with_parameters(shape, ordinals, opening) if has_all else None
     return opening._replace(ordinals=tuple(ordinals), types=types, text=text)
 
 
@@ -263,21 +274,25 @@ def _typed(literal: str) -> tuple[int | str | None, str | None]:
     return literal if mark is _NUMERIC else int(literal), _TYPES[mark]
 
 
-def _with_parameters(shape: Shape, ordinals: Sequence[int], first: int) -> str:
+def _with_parameters(shape: Shape, ordinals: Sequence[int], opening: Opening) -> str:
     pieces = shape.pieces.copy()
-    for number, ordinal in enumerate(ordinals, first):
+    for number, ordinal in enumerate(ordinals, opening.first):
         before, pieces[ordinal] = pieces[ordinal - 1], f"${number}"
         if before[-2:-1].isalpha() and (type_ := _TYPE_BEFORE.search(before[-16:])):  # `DATE $1` is a syntax error.
             pieces[ordinal - 1 : ordinal + 1] = before[: -len(type_[0])], f"CAST(${number} AS {type_[1]})"
+    for copies in opening.omitted:
+        pieces[copies.start : copies.stop] = [""] * len(copies)
     return "".join(pieces)
 
 
 def general_of(shape: Shape, opening: Opening) -> General | None:
     """The general statement for a text of this shape; None if that is the text itself, or `widened` must come first."""
-    (first, fixed, _, ordinals, types, text), piece_at = opening, shape.pieces.__getitem__
+    (first, fixed, _, omitted, ordinals, types, text), piece_at = opening, shape.pieces.__getitem__
     if not (ordinals or shape.had_comments or shape.sources):
         return None
     if fixed and any(map(ne, map(piece_at, fixed), fixed.values())):
+        return None
+    if omitted and not all(copies in shape.copies for copies in omitted):
         return None
     values: Sequence[int | str | None]
     if shape.slots and ordinals:
@@ -288,4 +303,4 @@ def general_of(shape: Shape, opening: Opening) -> General | None:
             for piece, type_ in zip(map(piece_at, ordinals), types, strict=True)
         ]
     given = shape.sources[-1] + 1 if shape.sources else first - 1
-    return General(text or _with_parameters(shape, ordinals, first), given, tuple(values), types, shape.sources)
+    return General(text or _with_parameters(shape, ordinals, opening), given, tuple(values), types, shape.sources)
