@@ -123,7 +123,7 @@ BUGS = {
             Machine,
             "_validate_and_write",
             "self._staging.seen(editor)",
-            "self._staging.seen(self._engine.tree)",
+            "self._staging.seen(editor) if self._staging.overlays else self._engine.tree",
         ),
         Bug(
             "a block of numbers is not reserved",
@@ -415,6 +415,7 @@ def first_finding(bug: Bug, steps: int) -> tuple[int, str] | None:
     """How many seeds it takes to find the bug, and what the simulation says then."""
     for seed in range(1, MAX_SEEDS + 1):
         if said := finding(bug, seed, steps):
+            assert not said.startswith(("AttributeError", "NameError")), f"the planted code is out of date: {said}"
             check_without_bug(seed, steps, bug.focus)
             return seed, said
     return None
