@@ -14,12 +14,12 @@ The patterns match the *outline* of a text: it has a NUL for each literal and fo
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
 from itertools import count, islice
-from typing import Final
+from typing import Final, NamedTuple
 
-from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_LITERALS
+from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_CHARS, SIMILAR_LITERALS
 
 
 def _bare_or_enclosed(pattern: str) -> str:
@@ -43,52 +43,73 @@ _ASSIGNMENTS: Final = re.compile(r"\s*update\b(?s:.*?)(?:where|select|\Z)", _FLA
 _PARAMETER: Final = re.compile(r"\$(?<=[\n\t (\[,=<>+*/|-].)([0-9]++)(?!\w)")
 
 
-def pad(pieces: list[str], most_chars: int) -> tuple[list[int], set[range]]:
-    """Add up to so many characters to the lists in the pieces of a `Shape`. Returns its `sources` and `copies`.
+class _Padded(NamedTuple):
+    """How to pad the texts of one outline.
 
-    Parameters are repeated only if the text uses each once and in order.
+    Attributes:
+        around: the new pieces between the literals.
+        repeats: the pieces of each item that is repeated, and how many times; from right to left.
+        sources, copies: see `Shape`.
     """
-    outline = "\0".join(pieces[::2])
-    if not (gaps := _gaps(outline)):
-        return [], set()
-    given, rest = outline.count("$"), iter(pieces[1::2])
-    is_in_order = _PARAMETER.findall(outline) == list(map(str, range(1, given + 1)))
-    parts, literals, sources, copies = list[str](), list[str](), list[int](), set[range]()
-    start, indexes = 0, count()
-    for end, item, missing in (*gaps, (len(outline), "", 0)):
-        parts.append(outline[start:end])
-        literals += islice(rest, parts[-1].count("\0"))
-        sources += islice(indexes, parts[-1].count("$"))
-        start, first = end, len(literals) - item.count("\0")
-        chars = (len(item) + sum(map(len, copied := literals[first:]))) * missing
-        has_several_names = any(each[0] == '"' and "," in each for each in copied)
-        if 0 < chars <= most_chars and not has_several_names and (is_in_order or "$" not in item):
-            most_chars -= chars
-            parts.append(item * missing)
-            literals += copied * missing
-            if "$" in item:
-                sources += sources[-item.count("$") :] * missing
-            else:
-                copies.add(range(2 * first + 1, 2 * (first + len(copied) * missing) + 1))
-    if len(literals) > SIMILAR_LITERALS and sum(each[0] != '"' for each in literals) > SIMILAR_LITERALS:
-        return [], set()
-    outline = "".join(parts)
-    if len(sources) > given:
-        head, *others = _PARAMETER.split(outline)[::2]
-        outline = head + "".join(map("${}{}".format, count(1), others))
-    pieces[:] = [""] * (2 * len(literals) + 1)
-    pieces[::2], pieces[1::2] = outline.split("\0"), literals
-    return sources if len(sources) > given else [], copies
+
+    around: Sequence[str]
+    repeats: Sequence[tuple[slice, int]]
+    sources: Sequence[int]
+    copies: Collection[range]
+
+
+def pad(pieces: list[str]) -> tuple[Sequence[int], Collection[range]]:
+    """Pad the lists in the pieces of a `Shape`, unless they would get too long. Returns its `sources` and `copies`."""
+    if (padded := _padded("\0".join(pieces[::2]))) is None:
+        return (), ()
+    longer, chars = pieces.copy(), 0
+    for item, missing in padded.repeats:
+        for literal in pieces[item][::2]:
+            chars += len(literal) * missing
+            if chars > SIMILAR_CHARS or (literal[0] == '"' and "," in literal):  # `"a", "b"` is not one operand.
+                return (), ()
+        longer[item] *= 1 + missing
+    if len(longer) > 2 * SIMILAR_LITERALS and sum(each[0] != '"' for each in longer[1::2]) > SIMILAR_LITERALS:
+        return (), ()
+    longer[::2] = padded.around
+    pieces[:] = longer
+    return padded.sources, padded.copies
 
 
 @lru_cache(128)
-def _gaps(outline: str) -> list[tuple[int, str, int]]:
-    """Where an item is missing, its outline, and how many times."""
-    return sorted(
-        (found.end(2), found[2], missing)
-        for found, length in _lists(outline, outline.lower())
-        if length > SHORT_LIST_ITEMS and (missing := -length % (1 << (length - 1).bit_length() - 2))
-    )
+def _padded(outline: str) -> _Padded | None:
+    """None if nothing is missing. Parameters are repeated only if the text uses each once and in order."""
+    given = outline.count("$")
+    is_in_order = _PARAMETER.findall(outline) == list(map(str, range(1, given + 1)))
+    if not (gaps := [gap for gap in _gaps(outline) if is_in_order or "$" not in gap[1]]):
+        return None
+    parts, repeats, sources, copies = list[str](), list[tuple[slice, int]](), list[int](), set[range]()
+    start, stop, added, indexes = 0, 1, 0, iter(range(given))
+    for end, item, missing in sorted(gaps):
+        passed, start, width = outline[start:end], end, 2 * item.count("\0")
+        parts += passed, item * missing
+        stop += 2 * passed.count("\0")
+        repeats.append((slice(stop - width, stop), missing))
+        sources += islice(indexes, passed.count("$"))
+        if "$" in item:
+            sources += sources[-item.count("$") :] * missing
+        else:
+            copies.add(range(first := stop - width + added, first + width * missing))
+        added += width * missing
+    sources += indexes
+    outline = "".join(parts) + outline[start:]
+    if len(sources) > given:
+        head, *others = _PARAMETER.split(outline)[::2]
+        outline = head + "".join(map("${}{}".format, count(1), others))
+    return _Padded(outline.split("\0"), repeats[::-1], sources if len(sources) > given else (), copies)
+
+
+def _gaps(outline: str) -> Iterator[tuple[int, str, int]]:
+    """Where an item is missing, its outline, and how many times. No list's outline more than doubles."""
+    for found, length in _lists(outline, outline.lower()):
+        missing = -length % (1 << (length - 1).bit_length() - 2) if length > SHORT_LIST_ITEMS else 0
+        if 0 < missing * len(found[2]) <= len(found[1]):
+            yield found.end(2), found[2], missing
 
 
 def _lists(outline: str, lowered: str) -> Iterator[tuple[re.Match[str], int]]:

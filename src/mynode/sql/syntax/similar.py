@@ -151,7 +151,7 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     if has_many and (may_be_unclear or "  -" in text or "( -" in text):
         _drop_extra_spaces(pieces)
     has_many = has_many or (may_be_unclear and bare.count("$") > SHORT_LIST_ITEMS)
-    sources, copies = padding.pad(pieces, len(text)) if has_many and pieces and _may_have_list(lowered) else ((), ())
+    sources, copies = padding.pad(pieces) if has_many and pieces and _may_have_list(lowered) else ((), ())
     if not pieces or (len(pieces) == 1 and not had_comments and not sources):
         return None
     slots = cut_slots(pieces) if has_words and with_slots else ()
@@ -292,7 +292,7 @@ def general_of(shape: Shape, opening: Opening) -> General | None:
         return None
     if fixed and any(map(ne, map(piece_at, fixed), fixed.values())):
         return None
-    if omitted and not all(copies in shape.copies for copies in omitted):
+    if omitted and not all(map(shape.copies.__contains__, omitted)):
         return None
     values: Sequence[int | str | None]
     if shape.slots and ordinals:
