@@ -52,11 +52,8 @@ class Leeway:
             elif isinstance(node, ast.Cast):
                 self._converted.update(operand := indexes((node.operand,)))
                 self._widened.update(operand if node.type.name in _NUMBERS else ())
-            elif isinstance(node, ast.Case):
-                results = [each.result for each in node.branches]
-                if isinstance(node.otherwise, ast.NullLiteral | None) and len(found := indexes(results)) == len(
-                    results
-                ):
+            elif isinstance(node, ast.Case) and isinstance(node.otherwise, ast.NullLiteral | None):
+                if len(found := indexes(each.result for each in node.branches)) == len(node.branches):
                     self._columns.append(found)
             elif isinstance(node, ast.Values) and len(node.rows) > 1:
                 for column in with_pauses(zip(*node.rows, strict=False)):
