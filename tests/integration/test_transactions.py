@@ -159,6 +159,21 @@ async def test_a_commit_settled_elsewhere_as_rolled_back_is_never_applied(autoju
             await client.retry("COMMIT")
 
 
+async def test_the_node_that_doubts_its_batched_commit_can_settle_it(autojump_clock: MockClock) -> None:
+    async with bank(3) as cluster:
+        leader = await cluster.leader()
+        follower = next(node_id for node_id in cluster.nodes if node_id != leader)
+        client = SqlClient(cluster.nodes[follower])
+        for sql in ("BEGIN", "UPDATE account SET balance = 0 WHERE id = 1", "COMMIT") * 3:  # Later COMMITs are batched.
+            await client.execute(sql)
+        client = await cut_off_while_committing(cluster, follower)
+        cluster.network.heal()
+        with pytest.raises(SerializationFailureError, match="lost before COMMIT"):
+            await client.retry("COMMIT", timeout_s=20)
+        await trio.sleep(10)
+        assert await balance_of(cluster, 0) == BALANCE
+
+
 async def test_a_commit_settled_elsewhere_as_committed_is_applied_once(autojump_clock: MockClock) -> None:
     async with bank(3) as cluster:
         client = SqlClient(cluster.nodes[1])

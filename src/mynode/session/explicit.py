@@ -267,6 +267,8 @@ class ExplicitTransactions:
             outcome = stored_outcome(view, self._runner.session_id, request.sequence, floor=request.floor) or (
                 yield from store_error(Submission(self._runner.session_id, request.sequence, request.floor), lost, view)
             )
+            if isinstance(outcome, Committed) and self._runner.is_unsure(request):
+                self._runner.submission.is_unsure = False  # The first COMMIT ran here, and the log has now decided.
             if not isinstance(outcome, Conflicted):
                 return self._runner.final(request, outcome)
             attempt += 1  # this node is far behind: its view is too old to be validated
