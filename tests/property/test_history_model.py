@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from itertools import accumulate
+from itertools import accumulate, pairwise
 
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from mynode.base.limits import TIME_SAMPLE_MS
@@ -45,6 +45,7 @@ def check(view: ReadView, version: int, state: State) -> None:
 
 
 @given(schedules)
+@example([(None, passed, False) for passed in (0, 109, -1, 278, -277)])
 @examples(50)
 def test_the_past_is_what_it_was(schedule: list[tuple[Change, int, bool]]) -> None:
     engine = memory_engine()
@@ -91,10 +92,15 @@ def check_times(view: ReadView, times: list[int], now_ms: int) -> None:
     """A time finds all versions up to it, and none of a later one, within `TIME_SAMPLE_MS`.
 
     A version with a later time than one after it has a clock that was ahead. It counts as older than that one, and may
-    be found by any time since the last version whose clock was right.
+    be found by any time since the last version whose clock was right. So may a version if a clock is later set back
+    to just after its time, because that can replace its sample.
     """
     ages = list(accumulate(reversed(times), min))[::-1]
     right = [version for version, (age, time_ms) in enumerate(zip(ages, times, strict=True)) if age == time_ms]
+    set_back = [(version, now) for version, (was, now) in enumerate(pairwise(times), 1) if now < was]
+    right = [
+        each for each in right if not any(0 < each < at and to < times[each] + TIME_SAMPLE_MS for at, to in set_back)
+    ]
     last = 0
     for time_ms in range(max(0, now_ms - 10 * TIME_SAMPLE_MS), now_ms + TIME_SAMPLE_MS, TIME_SAMPLE_MS // 3):
         found = version_at(view, time_ms)
