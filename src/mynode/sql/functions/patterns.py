@@ -23,7 +23,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidEscapeSequenceError, ProgramLimitExceededError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.strings import replace
-from mynode.values.portions import find, lower, portions, split
+from mynode.values.portions import change, find, lower, portions, split
 from mynode.values.types import BOOLEAN, TEXT
 
 _KEPT: Final = 256
@@ -140,7 +140,7 @@ def _segment(part: str, meant: dict[int, str]) -> _Segment:
     for texts in split(part, "_"):
         for text in texts:
             if text:
-                runs.append((cursor, text.translate(meant) if meant else text))
+                runs.append((cursor, change(text, lambda each: each.translate(meant), "") if meant else text))
             cursor += len(text) + 1
     return _Segment(cursor - 1, tuple(runs))
 
