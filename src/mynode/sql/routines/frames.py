@@ -469,10 +469,10 @@ class Frame:
 
         A query that locks rows or has other effects gets `most` as its LIMIT. Other queries may read ahead instead.
         """
-        catalog = self.context.unrecorded_catalog()
-        engine = self.context.engine or unreachable("a catalog was loaded")
+        engine = self.context.engine or unreachable("a routine runs in an engine")
         if sql.parsed.general is not None:
             return engine.prepare(sql.parsed, self.context.transaction)
+        catalog = self.context.unrecorded_catalog()
         plans, who = plans_of(catalog), catalog.has_row_security and viewer()
         key = self._key(sql, types), who, most, *[(name, slot, types[slot]) for name, slot in tables.items()]
 

@@ -147,10 +147,10 @@ def _same_text(old: Definition, new: Definition, changes: Changes, before: Catal
         expanded = reads if text == old.text else _reads(old, text, before)
         if expanded is None:
             continue
+        only_adds = _layout(was) == _layout(now)[: len(was.columns)]
         for text in following(expanded, was, now):
             if (edited := _reads(new, text, after)) and expanded.is_same(edited, changes):
                 return text
-            only_adds = _layout(was) == _layout(now)[: len(was.columns)]
             if not edited and only_adds and not reads.notes.routines and _has_unfit_rows(new, text, after):
                 return text
     unedited = _reads(new, new.text, after)
