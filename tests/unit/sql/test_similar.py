@@ -150,11 +150,13 @@ def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, tex
         ("a in('a'::uuid, 'b'::uuid, 'c'::uuid, 'd'::uuid, 'e'::uuid)", tuple("abcdee")),
         ("a IN (1, 2, 3, 4, 5 + b)", (1, 2, 3, 4, 5)),
         ("a IN ('a'::text, 'b'::text, 'c'::text, 'd'::text, 'e'::char(1))", tuple("abcde")),
+        ("a IN ('a'::text, 'b'::text, 'c'::text, 'd'::text, 'e'::char)", tuple("abcdee")),
         ("a IN (1, 2, 3, 4, $1)", (1, 2, 3, 4)),
+        ("a IN (1, 2, 3, 4, 5, $1)", (1, 2, 3, 4, 5)),
         ("a = twin(1, 2, 3, 4, 5)", (1, 2, 3, 4, 5)),
         (f"a IN {tuple(range(999))}", tuple(range(999))),
     ],
-    ids=range(7),
+    ids=range(9),
 )
 def test_only_whole_lists_after_in_are_padded(text, values) -> None:
     shape = shape_of(f"SELECT a FROM t WHERE {text}")._replace(copies=())
