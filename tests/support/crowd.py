@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from itertools import count
 from typing import Any
 
@@ -54,6 +55,7 @@ class Crowd:
         self.connection = self.node.front.connect()
         self.other = SqlClient(cluster.nodes[leader])
         self._sequences = count(1)
+        self._rows: dict[bytes, Sequence[Row]] = {}
 
     def request(self, session: int, sql: str, *parameters: Value) -> StatementRequest:
         return StatementRequest(session.to_bytes(16), next(self._sequences), sql, parameters, 20_000, False, 0)
@@ -62,9 +64,15 @@ class Crowd:
         return [self.request(session, INSERT, key) for session, key in enumerate(keys)]
 
     async def replies(self, number: int) -> list[StatementReply]:
+        """The last parts of the next replies, each with the rows of all parts."""
         replies: list[StatementReply] = []
         while len(replies) < number:
-            replies += await self.connection.replies()
+            for part in await self.connection.replies():
+                rows = [*self._rows.pop(part.session_id, ()), *part.rows]
+                if part.is_final or part.parameter_types is not None:
+                    replies.append(replace(part, rows=rows))
+                else:
+                    self._rows[part.session_id] = rows
         return replies
 
     async def answers(self, number: int) -> list[list[Row] | str]:
