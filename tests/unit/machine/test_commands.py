@@ -1,10 +1,11 @@
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 
 import msgpack
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from mynode.base.errors import ProtocolViolationError
@@ -12,7 +13,9 @@ from mynode.base.limits import MAX_COUNTER_BLOCK, MAX_KEY_BYTES, MAX_RETENTION_E
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.machine.commands import (
     BatchCommand,
+    CollectCommand,
     DrawCommand,
+    FoldCommand,
     Request,
     RetainCommand,
     TransactionCommand,
@@ -179,9 +182,10 @@ def test_bytes_that_are_no_command_are_a_protocol_violation(payload: bytes) -> N
     st.binary(max_size=60)
     | st.recursive(st.none() | st.integers(0, 9) | st.binary(max_size=3), st.lists).map(msgpack.packb)
 )
+@example(b"\x91\x09")
 def test_garbage_never_raises_anything_else(payload: bytes) -> None:
-    with pytest.raises(ProtocolViolationError):
-        decode_command(payload)
+    with suppress(ProtocolViolationError):  # A command with few fields can be valid by chance.
+        assert isinstance(decode_command(payload), RetainCommand | CollectCommand | FoldCommand)
 
 
 def test_a_command_over_the_limit_is_refused_by_its_sender() -> None:
