@@ -23,7 +23,6 @@ def run():
         ("a FROM f()", "TABLE t ALTER a TYPE TEXT"),
         ("x FROM f() AS f (x)", "TABLE t DROP a"),
         ("(f()).a", "TABLE t ALTER a TYPE TEXT"),
-        ("a FROM f() NATURAL JOIN (SELECT 1 AS z) AS s", "TABLE t ADD z INT"),
         ("c FROM f()", "TABLE t DROP c, ADD c mood"),
         ("(r).a FROM (SELECT t AS r FROM t) AS s", "TABLE t DROP a"),
         ("ROW(f.*)::text FROM f()", "TABLE t DROP b"),
@@ -34,7 +33,7 @@ def run():
         ("to_json(s) FROM t, LATERAL (SELECT t.*) AS s", "TABLE t DROP a"),
         ("y FROM (t CROSS JOIN (SELECT 9) AS s) AS j (x, y)", "TABLE t DROP a"),
         ("count(*) FROM f() JOIN (SELECT 1 AS a) AS s USING (a)", "TABLE t DROP a, ADD a INT"),
-        ("a FROM json_populate_record(NULL::t, '{}') NATURAL JOIN (SELECT 1 AS z) AS s", "TABLE t ADD z DATE"),
+        ("(ROW(1, count(*), NULL)::t).a FROM t", "TABLE t DROP b"),
     ],
 )
 def test_a_change_that_would_break_the_view_is_refused(run, query, change):
@@ -48,6 +47,8 @@ def test_a_change_that_would_break_the_view_is_refused(run, query, change):
     ("query", "change"),
     [
         ("* FROM f()", "TABLE t RENAME a TO z"),
+        ("a FROM f() NATURAL JOIN (SELECT 1 AS z) AS s", "TABLE t ADD z INT"),
+        ("a FROM json_populate_record(NULL::t, '{}') NATURAL JOIN (SELECT 1 AS z) AS s", "TABLE t ADD z DATE"),
         ("(f()).*", "TABLE t ADD z INT"),
         ("(SELECT z FROM f()) FROM (SELECT 1 AS z) AS s", "TABLE t ADD z INT"),
         ("a FROM json_populate_record(NULL::t, '{}')", "TABLE t RENAME a TO z"),
@@ -203,3 +204,49 @@ def test_a_new_column_does_not_hide_the_alias_of_an_entry(run):
     run("CREATE VIEW w AS SELECT (r).p FROM (SELECT x AS r FROM t AS x (p)) AS s")
     run("ALTER TABLE t ADD p INT")
     assert run("TABLE w") == [(1,)]
+
+
+@pytest.mark.parametrize(
+    "row", ["ROW(1, s.y, 'sad')::t", "CAST((x, 2, 'sad') AS t)", "(ARRAY[ROW(s.*, 'sad')]::t[])[1]"]
+)
+def test_a_row_that_is_cast_follows_its_own_table(run, row):
+    run("CREATE TABLE u AS TABLE t")
+    run(f"CREATE VIEW w (t, u) AS SELECT {row}::text, (3, 4, NULL)::u::text FROM (VALUES (1, 2)) AS s (x, y)")
+    for change, text in (
+        ("ADD z INT DEFAULT 9", "(1,2,sad,)"),
+        ("DROP b, ADD b INT", "(1,sad,,)"),
+        ("DROP a", "(sad,,)"),
+    ):
+        run(f"ALTER TABLE t {change}")
+        assert run("TABLE w") == [(text, "(3,4,)")]
+
+
+@pytest.mark.parametrize(
+    "changes", [("ADD z INT", "DROP z"), ("ADD z JSON", "ADD n INT"), ("RENAME a TO z", "ADD a INT")]
+)
+@pytest.mark.parametrize(
+    "query",
+    [
+        "* FROM {0} AS r (z)",
+        "* FROM {0} WITH ORDINALITY AS r (x, y, w, n)",
+        "* FROM ({0} AS r CROSS JOIN (SELECT 9) AS s) AS j (x, y, w, n)",
+        "a, u.b FROM {0} JOIN u USING (a)",
+        "* FROM {0} AS r NATURAL JOIN {0} AS s",
+        "* FROM {0} AS r NATURAL JOIN unnest(ARRAY(SELECT u FROM u)) AS s",
+        "* FROM ROWS FROM ({0}) NATURAL JOIN (SELECT 5 AS z) AS s",
+        "(coalesce(t, ROW(7, 8, u.c))).a FROM u LEFT JOIN t ON false",
+    ],
+)
+def test_aliases_and_joins_keep_their_columns(run, query, changes):
+    run("CREATE TABLE u AS TABLE t")
+    run("CREATE VIEW w AS SELECT " + query.format("unnest(ARRAY(SELECT t FROM t))"))
+    rows = run("TABLE w")
+    for change in changes:
+        run(f"ALTER TABLE t {change}")
+        assert run("TABLE w") == run(run("SELECT pg_get_viewdef('w')")[0][0]) == rows
+
+
+def test_an_alias_is_dropped_with_its_column(run):
+    run("CREATE VIEW w AS SELECT y FROM f() AS f (x, y)")
+    run("ALTER TABLE t DROP a CASCADE")
+    assert run("TABLE w") == [(2,)]

@@ -54,17 +54,26 @@ class Read(NamedTuple):
 
 
 class Reads:
-    """What each node of a definition reads."""
+    """What each node of a definition reads.
 
-    def __init__(self, text: str, tree: object, notes: Notes) -> None:
+    Args:
+        lost: the parts of the tree that an edit will remove.
+        aliased: the items of FROM that an edit will give an alias for each column.
+    """
+
+    def __init__(
+        self, text: str, tree: object, notes: Notes, lost: Sequence[object] = (), aliased: Sequence[object] = ()
+    ) -> None:
         self.text, self.notes = text, notes
-        self.nodes = list(with_pauses(ast.walk(tree)))
+        skipped = {id(node) for part in lost for node in with_pauses(ast.walk(part))}
+        self.nodes = [node for node in with_pauses(ast.walk(tree)) if id(node) not in skipped]
         self._columns: dict[PlanColumn, Read] = {}
         items = (node for node in self.nodes if isinstance(node, ast.NamedTable | ast.DerivedTable | ast.FunctionTable))
         for number, item in with_pauses(enumerate(items)):
             for ordinal, column in enumerate(source.columns if (source := notes.source(item)) else ()):
                 read = _entry(*notes.entries[column]) if column in notes.entries else Read(column.name, column.type)
-                self._columns[column] = read._replace(source=number, has_alias=ordinal < len(item.columns))
+                has_alias = ordinal < len(item.columns) or id(item) in map(id, aliased)
+                self._columns[column] = read._replace(source=number, has_alias=has_alias)
 
     def is_same(self, new: Reads, changes: Changes) -> bool:
         """Whether `new` reads the same columns after the changes. The two texts differ only in names."""
@@ -73,6 +82,11 @@ class Reads:
             return False
         pairs = zip(chain(*was), chain(*now), strict=True)
         return all(read.is_same(other, changes) for read, other in with_pauses(pairs))
+
+    def is_cast(self, row: ast.RowValue, table: Table) -> bool:
+        """Whether the row is converted to a type with the table's column names."""
+        names = [column.name for column in table.columns]
+        return any([name for name, _ in each.type.fields] == names for each in self.notes.casts(row))
 
     def named_by(self, node: object) -> list[tuple[str, Read]]:
         """What a name or a `*` stands for, with the names that the text can use."""

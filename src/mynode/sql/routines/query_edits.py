@@ -9,9 +9,9 @@ The edits are made at the change, not at CREATE VIEW, so they also reach the vie
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import chain, combinations, islice
-from typing import Final
+from typing import Final, TypeVar
 
 from mynode.base.pausing import with_pauses
 from mynode.relation.schema import Table
@@ -25,7 +25,8 @@ from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.queries import parse_query
 
-_MOST_TEXTS: Final = 64
+_T = TypeVar("_T")
+_MOST_SUBSETS: Final = 64
 """Enough for every set of six rows."""
 
 
@@ -34,13 +35,15 @@ def with_column_names(text: str, original: str) -> str:
     for item, old in with_pauses(zip(_items(parse_stored(text)), _items(parse_stored(original)), strict=True)):
         if item.alias is None and (name := implied_name(old.expression)) != implied_name(item.expression):
             written = _expression_at(text, item.position)
-            text = _replaced(text, item.position, written, f"{written} AS {quoted(name)}")
+            text = replaced(text, item.position, written, f"{written} AS {quoted(name)}")
     return text
 
 
 def without_stars(reads: Reads, table: Table) -> str:
     """The text with `row.a, row.b` in place of each `row.*` that could change with the table."""
     stars: dict[int, list[str]] = {}
+    rows = (node for node in reads.nodes if isinstance(node, ast.RowValue) and reads.is_cast(node, table))
+    cast = {id(entry) for row in rows for entry in row.entries}
     for node in with_pauses(reads.nodes):
         match node:
             case ast.SelectExpression(ast.Field(name=None) as field, None):
@@ -49,13 +52,13 @@ def without_stars(reads: Reads, table: Table) -> str:
                 entries = reads.named_by(node)
             case _:
                 continue
-        if any(read.fits(table) for _, read in entries) and len(dict(entries)) == len(entries):
+        if any(id(node) in cast or read.fits(table) for _, read in entries) and len(dict(entries)) == len(entries):
             stars[node.position] = [name for name, _ in entries]
     text = reads.text
     for position, names in with_pauses(sorted(stars.items(), reverse=True)):
         written = _expression_at(text, position)
         row, _, rest = written.rpartition("*")
-        text = _replaced(text, position, written, ", ".join(row + quoted(name) + rest for name in names))
+        text = replaced(text, position, written, ", ".join(row + quoted(name) + rest for name in names))
     # In `ROW((f.*))`, the list would become a row of its own.
     return text if stars and _count_rows(text) == _count_rows(reads.text) else reads.text
 
@@ -73,13 +76,18 @@ def following(reads: Reads, old: Table, new: Table) -> Iterator[str]:
     edits = sorted(dict(_references(reads, old, new)).items(), reverse=True)
     rows = [row for _, (row, _, _) in edits]
     numbers = sorted({rows.index(row) for row in with_pauses(rows) if row is not None})
-    choices = chain.from_iterable(combinations(numbers, size) for size in range(len(numbers) + 1))
-    for skipped in islice(choices, _MOST_TEXTS):
+    for skipped in subsets(numbers):
         text = reads.text
         for position, (row, was, now) in with_pauses(edits):
             if rows.index(row) not in skipped:
-                text = _replaced(text, position, was, now)
+                text = replaced(text, position, was, now)
         yield text if text == reads.text else with_column_names(text, reads.text)
+
+
+def subsets(items: Sequence[_T]) -> Iterator[Sequence[_T]]:
+    """The smallest subsets, and then the whole set."""
+    yield from islice(chain.from_iterable(combinations(items, size) for size in range(len(items))), _MOST_SUBSETS)
+    yield items
 
 
 def _references(reads: Reads, old: Table, new: Table) -> Iterator[tuple[int, tuple[object, str, str]]]:
@@ -92,7 +100,7 @@ def _references(reads: Reads, old: Table, new: Table) -> Iterator[tuple[int, tup
             now = renamed.get(name, name) if read.slot_in(old) is not None and not read.has_alias else name
             match node:
                 case ast.Field(_, str(), _, at) if now != name:
-                    yield at, (reads.notes.row(node), _cursor_at(reads.text, at).token.text, quoted(now))
+                    yield at, (reads.notes.row(node), cursor_at(reads.text, at).token.text, quoted(now))
                 case ast.ColumnReference(table, _, at) if now != name or (table is None and name in fresh):
                     value = reads.notes.bound(node)
                     if isinstance(value, ColumnValue | OuterValue) and value.column.source:
@@ -106,26 +114,27 @@ def _items(tree: object) -> list[ast.SelectExpression]:
     return [items[position] for position in sorted(items, reverse=True)]
 
 
-def _cursor_at(text: str, position: int) -> Cursor:
+def cursor_at(text: str, position: int) -> Cursor:
+    """A cursor whose next token is at this position."""
     cursor = Cursor(text, parse_query, parse_expression)
     cursor.skip_to(position - 1)
     return cursor
 
 
 def _expression_at(text: str, position: int) -> str:
-    parse_expression(cursor := _cursor_at(text, position))
+    parse_expression(cursor := cursor_at(text, position))
     return cursor.text_since(position)
 
 
 def _name_at(text: str, position: int) -> str:
-    cursor = _cursor_at(text, position)
+    cursor = cursor_at(text, position)
     cursor.advance()
     while cursor.accept("."):
         cursor.advance()
     return cursor.text_since(position)
 
 
-def _replaced(text: str, position: int, old: str, new: str) -> str:
-    """The spaces keep words apart, as in `SELECT"a"FROM`."""
+def replaced(text: str, position: int, old: str, new: str) -> str:
+    """The text with `new` in place of `old`. Spaces keep words apart, as in `SELECT"a"FROM`."""
     before, after = text[: position - 1], text[position - 1 + len(old) :]
     return before + " " * before[-1:].isalnum() + new + " " * after[:1].isalpha() + after

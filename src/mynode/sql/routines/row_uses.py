@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterator, Set
 from dataclasses import replace
 from functools import lru_cache
+from itertools import islice
 from typing import Final
 
 from mynode.base.invariant import unreachable
@@ -26,10 +27,13 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.planning.views import bind_view
 from mynode.sql.routines.column_reads import Changes, Reads
 from mynode.sql.routines.dependents import called_as, meaning_of, query_of
-from mynode.sql.routines.query_edits import following, without_stars
+from mynode.sql.routines.positional_lists import possible_texts
+from mynode.sql.routines.query_edits import without_stars
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_query
 
+_MOST_TEXTS: Final = 256
+"""How many edits of one query are bound before the change is refused."""
 _TAKING_ANY_ROW: Final = frozenset((
     "count", "json_agg", "json_build_object", "jsonb_agg", "jsonb_build_object", "row_to_json", "to_json", "to_jsonb",
 ))  # fmt: skip
@@ -148,11 +152,14 @@ def _same_text(old: Definition, new: Definition, changes: Changes, before: Catal
         if expanded is None:
             continue
         only_adds = _layout(was) == _layout(now)[: len(was.columns)]
-        for text in following(expanded, was, now):
-            if (edited := _reads(new, text, after)) and expanded.is_same(edited, changes):
+        unfit = None
+        for text, expected in islice(possible_texts(expanded, was, now, changes), _MOST_TEXTS):
+            if (edited := _reads(new, text, after)) and expected.is_same(edited, changes):
                 return text
-            if not edited and only_adds and not reads.notes.routines and _has_unfit_rows(new, text, after):
-                return text
+            if only_adds and not (unfit or edited or reads.notes.routines) and _has_unfit_rows(new, text, after):
+                unfit = text
+        if unfit:
+            return unfit
     unedited = _reads(new, new.text, after)
     return new.text if unedited and reads.is_same(unedited, changes) else None
 

@@ -45,7 +45,7 @@ def parse_sources(cursor: Cursor) -> tuple[ast.TableReference, ...]:
 def _parse_source(cursor: Cursor) -> ast.TableReference:
     """A table or a chain of joins."""
     tallest_before = cursor.open(1)
-    source = _parse_joins(cursor, _parse_table_or_parenthesis(cursor))
+    source = _parse_joins(cursor, parse_table_or_parenthesis(cursor))
     cursor.close(1, tallest_before)
     return source
 
@@ -72,7 +72,7 @@ def _parse_join(cursor: Cursor) -> ast.Join:
         if first in _OUTER:
             cursor.accept("OUTER")
     cursor.expect("JOIN")
-    right = _parse_table_or_parenthesis(cursor)
+    right = parse_table_or_parenthesis(cursor)
     if natural or kind is ast.JoinKind.CROSS:
         return ast.Join(kind, right, None, (), natural, position)
     if cursor.symbol in _JOINS:  # `a JOIN b JOIN c ON x ON y` is `a JOIN (b JOIN c ON x) ON y`
@@ -90,7 +90,8 @@ def _parse_join(cursor: Cursor) -> ast.Join:
 # --- tables and parentheses -----------------------------------------------------------------------------------------
 
 
-def _parse_table_or_parenthesis(cursor: Cursor) -> ast.TableReference:
+def parse_table_or_parenthesis(cursor: Cursor) -> ast.TableReference:
+    """One side of a join."""
     if cursor.accept("LATERAL"):
         return _parse_lateral(cursor)
     if cursor.symbol == "ROWS" and cursor.following.symbol == "FROM":
@@ -126,7 +127,7 @@ def _parse_parenthesis(cursor: Cursor) -> ast.Query | ast.TableReference:
         elif cursor.symbol != ")":
             found = cursor.query_parser(cursor, found)
     else:
-        found = _parse_joins(cursor, _parse_table_or_parenthesis(cursor))
+        found = _parse_joins(cursor, parse_table_or_parenthesis(cursor))
         if not isinstance(found, ast.JoinedTables):
             raise cursor.error(hint="Put parentheses around joins and queries, not around a table.")
     cursor.expect(")")
@@ -137,7 +138,7 @@ def _parse_parenthesis(cursor: Cursor) -> ast.Query | ast.TableReference:
 def _parse_lateral(cursor: Cursor) -> ast.DerivedTable | ast.FunctionTable:
     """Parse the query or the functions after LATERAL."""
     position = cursor.token.position
-    found = _parse_table_or_parenthesis(cursor)
+    found = parse_table_or_parenthesis(cursor)
     if isinstance(found, ast.DerivedTable):
         return replace(found, lateral=True)
     if not isinstance(found, ast.FunctionTable):
