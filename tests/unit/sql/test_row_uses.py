@@ -250,3 +250,15 @@ def test_an_alias_is_dropped_with_its_column(run):
     run("CREATE VIEW w AS SELECT y FROM f() AS f (x, y)")
     run("ALTER TABLE t DROP a CASCADE")
     assert run("TABLE w") == [(2,)]
+
+
+@pytest.mark.parametrize("query", ["(t).b FROM (SELECT) AS s LEFT JOIN t ON true", "((array_agg(t))[1]).b FROM t"])
+def test_an_entry_depends_only_on_its_column(run, query):
+    run(f"CREATE VIEW w AS SELECT {query}")
+    for change in ("DROP a", "RENAME b TO z", "ALTER c TYPE TEXT", "DROP c CASCADE"):
+        run(f"ALTER TABLE t {change}")
+        assert run("TABLE w") == [(2,)]
+    with pytest.raises(DependentObjectsError):
+        run("ALTER TABLE t DROP z")
+    run("ALTER TABLE t ADD y INT, DROP z CASCADE")
+    assert run("SELECT to_regclass('w')") == [(None,)]
