@@ -23,7 +23,7 @@ from __future__ import annotations
 import re
 from decimal import Decimal
 from functools import total_ordering
-from typing import Final
+from typing import Final, Self
 
 from mynode.base.limits import PORTION
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -60,6 +60,9 @@ class Json:
 
     def __hash__(self) -> int:
         return hash(self.text)
+
+    def __lt__(self, other: Self) -> bool:
+        return self.text < other.text  # SQL compares JSON values only as entries of whole rows.
 
     @classmethod
     def parse(cls, text: str) -> Json:

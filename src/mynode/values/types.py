@@ -395,6 +395,8 @@ def is_stored(type_: SqlType) -> bool:
 def is_comparable(type_: SqlType) -> bool:
     """Whether values of this type can be compared and sorted. As in PostgreSQL, JSON values cannot."""
     value = (type_.element or type_).base
+    if value.oid == RECORD.oid:  # A view that compares whole rows must still work when their table gets a json column.
+        return True
     return value not in (JSON, JSONPATH) and all(is_comparable(entry) for _, entry in value.fields)
 
 

@@ -262,3 +262,23 @@ def test_an_entry_depends_only_on_its_column(run, query):
         run("ALTER TABLE t DROP z")
     run("ALTER TABLE t ADD y INT, DROP z CASCADE")
     assert run("SELECT to_regclass('w')") == [(None,)]
+
+
+@pytest.mark.parametrize(
+    ("query", "before", "after"),
+    [
+        ("count(*) FROM t JOIN t AS u ON t = u", [4], [2]),
+        ("count(*) FROM t, t AS u WHERE t > u", [0], [1]),
+        ("count(*) FROM t GROUP BY t", [2], [1, 1]),
+        ("rank() OVER (ORDER BY t) FROM t ORDER BY t DESC", [1, 1], [2, 1]),
+    ],
+)
+@pytest.mark.parametrize("type_", ["JSON", "JSONPATH"])
+def test_whole_rows_compare_a_new_json_column_by_its_text(run, query, before, after, type_):
+    run(f"CREATE VIEW w AS SELECT {query}")
+    run("INSERT INTO t TABLE t")
+    run(f"ALTER TABLE t ADD z {type_}")
+    assert [value for (value,) in run("TABLE w")] == before
+    run("CREATE SEQUENCE s")
+    run(f"UPDATE t SET z = nextval('s')::text::{type_}")
+    assert [value for (value,) in run("TABLE w")] == after
