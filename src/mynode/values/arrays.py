@@ -21,7 +21,7 @@ from typing import Any, Final, TypeAlias
 from uuid import UUID
 
 from mynode.base.limits import MAX_ARRAY_ELEMENTS, MAX_ROW_BYTES, PORTION
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
     FeatureNotSupportedError,
@@ -47,9 +47,10 @@ _TOKEN: Final = re.compile(
     r'\s*(?:([{},])|"((?:[^"\\]|\\.)*+)"|((?:[^\s{},"\\]|\\.)(?:[^{},"\\]|\\.)*+))', re.ASCII | re.DOTALL
 )
 _ESCAPED: Final = re.compile(r"\\(.)", re.DOTALL)
-_SIMPLE_ELEMENT: Final = re.compile(r'[-\w.]++|"[^"\\]*+"')
+_SIMPLE_ELEMENT: Final = re.compile(r'[-\w.:+@/]++|"[^"\\]*+"')
 _SIMPLE: Final = re.compile(rf"\{{(?:{_SIMPLE_ELEMENT.pattern})(?>(?:,(?:{_SIMPLE_ELEMENT.pattern}))*)\}}")
 """Such as a list of ids. Many drivers quote every element."""
+_SIMPLE_CHARS: Final = 500_000
 _AT_ONCE: Final = 100_000
 """So many characters or elements can be checked without a pause."""
 _BOUNDS: Final = re.compile(r"\s*((?:\[[+-]?\d+(?::[+-]?\d+)?\])+)\s*=\s*", re.ASCII)
@@ -209,7 +210,7 @@ def _quoted(text: str) -> str:
 
 def simple_texts(text: str) -> Sequence[str | None] | None:
     """The texts of the elements; None unless it is a short array with one dimension and without escapes."""
-    if len(text) > _AT_ONCE or not _SIMPLE.fullmatch(text):
+    if len(text) > _SIMPLE_CHARS or 2 * text.count(",") > _AT_ONCE or not _SIMPLE.fullmatch(text):
         return None
     if '"' not in text and "NULL" not in text.upper():
         return text[1:-1].split(",")
@@ -228,7 +229,11 @@ def parse_array(
     """
     if (texts := simple_texts(text)) is not None:
         if parse_all is not None:
-            return tuple(parse_all(texts))
+            values = parse_all(texts[:_FEW])
+            for start in range(_FEW, len(texts), _FEW):
+                pause_if_due()
+                values += parse_all(texts[start : start + _FEW])
+            return tuple(values)
         return tuple([None if each is None else parse_element(each) for each in with_pauses(texts)])
     bounds = _BOUNDS.match(text)
     if bounds and any(int(lower) != 1 for lower in _LOWER_BOUNDS.findall(bounds.group(1))):

@@ -39,7 +39,8 @@ from mynode.values.styles import styles
 from mynode.values.time_zones import fixed_zone, numeric_zone, offset_in, to_local, to_moment, zone_named
 
 _ISO: Final = re.compile(
-    r"(\d{4})-(\d\d)-(\d\d)(?:[ T](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,6}))?)?(?:Z|([+-])(0\d|1[0-5])(?::?([0-5]\d))?)?)?",
+    r"(\d{4})-(\d\d)-(\d\d)(?:[ T](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,6}))?)?Z?|(?= |\Z))"
+    r"(?:(?<!Z) ?([+-])(0\d|1[0-5])(?::?([0-5]\d))?)?",
     re.ASCII,
 )
 _BEYOND: Final = re.compile(r"10000-01-01([ T][\d:.+-]+)|0001-12-31([ T][\d:.+-]+) BC", re.ASCII)

@@ -117,14 +117,14 @@ SURE_CHARS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
 _MOST_INTEGERS: Final = {SMALLINT: MAX_SMALLINT, INTEGER: MAX_INTEGER, BIGINT: MAX_BIGINT}
 _DAY: Final = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
 _CLOCK: Final = r"[0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{1,6})?"
-_MOMENT: Final = f"{_DAY} {_CLOCK}"
+_MOMENT: Final = f"{_DAY}[ T]{_CLOCK}"
 _FIXED_POINT: Final = r"(?:-(?=[0.]*+[1-9]))?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?"
 _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     **dict.fromkeys(_MOST_INTEGERS, ("-?[0-9]{1,19}+", int)),
     NUMERIC: (_FIXED_POINT, Decimal),
     FLOAT: (_FIXED_POINT, float),
     BOOLEAN: ("(?:t(?:rue)?|f(?:alse)?)", {"t", "true"}.__contains__),
-    UUID: ("[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", partial(msgspec.convert, type=uuid.UUID)),
+    UUID: ("[-0-9a-fA-F]{32,36}+", partial(msgspec.convert, type=uuid.UUID)),
     DATE: (_DAY, date.fromisoformat),
     TIME: (f"(?!24){_CLOCK}", time.fromisoformat),
     INET: (
@@ -133,7 +133,7 @@ _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     ),
     TIMESTAMP: (_MOMENT, datetime.fromisoformat),
     TIMESTAMPTZ: (
-        _MOMENT + "[+-](?:0[0-9]|1[0-4])(?::[0-5][0-9])?",
+        _MOMENT + "(?:Z|[+-](?:0[0-9]|1[0-4])(?::[0-5][0-9])?)",
         lambda text: datetime.fromisoformat(text).astimezone(UTC),
     ),
 }
@@ -419,9 +419,10 @@ def to_char_byte(text: str) -> str:
 
 
 def _parse_uuid(text: str) -> uuid.UUID | None:
-    if not _UUID_FORM.fullmatch(text):
-        return None
-    return uuid.UUID(hex=text.strip("{}").replace("-", ""))
+    try:
+        return msgspec.convert(text, uuid.UUID)  # This is much faster for the usual forms.
+    except ValueError:
+        return uuid.UUID(text) if _UUID_FORM.fullmatch(text) else None
 
 
 def _parse_path(text: str) -> str:

@@ -147,6 +147,8 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
         "1_0",
         *("t", "true", "false", "f", "tru", "T", "tf"),
         *("a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "A0EEBC999C0B4EF8BB6D6BB9BD380A11", "a0eebc99-9c0b"),
+        *("a0eebc99-9c0b4ef8-bb6d6bb9-bd380a11", "a0eebc9-99c0b-4ef8-bb6d-6bb9bd380a11", "a" * 36, "-" * 32),
+        *("2020-01-01T01:02:03", "2020-01-01T01:02:03.45Z", "2020-01-01T24:00:00Z", "2020-01-01T01:02:03+01"),
         "32768",
         "9" * 19,
         "1\x002",
@@ -169,6 +171,24 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
         assert outcome(partial(parse_texts, [None, text], type_)) == single
 
 
+@pytest.mark.parametrize("length", [999, 1_000, 1_001, 30_000])
+def test_a_long_array_keeps_all_elements(length: int) -> None:
+    assert parse_text(f"{{{','.join(map(str, range(length)))}}}", type_from_text("integer[]")) == tuple(range(length))
+
+
+@pytest.mark.parametrize("name", ["date", "timestamp", "timestamp with time zone"])
+def test_usual_times_are_read_like_others(name: str) -> None:
+    def outcome(text: str) -> object:
+        try:
+            return parse_text(text, type_from_text(name))
+        except SqlError as error:
+            return error.sqlstate
+
+    clocks, zones = ("", " 01:02", "T01:02:03.4", " 01:02:03Z", " 24:00"), ("", "Z", "+01", "-0530", "-05:30", "+16")
+    for text in map("".join, product(("2020-02-29", "2021-02-29"), clocks, ("", " "), zones)):
+        assert outcome(text) == outcome(f" {text}"), text
+
+
 def test_many_arrays_keep_their_own_elements() -> None:
     texts = ["{1,2}", "{}", None, "{NULL}", "{3}"]
     assert parse_texts(texts, type_from_text("integer[]")) == [(1, 2), (), None, (None,), (3,)]
@@ -189,5 +209,6 @@ def test_simple_arrays_are_read_like_others(name: str) -> None:
             return error.message
 
     parts = ["1", '"1"', '"1,2"', '" 1"', '""', "null", '"NULL"', "t", '"{a}"', "-0.50", '"2020-01-01"', "é"]
+    parts += ["a@b/c", "+1", "1:2"]
     for first, second in product(parts, repeat=2):
         assert outcome(f"{{{first},{second}}}") == outcome(f"{{ {first},{second}}}")
