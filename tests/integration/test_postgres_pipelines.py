@@ -151,6 +151,18 @@ async def test_each_statement_has_its_answer_in_order(client: Client) -> None:
     ]
 
 
+async def test_a_long_statement_is_described_only_if_no_bind_follows(client: Client, monkeypatch) -> None:
+    async def in_two_parts(column: str, rest: bytes) -> list[str]:
+        await client.send(parse(f"SELECT {column} /* {'x' * 9_000} */"))
+        await wait_all_tasks_blocked()
+        return await client.ask(rest)
+
+    assert await in_two_parts("nothing", b"") == ["42703", "ZI"]
+    monkeypatch.delattr(PostgresSession, "describe")
+    assert await in_two_parts("7", execute()) == ["7", "SELECT 1", "ZI"]
+    assert await in_two_parts("nothing", execute()) == ["42703", "ZI"]
+
+
 async def test_an_error_undoes_a_pipeline_and_hides_what_follows(client: Client) -> None:
     found = await client.ask(run(*(f"INSERT INTO t VALUES ({a})" for a in (1, 2, 3, 2, 4, 5))))
     assert found == ["INSERT 0 1"] * 3 + ["23505", "ZI"]

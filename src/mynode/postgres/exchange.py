@@ -13,7 +13,7 @@ from mynode.base.errors import ShuttingDownError
 from mynode.postgres.client_stream import RECEIVE_BYTES, ClientStream
 from mynode.postgres.kept_memory import Share
 from mynode.postgres.replies import notice
-from mynode.postgres.requests import Bind, Close, CopyData, Flush, Request, RequestReader, Sync
+from mynode.postgres.requests import Bind, Close, CopyData, Flush, Parse, Request, RequestReader, Sync
 from mynode.session.api import Notice
 
 SEND_BYTES: Final = 64 * 1024
@@ -21,6 +21,8 @@ READ_AT_ONCE: Final = 1_000
 """A request can be just a few bytes long, so parsing all that arrive together could take too long."""
 ANSWERED_AT_ONCE: Final = 64
 """After this many requests, other tasks run."""
+_SENT_ALONE_BYTES: Final = 8_000
+"""libpq sends a request of about this size before it writes the next one."""
 
 
 class ByteStream(Protocol):
@@ -106,11 +108,11 @@ class Exchange:
 
     async def next_request(self) -> Request | None:
         """The next request; None if the client has left. Raises `SynchronizationLostError`, `ShuttingDownError`."""
-        while not self._requests:
+        while not self._has_next():
             await self.flush()
             self._requests.extend(islice(self._reader.requests(), READ_AT_ONCE))
             self.share.incomplete_bytes = self._reader.waiting_bytes
-            if self._requests:
+            if self._has_next():
                 break
             if self.share.incomplete_bytes > RECEIVE_BYTES:
                 self.share.memory.check()
@@ -124,6 +126,13 @@ class Exchange:
         if self._taken % ANSWERED_AT_ONCE == 0:
             await trio.lowlevel.checkpoint()
         return self._requests.popleft()
+
+    def _has_next(self) -> bool:
+        """A long `Parse` waits for the next byte: unless a `Bind` follows, it costs a plan of its own."""
+        if len(self._requests) == 1 and isinstance(last := self._requests[0], Parse):
+            is_short = len(last.sql) + 4 * len(last.parameter_types) < _SENT_ALONE_BYTES
+            return is_short or not self._reader.is_between_requests
+        return bool(self._requests)
 
     @property
     def is_drained(self) -> bool:
