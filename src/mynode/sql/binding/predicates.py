@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import groupby
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedFunctionError
@@ -56,12 +57,15 @@ def in_list(calls: TypedCalls, node: ast.InList, operand: Expression, items: Seq
     """
     operand, *items = calls.agreed((operand, *items))
     fixed = [item for item in with_pauses(items) if is_fixed(item)]
-    common = matching_type([operand.type, *(item.type for item in fixed)]) if len(fixed) > 1 else None
+    types = (type_ for type_, _ in groupby(item.type for item in with_pauses(fixed)))
+    common = matching_type([operand.type, *types]) if len(fixed) > 1 else None
     lists: dict[Expression, list[Expression]] = {}
     without_cast: dict[SqlType, list[Expression]] = {}  # The operator is chosen once for the values of such a type.
     for item, source in with_pauses(zip(items, node.items, strict=True)):
         typed = item
-        if common is not None and is_fixed(item):
+        if isinstance(item, ParameterValue) and item.type in INTEGERS and common in INTEGERS:
+            typed = ParameterValue(item.number, common)  # A cast would change no value, but take long to compile.
+        elif common is not None and is_fixed(item):
             typed = calls.coerced(item, common, CastLevel.IMPLICIT, source.position)
         is_value = isinstance(typed, (Constant, ParameterValue))
         if is_value and (known := without_cast.get(typed.type)):
