@@ -125,9 +125,11 @@ KEPT_RELATIONS: Final = 10_000
 PLAN_CACHE_ENTRIES: Final = 1_024
 PLAN_CACHE_CHARS: Final = 4 * MIB
 """How many syntax trees and plans a node caches, and the total length of the statements in each cache."""
-SIMILAR_CHARS: Final = 20_000
-SIMILAR_LITERALS: Final = 1_000
-"""Texts up to this length share a plan if they differ in at most so many literals."""
+SIMILAR_CHARS: Final = 256 * KIB
+SIMILAR_LITERALS: Final = 10_000
+"""Texts up to this length, with at most so many literals, parameters and quoted names, can share a plan."""
+LONG_TEXT_CHARS: Final = 20_000
+"""Statistics and logs show only the first word of a longer statement."""
 SHORT_LIST_ITEMS: Final = 4
 """Longer lists share a plan with those of about the same length (`sql.syntax.padding`)."""
 LONG_VALUES_ROWS: Final = 4

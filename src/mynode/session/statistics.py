@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from math import inf
 from typing import Final
 
+from mynode.base.limits import LONG_TEXT_CHARS
 from mynode.base.measures import KINDS, Measures
 from mynode.base.recently_used import RecentlyUsed
 from mynode.sql.syntax.masking import without_literals
@@ -108,6 +109,8 @@ class Statistics:
 
 def _key_of(sql: str) -> str:
     """The same for similar statements, as far as that can be seen without tokenizing."""
+    if len(sql) > LONG_TEXT_CHARS:  # A few hundred keys of this length would displace all others.
+        return without_literals(sql)
     if (savepoint := _SAVEPOINT.fullmatch(sql)) is not None:
         return f"{savepoint[1]} $1"
     shape = shape_of(sql)

@@ -89,7 +89,7 @@ def test_rows_of_constants_insert_what_any_values_would(type_, constants, is_rea
     monkeypatch.setattr(dml, "SHORT_STATEMENT_CHARS", len(sql))
     expected = inserted()
     monkeypatch.setattr(dml, "SHORT_STATEMENT_CHARS", 100)
-    monkeypatch.setattr("mynode.sql.syntax.constant_rows.SIMILAR_CHARS", 100)
+    monkeypatch.setattr("mynode.sql.syntax.constant_rows.LONG_TEXT_CHARS", 100)
     assert isinstance(parse(sql).source, ast.ConstantRows) is is_read_twice
     assert inserted() == expected
 

@@ -15,6 +15,7 @@ from mynode.sql.syntax.masking import without_literals
         ("SELECT password, E'secret', $$secret$$, U&'secret', 5.5 -- secret", "SELECT password, $1, $2, $3, $4"),
         ("ALTER USER ada PASSWORD 'secret", "ALTER"),
         ("SELECT 1 /* secret", "SELECT"),
+        ("UPDATE t SET a = CASE WHEN b THEN true END", "UPDATE t SET a = CASE WHEN b THEN $1 END"),
         ("", ""),
     ],
 )

@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 
+from mynode.base.limits import SIMILAR_CHARS, SIMILAR_LITERALS
 from mynode.base.sql_errors import InvalidDatetimeError, ParameterCountError, SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.sql import engine
@@ -154,7 +155,7 @@ def test_what_drivers_write_into_a_text_shares_a_plan(database, monkeypatch, tex
         ("a IN (1, 2, 3, 4, $1)", (1, 2, 3, 4)),
         ("a IN (1, 2, 3, 4, 5, $1)", (1, 2, 3, 4, 5)),
         ("a = twin(1, 2, 3, 4, 5)", (1, 2, 3, 4, 5)),
-        (f"a IN {tuple(range(999))}", tuple(range(999))),
+        (f"a IN {tuple(range(999))}", (*range(999), *[998] * 25)),
     ],
     ids=range(9),
 )
@@ -200,6 +201,45 @@ def test_a_literal_becomes_a_parameter_when_it_first_differs() -> None:
         "a = $1 AND b = $2 LIMIT 1",
         "a = $1 AND b = $2 LIMIT 1",
     ]
+
+
+@pytest.mark.parametrize(
+    ("frame", "item", "between"),
+    [
+        ("SELECT count(*) FROM t WHERE (id, name) IN ({})", "({}, 'b')", ", "),
+        ("SELECT count(*) FROM t WHERE {}", "(id = {} AND name = 'b')", " OR "),
+        ("SELECT count(*) FROM t NATURAL JOIN (VALUES {}) AS v (id, name)", "({}, 'b')", ", "),
+        ("SELECT count(*) FROM t WHERE name = CASE id {} END", "WHEN {} THEN 'b'", " "),
+        ("SELECT count(*) FROM t WHERE id = ANY (ARRAY[{}]) AND name = 'b'", "{}", ", "),
+    ],
+)
+def test_a_column_of_a_long_list_becomes_parameters_at_once(database, monkeypatch, frame, item, between) -> None:
+    texts = [frame.format(between.join(item.format(2 * (at == one)) for at in range(12))) for one in range(13)]
+    assert [database.rows(text) for text in texts[:2]] == [[(1,)]] * 2
+    monkeypatch.delattr(engine, "plan_statement")
+    assert [database.rows(text) for text in texts[2:]] == [[(1,)]] * 10 + [[(0,)]]
+    assert "b" not in database.engine.parse(texts[-1]).general.values
+
+
+@pytest.mark.parametrize(
+    "text_for",
+    [
+        lambda n: f"SELECT 3 - count(*) FROM t WHERE id IN {tuple(range(n + 1, 5_000))}",
+        lambda n: f"SELECT 3 - count(*) FROM t WHERE id = ANY ('{set(range(n + 1, 5_000))}')",
+        lambda n: f"INSERT INTO t VALUES ({9 + n}, '{'x' * (30_000 + n)}', NULL) RETURNING length(name) - 30000",
+    ],
+)
+def test_long_texts_share_a_plan(database, monkeypatch, text_for) -> None:
+    assert [database.rows(text_for(n)) for n in (0, 1)] == [[(0,)], [(1,)]]
+    monkeypatch.delattr(engine, "plan_statement")
+    assert [database.rows(text_for(n)) for n in (2, 3)] == [[(2,)], [(3,)]]
+
+
+def test_a_text_that_would_take_long_to_split_has_no_shape() -> None:
+    assert shape_of(f"SELECT '{'x' * SIMILAR_CHARS}'") is None
+    assert shape_of(f"SELECT 1 IN ({'1, ' * SIMILAR_LITERALS} 1)") is None
+    assert shape_of(f"SELECT 1 IN ({'$1, ' * SIMILAR_LITERALS} 1)") is None
+    assert shape_of(f"INSERT INTO t VALUES {'(1234567), ' * 2_000} (1)") is None
 
 
 def test_a_nested_literal_that_must_stay_keeps_no_other_in_the_text(database, monkeypatch) -> None:

@@ -15,7 +15,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from mynode.base.limits import MAX_COLUMNS, SIMILAR_CHARS, SIMILAR_LITERALS
+from mynode.base.limits import LONG_TEXT_CHARS, MAX_COLUMNS
 from mynode.base.pausing import pause_if_due
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.escapes import unescape
@@ -38,6 +38,7 @@ _ANY_VALUE: Final = re.compile(f"[(,]{_VALUE}")
 _BETWEEN: Final = re.compile(f"{_SPACE},{_SPACE}")
 _BIGINT_DIGITS: Final = 18
 _SAMPLES: Final = {**dict.fromkeys("'eE", "''"), **dict.fromkeys("tTfF", "true")}
+_FEW_VALUES: Final = 1_000
 _FEWEST_ROWS: Final = 100
 """Fewer rows are parsed as usual, which takes little memory and gives errors a position."""
 
@@ -72,7 +73,7 @@ def survey(text: str, start: int) -> tuple[list[str], int] | None:
             else:
                 is_integer = len(constant) <= _BIGINT_DIGITS and constant.lstrip("-").isdigit()
                 seen.add((_SAMPLES.get(first) or ("0" if is_integer else "0.0"), cast))
-    may_share_plan = len(text) <= SIMILAR_CHARS and rows * count <= SIMILAR_LITERALS  # That is faster still.
+    may_share_plan = len(text) <= LONG_TEXT_CHARS and rows * count <= _FEW_VALUES  # That is faster still.
     samples = list(map(_sample, kinds)) if rows >= _FEWEST_ROWS and not may_share_plan else []
     return (samples, end) if samples and all(samples) else None
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from mynode.base.limits import SIMILAR_CHARS
+from mynode.base.limits import LONG_TEXT_CHARS
 from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax.slots import WORDS, may_have_slots
 from mynode.sql.syntax.tokens import BYTES, DECIMAL, INTEGER, PARAMETER, STRING, tokenize
@@ -28,19 +28,19 @@ def without_literals(text: str) -> str:
 
     A text that cannot be tokenized, or is very long, is cut to its first word.
     """
-    return (_MANY_CHARS < len(text) <= SIMILAR_CHARS and _of_plain_insert(text)) or _of_tokens(text)
+    return (_MANY_CHARS < len(text) <= LONG_TEXT_CHARS and _of_plain_insert(text)) or _of_tokens(text)
 
 
 def _of_tokens(text: str) -> str:
     try:
-        tokens = list(tokenize(text)) if len(text) <= SIMILAR_CHARS else []
+        tokens = list(tokenize(text)) if len(text) <= LONG_TEXT_CHARS else []
     except SqlError:
         tokens = []
     if not tokens:
         return "".join(_FIRST_WORD.findall(text))
     number = max((int(token.value or 0) for token in tokens if token.symbol == PARAMETER), default=0)
     pieces: list[str] = []
-    end, before_slots = 1, ("(", ",", "=") if may_have_slots(text.lower()) else ()
+    end, before_slots = 1, ("(", ",", "=", "THEN", "then") if may_have_slots(text.lower()) else ()
     for token in tokens:
         is_word = bool(pieces) and pieces[-1] in before_slots and token.text.lower() in WORDS
         if pieces and token.position > end:

@@ -19,7 +19,7 @@ from functools import lru_cache
 from itertools import count, islice
 from typing import Final, NamedTuple
 
-from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_CHARS, SIMILAR_LITERALS
+from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_CHARS
 
 
 def _bare_or_enclosed(pattern: str) -> str:
@@ -69,8 +69,6 @@ def pad(pieces: list[str]) -> tuple[Sequence[int], Collection[range]]:
             if chars > SIMILAR_CHARS or (literal[0] == '"' and "," in literal):  # `"a", "b"` is not one operand.
                 return (), ()
         longer[item] *= 1 + missing
-    if len(longer) > 2 * SIMILAR_LITERALS and sum(each[0] != '"' for each in longer[1::2]) > SIMILAR_LITERALS:
-        return (), ()
     longer[::2] = padded.around
     pieces[:] = longer
     return padded.sources, padded.copies

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from mynode.base.pausing import with_pauses
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
 
 TYPES_OF_TIMES: Final = "date", "time", "timestamp", "timestamptz", "interval"
 _COMPARISONS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
 _LITERALS: Final = (ast.IntegerLiteral, ast.DecimalLiteral, ast.StringLiteral)
+_MANY_ITEMS: Final = 8
 _LEAVES: Final = (int, str, tuple, type(None), ast.ColumnReference, *_LITERALS)
 
 
-def replaceable_literals(tree: ast.Statement) -> tuple[set[int], set[int]]:
+def replaceable_literals(nodes: list[object]) -> tuple[set[int], set[int]]:
     """The positions of the literals that are compared or written as they are, and of the other ones.
 
     An expression of GROUP BY, ORDER BY or DISTINCT ON is looked up in the select list, which works only while their
@@ -22,7 +24,6 @@ def replaceable_literals(tree: ast.Statement) -> tuple[set[int], set[int]]:
     stay with grouping sets, where an expression that is not recognized as a key would silently miss its NULLs. If only
     the ORDER BY of queries has literals, there is nothing that they could be equal to.
     """
-    nodes = list(walk(tree))
     selects = [node for node in nodes if isinstance(node, ast.Select)]
     in_calls = [node.order_by for node in nodes if isinstance(node, ast.FunctionCall)]
     orders = _in_parts([node.order_by for node in nodes if isinstance(node, ast.Query)])
@@ -34,14 +35,35 @@ def replaceable_literals(tree: ast.Statement) -> tuple[set[int], set[int]]:
     return whole - staying, nested - whole - staying
 
 
+def long_lists(nodes: list[object]) -> Iterator[tuple[int, int, int]]:
+    """The positions of the first and the last literal of each long list, and its number of items."""
+    for items in map(_items, _branches(nodes)):
+        if len(items) >= _MANY_ITEMS and (ends := _of_literals(walk((items[0], items[-1])))):
+            yield min(ends), max(ends), len(items)
+
+
+def _items(node: object) -> Sequence[object]:
+    match node:
+        case ast.InList(items=values) | ast.ArrayValue(values) | ast.Logical(ast.LogicalOperator.OR, values):
+            return values
+        case ast.Values():
+            return node.rows
+        case ast.Case():
+            return node.branches
+    return ()
+
+
+def _branches(nodes: list[object]) -> Iterable[object]:
+    return with_pauses([node for node in nodes if not isinstance(node, _LEAVES)])
+
+
 def _in_parts(parts: list[object]) -> set[int]:
     return set().union(*_positions(list(walk(tuple(parts)))))
 
 
 def _positions(nodes: list[object]) -> tuple[set[int], set[int]]:
-    nodes = [node for node in nodes if not isinstance(node, _LEAVES)]
-    whole = (_without_cast(value) for node in nodes for value in whole_values(node))
-    nested = (_without_cast(value) for node in nodes for value in _nested_values(node))
+    whole = (_without_cast(value) for node in _branches(nodes) for value in whole_values(node))
+    nested = (_without_cast(value) for node in _branches(nodes) for value in _nested_values(node))
     return _of_literals(whole), _of_literals(nested)
 
 

@@ -21,17 +21,19 @@ left between them, the *shape*, is looked up.
 from __future__ import annotations
 
 import re
+from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
 from itertools import accumulate
 from operator import ne
 from typing import Final, NamedTuple, TypeVar
 
-from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_CHARS, SIMILAR_LITERALS
+from mynode.base.limits import LONG_TEXT_CHARS, SHORT_LIST_ITEMS, SIMILAR_CHARS, SIMILAR_LITERALS
+from mynode.base.pausing import pause_if_due
 from mynode.sql.syntax import ast, padding
 from mynode.sql.syntax.ast.walking import walk
 from mynode.sql.syntax.parser import parse
-from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, replaceable_literals
+from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, long_lists, replaceable_literals
 from mynode.sql.syntax.slots import WORDS, cut_slots, may_have_slots
 
 T = TypeVar("T")
@@ -57,6 +59,8 @@ _PIECE_OR_WORD: Final = re.compile(
 """It finds a word only if `may_have_slots`, so texts with the same key are split in the same way."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
 _TYPE_BEFORE: Final = re.compile(rf"(?<![\w$.])({'|'.join(TYPES_OF_TIMES)})\s\Z", re.IGNORECASE)
+_INSERT: Final = re.compile(r"\s*+insert\b", re.IGNORECASE)
+_MANY_LITERALS: Final = 200
 _STRING, _INTEGER, _BIGINT, _NUMERIC, _SLOT = "\0'", "\0i", "\0b", "\0n", "\0s"
 _TYPES: Final = {_INTEGER: "integer", _BIGINT: "bigint", _NUMERIC: "numeric"}
 
@@ -121,6 +125,8 @@ class Opening(NamedTuple):
         nested: the ordinals of the literals that are not just compared or written, such as the arguments of functions.
         omitted: the `Shape.copies` that all texts have had so far, with those of them that could become parameters.
             The general statement leaves them out. So a list of fixed length still matches an index, and is no slower.
+        columns: the ordinals of the literals that have the same place in the items of a long list. They become
+            parameters together, because some are equal by chance, and each later difference would cost another plan.
         ordinals, types: those of the parameters; see `General`. A text with slots has its own types.
         text: that of the general statement, if it is the same for all texts that have the `fixed` pieces.
     """
@@ -129,16 +135,32 @@ class Opening(NamedTuple):
     fixed: Mapping[int, str]
     nested: frozenset[int]
     omitted: Mapping[range, frozenset[int]]
+    columns: Sequence[Sequence[int]]
     ordinals: tuple[int, ...] = ()
     types: tuple[str | None, ...] = ()
     text: str | None = None
 
 
-@lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
 def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     """Split a text at its literals; None if no other text can be similar, or if that would take a parser."""
-    if len(text) > SIMILAR_CHARS:
+    if len(text) <= LONG_TEXT_CHARS:
+        return _shape(text, with_slots)
+    return _long_shape(text, with_slots) if len(text) <= SIMILAR_CHARS else None
+
+
+@lru_cache(2)
+def _long_shape(text: str, with_slots: bool) -> Shape | None:
+    """A batch of rows gets none. Its size varies, and the parser and the planner have their own shortcuts for it."""
+    most = _MANY_LITERALS if _INSERT.match(text) else SIMILAR_LITERALS
+    around = _PIECE.split(text, most + 1)[::2]
+    if len(around) + "".join(around).count("$") > most + 1:
         return None
+    pause_if_due()
+    return _shape.__wrapped__(text, with_slots)
+
+
+@lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
+def _shape(text: str, with_slots: bool) -> Shape | None:
     may_have_comments = "--" in text or "/*" in text  # These tests are much faster than the patterns.
     may_be_unclear = may_have_comments or "\\" in text or "$" in text or "\0" in text
     bare = _without_comments(text) if may_have_comments else text
@@ -218,7 +240,7 @@ def opening_of(shape: Shape) -> Opening | None:
     tree = parse("".join(pieces))
     if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete | ast.Merge | ast.WithChanges | ast.Call):
         return None
-    whole, nested = replaceable_literals(tree)
+    whole, nested = replaceable_literals(nodes := list(walk(tree)))
     starts = list(accumulate(map(len, pieces), initial=1))
     fixed = {
         ordinal: shape.pieces[ordinal]
@@ -226,22 +248,29 @@ def opening_of(shape: Shape) -> Opening | None:
         if (starts[ordinal] in whole or starts[ordinal] in nested)
         and not (pieces[ordinal][0] == '"' or _is_prefix(pieces[ordinal - 1][-1:]))
     }
-    first = 1 + max((node.number for node in walk(tree) if isinstance(node, ast.Parameter)), default=0)
+    first = 1 + max((node.number for node in nodes if isinstance(node, ast.Parameter)), default=0)
     inner = frozenset(each for each in fixed if starts[each] in nested)
+    ordinals, columns = list(fixed), list[Sequence[int]]()
+    positions = [starts[each] for each in ordinals]
+    for low, high, length in long_lists(nodes):
+        listed = ordinals[bisect_left(positions, low) : bisect_right(positions, high)]
+        width, rest = divmod(len(listed), length)
+        columns += [listed[at::width] for at in range(0 if rest else width)]
     omitted = {copies: frozenset(each for each in copies if fixed.pop(each, None)) for copies in shape.copies}
-    return Opening(first, fixed, inner, omitted)
+    return Opening(first, fixed, inner, omitted, columns)
 
 
-def widened(opening: Opening, shape: Shape) -> Opening | None:
-    """The opening with further parameters for the literals in which this text differs. None if they are too many."""
-    fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if piece == shape.pieces[ordinal]}
+def widened(opening: Opening, shape: Shape) -> Opening:
+    """The opening with further parameters for the literals in which this text differs."""
+    varied = {ordinal for ordinal, piece in opening.fixed.items() if piece != shape.pieces[ordinal]}
+    varied.update(*[column for column in opening.columns if not varied.isdisjoint(column)] if varied else ())
+    fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if ordinal not in varied}
     omitted = {copies: ordinals for copies, ordinals in opening.omitted.items() if copies in shape.copies}
     if len(fixed) == len(opening.fixed) and len(omitted) == len(opening.omitted):
         return opening
     added = [each for copies, some in opening.omitted.items() if copies not in omitted for each in some]
     ordinals = sorted([*opening.ordinals, *opening.fixed.keys() - fixed.keys(), *added])
-    wider = opening._replace(fixed=fixed, omitted=omitted)
-    return _opened(wider, ordinals, shape) if len(ordinals) <= SIMILAR_LITERALS else None
+    return _opened(opening._replace(fixed=fixed, omitted=omitted), ordinals, shape)
 
 
 def narrowed(opening: Opening, shape: Shape) -> Opening | None:
@@ -251,7 +280,7 @@ def narrowed(opening: Opening, shape: Shape) -> Opening | None:
     fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if ordinal not in opening.nested}
     ordinals = [ordinal for ordinal in opening.ordinals if ordinal not in opening.nested]
     omitted = {copies: some - opening.nested for copies, some in opening.omitted.items()}
-    return _opened(Opening(opening.first, fixed, frozenset(), omitted), ordinals, shape)
+    return _opened(Opening(opening.first, fixed, frozenset(), omitted, opening.columns), ordinals, shape)
 
 
 def _opened(opening: Opening, ordinals: Sequence[int], shape: Shape) -> Opening:
@@ -287,7 +316,7 @@ def _with_parameters(shape: Shape, ordinals: Sequence[int], opening: Opening) ->
 
 def general_of(shape: Shape, opening: Opening) -> General | None:
     """The general statement for a text of this shape; None if that is the text itself, or `widened` must come first."""
-    (first, fixed, _, omitted, ordinals, types, text), piece_at = opening, shape.pieces.__getitem__
+    (first, fixed, _, omitted, _, ordinals, types, text), piece_at = opening, shape.pieces.__getitem__
     if not (ordinals or shape.had_comments or shape.sources):
         return None
     if fixed and any(map(ne, map(piece_at, fixed), fixed.values())):

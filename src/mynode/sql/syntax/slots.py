@@ -16,7 +16,8 @@ from typing import Final
 WORDS: Final = {"null": (None, None), "true": (True, "boolean"), "false": (False, "boolean")}
 """Their values and types."""
 _WRITE: Final = re.compile(r"\s*+(?:insert|update)\b")
-_WORD: Final = re.compile(r"(?:[(,=] ?| then )(?:null|true|false)\b")
+_IN_SLOT: Final = [re.compile(rf"{word}\b(?:(?<=[(,=]{word})|(?<=[(,=] {word})|(?<= then {word}))") for word in WORDS]
+"""`re` finds a pattern much faster if it begins with a fixed text."""
 _FIRST: Final = re.compile(r"values\s*\(|\sset\s")
 _LAST: Final = re.compile(r"select\b|where\b")
 """In a select list, a cast names its column. In a condition, the plan can depend on TRUE or FALSE."""
@@ -32,7 +33,7 @@ _ENDS: Final = {
 def may_have_slots(lowered: str) -> bool:
     """Whether a text in lower case looks like a write with one of the `WORDS`. Other texts have few patterns."""
     has_word = "null" in lowered or "true" in lowered or "false" in lowered
-    return has_word and _WRITE.match(lowered) is not None and _WORD.search(lowered) is not None
+    return has_word and _WRITE.match(lowered) is not None and any(each.search(lowered) for each in _IN_SLOT)
 
 
 def cut_slots(pieces: list[str]) -> list[int]:
