@@ -25,7 +25,7 @@ from mynode.postgres.replies import message
 from mynode.postgres.session import StatementFailed
 from mynode.session.api import ErrorInfo
 from mynode.sql.syntax.parser import parse
-from mynode.sql.syntax.similar import shape_of
+from mynode.sql.syntax.shapes import shape_of
 from mynode.sql.syntax.tokens import locate_statements
 
 Located: TypeAlias = tuple[int, str]

@@ -20,7 +20,7 @@ from mynode.base.limits import LONG_TEXT_CHARS
 from mynode.base.measures import KINDS, Measures
 from mynode.base.recently_used import RecentlyUsed
 from mynode.sql.syntax.masking import without_literals
-from mynode.sql.syntax.similar import shape_of
+from mynode.sql.syntax.shapes import shape_of
 
 STATEMENTS_KEPT: Final = 5_000
 _MOST_DETOURS: Final = 256

@@ -11,7 +11,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.sql import engine
 from mynode.sql.syntax.masking import without_literals
-from mynode.sql.syntax.similar import shape_of
+from mynode.sql.syntax.shapes import shape_of
 from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 

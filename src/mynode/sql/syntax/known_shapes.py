@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from mynode.base.recently_used import RecentlyUsed
-from mynode.sql.syntax.similar import General, Opening, Shape, general_of, narrowed, opening_of, shape_of, widened
+from mynode.sql.syntax.shapes import Shape, shape_of
+from mynode.sql.syntax.similar import General, Opening, general_of, narrowed, opening_of, widened
 
 
 class KnownShapes:

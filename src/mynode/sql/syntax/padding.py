@@ -1,4 +1,4 @@
-"""Makes lists longer, so that those of about the same length have the same shape (`syntax.similar`).
+"""Makes lists longer, so that those of about the same length have the same shape (`syntax.shapes`).
 
 An item is repeated, where that cannot change the result, until there are 4, 6, 8, 12, 16, 24 and so on:
 
