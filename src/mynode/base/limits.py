@@ -127,7 +127,7 @@ PLAN_CACHE_CHARS: Final = 4 * MIB
 """How many syntax trees and plans a node caches, and the total length of the statements in each cache."""
 SIMILAR_CHARS: Final = 256 * KIB
 SIMILAR_LITERALS: Final = 10_000
-"""Texts up to this length, with at most so many literals, parameters and quoted names, can share a plan."""
+"""Texts up to this length, with fewer than so many literals, parameters and quoted names, can share a plan."""
 LONG_TEXT_CHARS: Final = 20_000
 """Statistics and logs show only the first word of a longer statement."""
 SHORT_LIST_ITEMS: Final = 4

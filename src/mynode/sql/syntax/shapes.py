@@ -36,7 +36,8 @@ _PIECE_OR_WORD: Final = re.compile(
 """It finds a word only if `may_have_slots`, so texts with the same key are split in the same way."""
 _ESCAPES_FOLLOW: Final = re.compile(r"(?<![\w$])[Ee]\Z")
 _INSERT: Final = re.compile(r"\s*+insert\b", re.IGNORECASE)
-_MANY_LITERALS: Final = 200
+_BATCH_LITERALS: Final = 200
+"""A long INSERT with so many is a batch of rows. Its size varies, and it has its own shortcuts (`constant_rows`)."""
 _STRING, _INTEGER, _BIGINT, _NUMERIC, _SLOT = "\0'", "\0i", "\0b", "\0n", "\0s"
 _TYPES: Final = {_INTEGER: "integer", _BIGINT: "bigint", _NUMERIC: "numeric"}
 
@@ -65,28 +66,23 @@ def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     """Split a text at its literals; None if no other text can be similar, or if that would take a parser."""
     if len(text) <= LONG_TEXT_CHARS:
         return _shape(text, with_slots)
-    return _long_shape(text, with_slots) if len(text) <= SIMILAR_CHARS else None
-
-
-@lru_cache(2)
-def _long_shape(text: str, with_slots: bool) -> Shape | None:
-    """A batch of rows gets none. Its size varies, and the parser and the planner have their own shortcuts for it."""
-    most = _MANY_LITERALS if _INSERT.match(text) else SIMILAR_LITERALS
-    around = _PIECE.split(text, most + 1)[::2]
-    if len(around) + "".join(around).count("$") > most + 1:
+    if len(text) > SIMILAR_CHARS:
         return None
-    pause_if_due()
-    return _shape.__wrapped__(text, with_slots)
+    return _long_shape(text, with_slots, _BATCH_LITERALS if _INSERT.match(text) else SIMILAR_LITERALS)
 
 
 @lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
-def _shape(text: str, with_slots: bool) -> Shape | None:
+def _shape(text: str, with_slots: bool, most_literals: int = 0) -> Shape | None:
     may_have_comments = "--" in text or "/*" in text  # These tests are much faster than the patterns.
     may_be_unclear = may_have_comments or "\\" in text or "$" in text or "\0" in text
     bare = _without_comments(text) if may_have_comments else text
     lowered, had_comments = bare.lower(), len(bare) < len(text)
     has_words = may_have_slots(lowered)
-    pieces = (_PIECE_OR_WORD if has_words else _PIECE).split(bare)
+    pieces = (_PIECE_OR_WORD if has_words else _PIECE).split(bare, most_literals)
+    if most_literals:
+        if len(pieces) // 2 + bare.count("$") >= most_literals:
+            return None
+        pause_if_due()
     if may_be_unclear:
         pieces = _clear_pieces(pieces, bare)
     has_many = len(pieces) > 2 * SHORT_LIST_ITEMS + 1
@@ -107,6 +103,10 @@ def _shape(text: str, with_slots: bool) -> Shape | None:
         elif piece[-1].isdecimal():
             marked[number] = _INTEGER if len(piece) < 10 and piece.isdecimal() else _mark_of_number(piece)
     return Shape("".join(marked), pieces, had_comments, slots, sources, copies)
+
+
+_long_shape: Final = lru_cache(2)(_shape.__wrapped__)
+"""Long texts have a smaller cache, which bounds their memory."""
 
 
 def _may_have_list(lowered: str) -> bool:
