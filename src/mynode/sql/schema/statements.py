@@ -32,6 +32,7 @@ from mynode.sql.schema import (
     analyze,
     comments,
     foreign_keys,
+    indexes,
     like,
     schemas,
     sequences,
@@ -39,7 +40,6 @@ from mynode.sql.schema import (
     types,
     views,
 )
-from mynode.sql.schema.indexes import plan_create_index, plan_drop_index, unique_indexes
 from mynode.sql.schema.tables import define_table, table_of_query, with_free_key_name
 from mynode.sql.syntax import ast
 
@@ -134,9 +134,9 @@ class Planner:
             case ast.DropView():
                 return views.drop_view(statement, self._tables)
             case ast.CreateIndex():
-                return plan_create_index(statement, self._tables)
+                return indexes.plan_create_index(statement, self._tables)
             case ast.DropIndex():
-                return plan_drop_index(statement, self._tables)
+                return indexes.plan_drop_index(statement, self._tables)
             case ast.CommentOn():
                 return comments.plan_comment(statement, self._tables)
             case ast.CreateEnum() | ast.CreateComposite() | ast.CreateDomain():
@@ -216,7 +216,7 @@ class Planner:
         table = sequences.with_sequences(table, statement.columns, self._tables)
         if statement.partition_by is not None:
             table = partitions.with_key(table, statement.partition_by)
-        table = replace(table, indexes=unique_indexes(statement, table, self._tables))
+        table = replace(table, indexes=indexes.unique_indexes(statement, table, self._tables))
         named = {constraint.name for constraint in statement.constraints if constraint.name is not None}
         keys = foreign_keys.foreign_keys(statement, table, self._tables, named | set(table.constraint_names()))
         table = replace(table, foreign_keys=keys, on_commit=statement.on_commit)
