@@ -282,3 +282,10 @@ def test_whole_rows_compare_a_new_json_column_by_its_text(run, query, before, af
     run("CREATE SEQUENCE s")
     run(f"UPDATE t SET z = nextval('s')::text::{type_}")
     assert [value for (value,) in run("TABLE w")] == after
+
+
+def test_an_entry_that_a_cast_has_renamed_depends_on_its_column(run):
+    run("CREATE TYPE other AS (x INT, y INT, z INT)")
+    run("CREATE VIEW w AS SELECT (t::text::other).y FROM (SELECT) AS s LEFT JOIN t ON true")
+    with pytest.raises(DependentObjectsError):
+        run("ALTER TABLE t DROP b, ADD d INT")

@@ -672,7 +672,8 @@ class Binder:
         if node.name is None:
             raise FeatureNotSupportedError('row expansion via "*" is not supported here', position=node.position)
         entry = entry_named(self.row_to_take_apart(node), node.name, node.position)
-        note_columns(column for column in columns_in(entry) if column.name == node.name)  # not the rest of a whole row
+        used = columns_in(entry)  # It can have the whole row, and a cast can rename its entries.
+        note_columns([column for column in used if column.name == node.name] or used)
         return entry
 
     def _each_row(self, call: Call, position: int) -> Expression:
