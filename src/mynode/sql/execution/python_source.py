@@ -213,6 +213,8 @@ class PythonSource:
             case Call(function, (value,)) if is_attempt(function):
                 name, arguments = self._define(self.value(value).text)
                 return _Code(f"{self.global_name(function.implementation)}(c, {name}, {arguments})", nullable=True)
+            case Call(function, (value,)) if function.inline == "{0}":
+                return self.value(value)
             case Call():
                 return self._call(expression)
             case And() | Or():
@@ -446,6 +448,8 @@ class PythonSource:
         if wanted and call.function.inline == EQUALITY and len(tests) == 1:
             call_text = call.function.inline.format(*(operand.tested for operand in operands))  # None equals no value
             call_text, tests = self._paused(call, call_text), []
+        elif wanted and call.function.inline == EQUALITY and all(each.name == each.tested for each in operands):
+            return f"({' and '.join([call_text, *tests[:1]])})"  # Most rows differ, and need no other test.
         return f"({' and '.join([*tests, call_text if wanted else f'not {call_text}'])})"
 
     def _test_in_constants(self, expression: InList, wanted: bool) -> str:
