@@ -34,6 +34,7 @@ from typing import Final, TypeAlias
 from mynode.base.errors import InvariantViolation
 from mynode.base.invariant import unreachable
 from mynode.base.limits import PLAN_CACHE_ENTRIES
+from mynode.base.pausing import pause_if_due
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
@@ -148,6 +149,7 @@ class SqlEngine:
         """Parse the text with its literals as parameters. None if its shape is new or has no such general form."""
         if (general := self._shapes.widen(text)) is None:
             return None
+        pause_if_due()
         try:
             statement = self.parse(general.text)
         except SqlError:
@@ -241,6 +243,7 @@ class SqlEngine:
         try:
             values, types = general.all_values(parameters), general.all_types(declared)
             prepared = self.prepare(self.parse(general.text), source, values, types)
+            pause_if_due()
             return None if prepared.needs_literals else prepared.completed_by(general, values, declared)
         except SqlError:
             return None

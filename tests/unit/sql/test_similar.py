@@ -12,6 +12,7 @@ from mynode.base.limits import SIMILAR_CHARS, SIMILAR_LITERALS
 from mynode.base.sql_errors import InvalidDatetimeError, ParameterCountError, SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.sql import engine
+from mynode.sql.syntax import padding, slots
 from mynode.sql.syntax.shapes import shape_of
 from mynode.sql.syntax.similar import general_of, opening_of, widened
 from mynode.sql.syntax.tokens import tokenize
@@ -220,6 +221,19 @@ def test_a_column_of_a_long_list_becomes_parameters_at_once(database, monkeypatc
     monkeypatch.delattr(engine, "plan_statement")
     assert [database.rows(text) for text in texts[2:]] == [[(1,)]] * 10 + [[(0,)]]
     assert "b" not in database.engine.parse(texts[-1]).general.values
+
+
+@pytest.mark.parametrize("varying", ["name = '{0}'", "a = '{0}' OR b = '{0}'"])
+def test_fixed_items_stay_beside_a_few_that_vary(varying) -> None:
+    statements, text = engine.SqlEngine(), "SELECT 1 FROM t WHERE " + "name = 'x' OR " * 10 + varying
+    *_, last = [statements.parse(text.format(letter)) for letter in "abc"]
+    assert set(last.general.values) == {"c"}
+
+
+def test_the_outlines_of_long_lists_are_not_kept() -> None:
+    before = padding._padded.cache_info(), slots._places.cache_info()
+    assert shape_of(f"UPDATE t SET a = NULL WHERE id IN {tuple(range(2_000))}").copies
+    assert (padding._padded.cache_info(), slots._places.cache_info()) == before
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from mynode.base.invariant import unreachable
+from mynode.base.pausing import pause_if_due
 from mynode.base.recently_used import RecentlyUsed
 from mynode.sql.syntax.shapes import Shape, shape_of
 from mynode.sql.syntax.similar import General, Opening, general_of, narrowed, opening_of, widened
@@ -13,14 +15,14 @@ class KnownShapes:
     __slots__ = ("_known",)
 
     def __init__(self, size: int) -> None:
-        self._known: RecentlyUsed[str, Shape | Opening | None] = RecentlyUsed(size)
+        self._known: RecentlyUsed[str, str | Opening | None] = RecentlyUsed(size)
         """By the key of a shape: its first text, until a second one comes. None if it has no general statement."""
 
     def add(self, text: str) -> None:
         """Note a text without syntax errors."""
         shape, _ = self._find(text)
         if shape is not None and shape.key not in self._known:
-            self._known.put(shape.key, len(text), shape)
+            self._known.put(shape.key, len(text), text)
 
     def general_of(self, text: str) -> General | None:
         """The general statement that similar texts have had, if it fits this one. This changes nothing."""
@@ -32,8 +34,10 @@ class KnownShapes:
         shape, known = self._find(text)
         if shape is None or known is None:
             return None
-        opening = opening_of(known) if isinstance(known, Shape) else known
-        opening = opening and widened(opening, shape)
+        pause_if_due()
+        if isinstance(known, str):
+            known = opening_of(shape_of(known, with_slots=bool(shape.slots)) or unreachable("it had this shape"))
+        opening = known and widened(known, shape)
         self._known.put(shape.key, len(text), opening)
         return opening and general_of(shape, opening)
 
@@ -43,7 +47,7 @@ class KnownShapes:
         if shape is not None and isinstance(known, Opening):
             self._known.put(shape.key, len(text), narrowed(known, shape))
 
-    def _find(self, text: str) -> tuple[Shape | None, Shape | Opening | None]:
+    def _find(self, text: str) -> tuple[Shape | None, str | Opening | None]:
         shape = shape_of(text)
         known = shape and self._known.get(shape.key)
         if known is None and shape and shape.slots and shape.key in self._known:

@@ -20,6 +20,7 @@ from itertools import count, islice
 from typing import Final, NamedTuple
 
 from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_CHARS
+from mynode.sql.syntax.slots import is_worth_keeping
 
 
 def _bare_or_enclosed(pattern: str) -> str:
@@ -60,7 +61,8 @@ class _Padded(NamedTuple):
 
 def pad(pieces: list[str]) -> tuple[Sequence[int], Collection[range]]:
     """Pad the lists in the pieces of a `Shape`, unless they would get too long. Returns its `sources` and `copies`."""
-    if (padded := _padded("\0".join(pieces[::2]))) is None:
+    outline = "\0".join(pieces[::2])
+    if (padded := (_padded if is_worth_keeping(outline, pieces) else _padded.__wrapped__)(outline)) is None:
         return (), ()
     longer, chars = pieces.copy(), 0
     for item, missing in padded.repeats:

@@ -18,9 +18,9 @@ FALSE (`syntax.slots`). A similar text is recognized without a parser, by its sh
 from __future__ import annotations
 
 import re
-from bisect import bisect_left, bisect_right
+from bisect import bisect_left
 from collections.abc import Mapping, Sequence
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from operator import ne
 from typing import Final, NamedTuple, TypeVar
 
@@ -75,8 +75,8 @@ class Opening(NamedTuple):
         nested: the ordinals of the literals that are not just compared or written, such as the arguments of functions.
         omitted: the `Shape.copies` that all texts have had so far, with those of them that could become parameters.
             The general statement leaves them out. So a list of fixed length still matches an index, and is no slower.
-        columns: the ordinals of the literals that have the same place in the items of a long list. They become
-            parameters together, because some are equal by chance, and each later difference would cost another plan.
+        columns: the ordinals of the literals that have the same place in the items of a long list. Once two have
+            varied, all become parameters: the others may be equal by chance, and each would cost another plan.
         ordinals, types: those of the parameters; see `General`. A text with slots has its own types.
         text: that of the general statement, if it is the same for all texts that have the `fixed` pieces.
     """
@@ -110,19 +110,26 @@ def opening_of(shape: Shape) -> Opening | None:
     first = 1 + max((node.number for node in nodes if isinstance(node, ast.Parameter)), default=0)
     inner = frozenset(each for each in fixed if starts[each] in nested)
     ordinals, columns = list(fixed), list[Sequence[int]]()
-    positions = [starts[each] for each in ordinals]
     for low, high, length in long_lists(nodes):
-        listed = ordinals[bisect_left(positions, low) : bisect_right(positions, high)]
-        width, rest = divmod(len(listed), length)
-        columns += [listed[at::width] for at in range(0 if rest else width)]
+        start, stop = (bisect_left(ordinals, position, key=starts.__getitem__) for position in (low, high + 1))
+        columns += _columns(pieces, ordinals[start:stop], length)
     omitted = {copies: frozenset(each for each in copies if fixed.pop(each, None)) for copies in shape.copies}
     return Opening(first, fixed, inner, omitted, columns)
+
+
+def _columns(pieces: list[str], ordinals: list[int], length: int) -> list[list[int]]:
+    """The ordinals of a list's literals, by their place in an item. Empty unless all items have the same form."""
+    width, rest = divmod(len(ordinals), length)
+    gaps = [pieces[before + 1 : after] for before, after in pairwise(ordinals)]
+    return [ordinals[at::width] for at in range(width)] if not rest and gaps[width:] == gaps[:-width] else []
 
 
 def widened(opening: Opening, shape: Shape) -> Opening:
     """The opening with further parameters for the literals in which this text differs."""
     varied = {ordinal for ordinal, piece in opening.fixed.items() if piece != shape.pieces[ordinal]}
-    varied.update(*[column for column in opening.columns if not varied.isdisjoint(column)] if varied else ())
+    if varied:
+        varied.update(opening.ordinals)
+        varied.update(*[column for column in opening.columns if len(varied.intersection(column)) > 1])
     fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if ordinal not in varied}
     omitted = {copies: ordinals for copies, ordinals in opening.omitted.items() if copies in shape.copies}
     if len(fixed) == len(opening.fixed) and len(omitted) == len(opening.omitted):

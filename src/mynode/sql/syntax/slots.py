@@ -13,8 +13,11 @@ import re
 from functools import lru_cache
 from typing import Final
 
+from mynode.base.limits import LONG_TEXT_CHARS
+
 WORDS: Final = {"null": (None, None), "true": (True, "boolean"), "false": (False, "boolean")}
 """Their values and types."""
+_MOST_KEPT_PIECES: Final = 3_000
 _WRITE: Final = re.compile(r"\s*+(?:insert|update)\b")
 _IN_SLOT: Final = [re.compile(rf"{word}\b(?:(?<=[(,=]{word})|(?<=[(,=] {word})|(?<= then {word}))") for word in WORDS]
 """`re` finds a pattern much faster if it begins with a fixed text."""
@@ -38,14 +41,19 @@ def may_have_slots(lowered: str) -> bool:
 
 def cut_slots(pieces: list[str]) -> list[int]:
     """The ordinals of the slots in the pieces of a `Shape`. The cast of a string there moves into its piece."""
-    slots = []
-    for ordinal, cast, rest in _places("\0".join(pieces[::2])):
+    slots, outline = [], "\0".join(pieces[::2])
+    for ordinal, cast, rest in (_places if is_worth_keeping(outline, pieces) else _places.__wrapped__)(outline):
         if (first := pieces[ordinal][0]) != '"':
             slots.append(ordinal)
             if cast and first == "'":
                 pieces[ordinal] += cast
                 pieces[ordinal + 1] = rest
     return slots
+
+
+def is_worth_keeping(outline: str, pieces: list[str]) -> bool:
+    """Whether a cache may have the text around these pieces. What is known about a longer one can take a megabyte."""
+    return len(outline) <= LONG_TEXT_CHARS and len(pieces) <= _MOST_KEPT_PIECES
 
 
 @lru_cache(128)
