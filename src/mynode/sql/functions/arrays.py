@@ -11,6 +11,7 @@ from functools import lru_cache, partial
 from math import prod
 from operator import add, eq, ge, gt, le, lt, ne
 from typing import Any, Final
+from uuid import UUID
 
 from mynode.base.interned import interned
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -21,6 +22,7 @@ from mynode.base.sql_errors import (
     NullValueNotAllowedError,
     ProgramLimitExceededError,
 )
+from mynode.sql.functions.array_sets import contains, overlaps
 from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.functions.function import Aggregate, Function, Implementation
 from mynode.sql.functions.series import returning
@@ -218,6 +220,13 @@ def position(array: Array | None, value: Value, start: int | None = 1) -> int | 
     if start is None:
         raise InvalidParameterValueError("initial position must not be null")
     first, key = first_number(array), order_key(value)
+    is_short = len(value) <= _SHORT_CHARS if type(value) is str else type(value) in (int, UUID)
+    if is_short and len(array) <= _SEARCHED_AT_ONCE:
+        pause_if_due()
+        try:
+            return array.index(value, max(start - first, 0)) + first
+        except ValueError:
+            return None
     for ordinal in with_pauses(range(max(start - first, 0), len(array))):
         if order_key(array[ordinal]) == key:
             return ordinal + first
@@ -236,36 +245,6 @@ def trimmed(array: Array, count: int) -> Array:
     if not 0 <= count <= len(array):
         raise ArraySubscriptError(f"number of elements to trim must be between 0 and {len(array)}")
     return array[: len(array) - count]
-
-
-# --- sets ------------------------------------------------------------------------------------------------------------
-
-
-_FEW_ELEMENTS: Final = 64
-_PLAIN: Final = frozenset((str, int))
-
-
-def _keys(array: Array) -> set[object]:
-    """Comparable keys for all elements but NULL, which equals nothing."""
-    return {order_key(element) for element in elements(array) if element is not None}
-
-
-def _are_plain(left: Array, right: Array) -> bool:
-    """Whether the elements are few, and are their own keys. Sets of them take a fifth of the time of `_keys`."""
-    return len(left) + len(right) <= _FEW_ELEMENTS and _PLAIN.issuperset(map(type, left + right))
-
-
-def contains(array: Array, other: Array) -> bool:
-    """Whether the array contains each element of `other`."""
-    if _are_plain(array, other):
-        return set(array).issuperset(other)
-    return None not in elements(other) and _keys(other) <= _keys(array)
-
-
-def overlaps(left: Array, right: Array) -> bool:
-    if _are_plain(left, right):
-        return not set(left).isdisjoint(right)
-    return not _keys(left).isdisjoint(_keys(right))
 
 
 # --- texts -----------------------------------------------------------------------------------------------------------
@@ -456,6 +435,7 @@ def slicing(array: SqlType, count: int) -> Function:
 
 
 _SEARCHED_AT_ONCE: Final = 10_000
+_SHORT_CHARS: Final = 1_000
 
 
 @interned
