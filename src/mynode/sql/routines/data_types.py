@@ -181,6 +181,15 @@ def plans_of(catalog: Catalog) -> RecentlyUsed[object, Any]:
     return plans
 
 
+def kept_type(declared: SqlType, context: ExecutionContext) -> DataType:
+    """`DataType(declared)`, with the conversions that it has already compiled."""
+    plans, key = plans_of(context.unrecorded_catalog()), (DataType, id(declared))  # Equal types can differ in names.
+    found: DataType | None = plans.get(key)
+    if found is None:
+        plans.put(key, 0, found := DataType(declared))
+    return found
+
+
 def restricting(type_: SqlType, catalog: Catalog) -> Function | None:
     """The function that applies the lengths and domains of a composite type's attributes; None if they have none.
 

@@ -9,7 +9,7 @@ from mynode.base.sql_errors import DatatypeMismatchError, NullValueNotAllowedErr
 from mynode.relation.routines import Routine
 from mynode.sql.functions.arrays import with_element
 from mynode.sql.functions.json_changes import assigning
-from mynode.sql.routines.data_types import TRIGGER, DataType, field_types, record_type
+from mynode.sql.routines.data_types import TRIGGER, DataType, field_types, kept_type, record_type
 from mynode.sql.routines.frames import Frame, Sql, check_field
 from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.segments import Rest
@@ -108,7 +108,7 @@ class Variables:
             frame.values[slot] = value
             return
         if target.steps:
-            whole = DataType(frame.types[slot]) if declared.type is RECORD else declared
+            whole = kept_type(frame.types[slot], frame.context) if declared.type is RECORD else declared
             name = self._variables[slot].name
             frame.values[slot] = self._with_part(frame.values[slot], whole, name, target.steps, value, type_)
             return
@@ -153,7 +153,7 @@ class Variables:
         if rest and isinstance(rest[0], Sql) and isinstance(before, tuple):
             inner = self._with_part(before, whole, name, rest, value, type_)
             return even((*array[:offset], inner, *array[offset + 1 :]))
-        element = DataType(whole.declared.element)
+        element = kept_type(whole.declared.element, frame.context)
         changed = with_element(array, self._with_part(before, element, name, rest, value, type_), subscript)
         return changed if whole.domain is None else whole.convert(changed, whole.type, frame.context)
 
