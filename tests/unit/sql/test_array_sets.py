@@ -48,3 +48,11 @@ def test_a_long_array_is_read_once_for_all_rows(monkeypatch):
     text = "SELECT count(*) FROM generate_series(1, 500) AS n WHERE ARRAY[n] && $1"
     assert SqlDatabase().rows(text, (tuple(range(401, 701)),)) == [(100,)]
     assert read == [300]
+
+
+@pytest.mark.parametrize("type_", ["integer", "text"])
+def test_any_and_all_with_the_array_of_a_row(type_):
+    arrays = "('{1,2}'), ('{2}'), ('{2,NULL}'), ('{NULL,1}'), ('{}'), ('{{2},{1}}'), (NULL)"
+    text = f"SELECT '1' = ANY (a::{type_}[]), '1' <> ALL (a::{type_}[]) FROM (VALUES {arrays}) AS v (a)"
+    found, missing, unknown = (True, False), (False, True), (None, None)
+    assert SqlDatabase().rows(text) == [found, missing, unknown, found, missing, found, unknown]

@@ -23,7 +23,7 @@ from mynode.base.sql_errors import (
     ProgramLimitExceededError,
 )
 from mynode.sql.functions.array_sets import contains, overlaps
-from mynode.sql.functions.comparison import EQUALITY
+from mynode.sql.functions.comparison import EQUALITY, INEQUALITY
 from mynode.sql.functions.function import Aggregate, Function, Implementation
 from mynode.sql.functions.series import returning
 from mynode.values.arrays import (
@@ -220,8 +220,7 @@ def position(array: Array | None, value: Value, start: int | None = 1) -> int | 
     if start is None:
         raise InvalidParameterValueError("initial position must not be null")
     first, key = first_number(array), order_key(value)
-    is_short = len(value) <= _SHORT_CHARS if type(value) is str else type(value) in (int, UUID)
-    if is_short and len(array) <= _SEARCHED_AT_ONCE:
+    if (type(value) in (int, UUID) or _is_short_text(value)) and len(array) <= _SEARCHED_AT_ONCE:
         pause_if_due()
         try:
             return array.index(value, max(start - first, 0)) + first
@@ -231,6 +230,10 @@ def position(array: Array | None, value: Value, start: int | None = 1) -> int | 
         if order_key(array[ordinal]) == key:
             return ordinal + first
     return None
+
+
+def _is_short_text(value: Value) -> bool:
+    return type(value) is str and len(value) <= _SHORT_CHARS
 
 
 def positions(array: Array | None, value: Value) -> Array | None:
@@ -445,14 +448,16 @@ def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool)
     It returns NULL if a NULL element could change the result.
     """
     test, decisive = compare.implementation, not with_all
-    is_search = decisive and compare.inline == EQUALITY and compare.parameters[0] in SHORT_TYPES
+    is_search = compare.inline == (INEQUALITY if with_all else EQUALITY)
+    is_short = compare.parameters[0] in SHORT_TYPES
 
     def run(left: Value, right: Array | None) -> bool | None:
         if right is None or (left is None and right):
             return None
-        if is_search and 0 < len(right) <= _SEARCHED_AT_ONCE and not isinstance(right[0], tuple):
+        is_flat = 0 < len(right) <= _SEARCHED_AT_ONCE and not isinstance(right[0], tuple)
+        if is_search and is_flat and (is_short or _is_short_text(left)):
             pause_if_due()
-            return left in right or (None if None in right else False)
+            return decisive if left in right else None if None in right else with_all
         has_null = False
         for element in elements(right):
             if element is None:

@@ -28,6 +28,7 @@ _PYTHON_OPERATORS: Final[dict[str, tuple[str, Implementation]]] = {
 
 EQUALITY: Final = "({0} == {1})"
 """Python source of `=` for all types without NaN. If one operand is NULL, it gives FALSE instead of NULL."""
+INEQUALITY: Final = "({0} != {1})"
 
 
 def _of_nan(equal: Implementation, less: Implementation, less_or_equal: Implementation) -> dict[str, Implementation]:
