@@ -12,6 +12,7 @@ from mynode.base.errors import InvariantViolation, MyNodeError
 from mynode.base.limits import MAX_STATEMENT_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.sql.syntax.tokens import tokenize
+from mynode.values.numeric import as_numeric
 from mynode.values.types import Row, Value
 from tests.support.examples import IS_SOAK, examples
 from tests.support.sql_database import SqlDatabase
@@ -57,7 +58,7 @@ VALUES = st.one_of(
     st.floats(),
     st.text(max_size=5),
     st.binary(max_size=3),
-    st.decimals(allow_nan=True, allow_infinity=False),
+    st.decimals(allow_nan=True, allow_infinity=False).map(as_numeric),  # as the client sends them
     st.dates(),
     st.datetimes(),
     st.uuids(),
