@@ -63,7 +63,15 @@ from mynode.sql.planning.locking import (
     with_clauses,
     with_locks,
 )
-from mynode.sql.planning.select_list import HIDDEN, Output, Selection, group_items, ordered_by, outputs_of
+from mynode.sql.planning.select_list import (
+    HIDDEN,
+    Output,
+    Selection,
+    check_group_item,
+    group_items,
+    ordered_by,
+    outputs_of,
+)
 from mynode.sql.planning.windows import window_calls, windowed
 from mynode.sql.planning.with_uses import WithUses
 from mynode.sql.syntax import ast
@@ -264,7 +272,9 @@ class QueryPlanner:
         pending = binder.take_pending(remember=True)
         group_binder = self.binder(scope, "GROUP BY").with_results_of(binder)
         items = group_items(select, outputs, scope, group_binder)
-        group_keys = tuple(dict.fromkeys(items))
+        group_keys = tuple(named := dict(zip(items, select.group_by, strict=True)))
+        for key, item in named.items():
+            check_group_item(key, item.position, pending, binder)
         sets = grouping_sets(select, items, group_keys)
         pending += group_binder.take_pending()
         having = None

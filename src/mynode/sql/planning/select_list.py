@@ -21,7 +21,7 @@ from mynode.sql.binding.names import resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import Scope
-from mynode.sql.binding.subqueries import Pending, operands
+from mynode.sql.binding.subqueries import Pending, operands, parted
 from mynode.sql.binding.twins import Twins
 from mynode.sql.plan.expressions import ColumnValue, Expression, SortKey, columns_in
 from mynode.sql.planning.grouping import aggregate_calls
@@ -135,13 +135,17 @@ def _grouped_by(node: ast.Expression, outputs: Sequence[Output], scope: Scope, b
     selected = _by_position(node, outputs, "GROUP BY")
     if selected is None and isinstance(node, ast.ColumnReference) and node.table is None and not scope.has(node.column):
         selected = _by_name(node, outputs, "GROUP BY")
-    if selected is None:
-        return binder.value(node)
-    if aggregate_calls([selected]):
-        raise GroupingError("aggregate functions are not allowed in GROUP BY", position=node.position)
-    if window_calls([selected]):
-        raise WindowingError("window functions are not allowed in GROUP BY", position=node.position)
-    return selected
+    return binder.value(node) if selected is None else selected
+
+
+def check_group_item(value: Expression, position: int, pending: Sequence[Pending], binder: Binder) -> None:
+    """Refuse an item that names an aggregate or a window function of the select list, also through a sub-query."""
+    needed, _ = parted(pending, columns_in(value))
+    parts = [value, *operands(needed)]
+    if aggregate_calls(parts) or any(not each.needs().isdisjoint(binder.outer_calls.values()) for each in needed):
+        raise GroupingError("aggregate functions are not allowed in GROUP BY", position=position)
+    if window_calls(parts):
+        raise WindowingError("window functions are not allowed in GROUP BY", position=position)
 
 
 def _by_position(node: ast.Expression, outputs: Sequence[Output], clause: str) -> Expression | None:
