@@ -202,6 +202,8 @@ class PythonSource:
                 return _Code(f"reached({self._names[column.id]})", column.nullable)
             case ColumnValue():
                 return _Code(self._names[expression.column.id], expression.column.nullable, simple=True)
+            case OuterValue(PlanColumn(deferred=True) as column):
+                return _Code(f"reached(c.outer[{column.id}])", column.nullable)
             case OuterValue():
                 return _Code(f"c.outer[{expression.column.id}]", expression.column.nullable, simple=True)
             case ParameterValue():

@@ -190,7 +190,8 @@ class FromPlanner:
         node: plan.QueryNode = replace(rows, runs_once=calls_volatile(rows) and not needed)
         if pending:  # Sub-queries in the arguments must run first.
             results = with_subqueries(
-                plan.ValueRows(((),), ()), [subquery.with_operands(_all_outer) for subquery in pending]
+                plan.ValueRows(((),), ()),
+                [each.with_operands(lambda operand: as_outer(operand, needed)) for each in pending],
             )
             joined = plan.LookupJoin(plan.JoinKind.INNER, results, node)
             node = plan.Project(joined, tuple(map(ColumnValue, columns)), tuple(columns))
