@@ -42,6 +42,14 @@ def _of_nan(equal: Implementation, less: Implementation, less_or_equal: Implemen
     }
 
 
+_SAME_NUMBER: Final = "(({t} := {0}) == ({u} := {1}) or {t} != {t} and {u} != {u})"
+_IN_ORDER: Final = "({t} %s {u} if (({t} := {0}) == {t}) & (({u} := {1}) == {u}) else {f}({t}, {u}))"
+_SOURCES_WITH_NAN: Final = {
+    "=": _SAME_NUMBER,
+    "<>": f"(not {_SAME_NUMBER})",
+    **{symbol: _IN_ORDER % symbol for symbol in ("<", "<=", ">", ">=")},
+}
+
 _WITH_NAN: Final = {
     **{type_: _of_nan(float_equal, float_less, float_less_or_equal) for type_ in (REAL, FLOAT)},
     NUMERIC: _of_nan(numeric_equal, numeric_less, numeric_less_or_equal),
@@ -76,7 +84,7 @@ COMPARISONS: Final = (
         for name, (symbol, implementation) in _PYTHON_OPERATORS.items()
     ),
     *(
-        Function(name, (type_, type_), BOOLEAN, implementation, is_operator=True)
+        Function(name, (type_, type_), BOOLEAN, implementation, _SOURCES_WITH_NAN[name], is_operator=True)
         for type_, operators in _WITH_NAN.items()
         for name, implementation in operators.items()
     ),
