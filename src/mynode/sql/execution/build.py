@@ -352,7 +352,7 @@ class Builder:
                 if node.returning is not None and not (is_plain and _are_columns(node.returning.values)):
                     return None
                 target, returning = self._target(node), self._returning(node)
-                compute = numbered_rows.for_parameters(values, Compiler().row_for_each(values))
+                compute = numbered_rows.for_parameters(values, Compiler(recalls=False).row_for_each(values))
                 if not is_plain:
                     return changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
                 return changes.BulkInsert(

@@ -128,7 +128,7 @@ class Compiler:
         return lambda context: [row for part in with_pauses(parts) for row in part(context)]
 
     def row_for_each(self, values: Sequence[Expression]) -> RowsFunction:
-        """One row of values that use no input row, for each of several rows of parameters."""
+        """One row of values that use no input row, for each of several rows of parameters. Needs `recalls=False`."""
         return self._source.function(f"def f(rows, c):\n return [{self._source.row(values)} for p in rows]")
 
     def known_values(

@@ -7,7 +7,7 @@ from contextlib import closing, contextmanager
 from datetime import datetime
 from random import Random
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias, TypeVar
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -138,8 +138,10 @@ class Closable(Protocol):
         """Free the rows. Raises nothing."""
 
 
+T = TypeVar("T")
+
 RECALLED: Final = "recalled"
-"""The key in `ExecutionContext.kept` for the results of calls."""
+"""The key in `ExecutionContext.kept` for the list of its keys that `drop_recalled` removes."""
 
 
 class ExecutionContext(Struct):
@@ -193,9 +195,20 @@ class ExecutionContext(Struct):
         if self.attempt is not None:
             raise TooLongError("the statement needs its session")
 
+    def recall(self, key: object, result: T) -> T:
+        """Put a result into `kept` until something changes that functions can read; see `recalled`. Returns it."""
+        self.kept.setdefault(RECALLED, []).append(key)
+        self.kept[key] = result
+        return result
+
+    def drop_recalled(self) -> None:
+        """Remove those results."""
+        for key in self.kept.pop(RECALLED, ()):
+            self.kept.pop(key, None)
+
     def forget_results(self) -> None:
-        """Something has changed that functions can read; see `recalled`."""
-        self.kept.pop(RECALLED, None)
+        """Like `drop_recalled`, also for the statements that have called this one."""
+        self.drop_recalled()
         if self.routines is not None:
             self.routines.activation.effects += 1
 

@@ -29,16 +29,17 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_COMPILED_CHARS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import StatementTooComplexError
+from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.recalled import Recalled, can_be_recalled, is_same_for_all_rows
 from mynode.sql.execution.runtime import (
     LARGE,
     NO_BRANCH,
     ContextFunction,
-    Members,
     first_branch,
     in_list,
     is_distinct,
     large,
+    members,
     nan_last,
     picked,
     reached,
@@ -46,7 +47,7 @@ from mynode.sql.execution.runtime import (
 from mynode.sql.functions.arithmetic import FOR_POSITIVE_DIVISOR, out_of_range
 from mynode.sql.functions.attempts import is_attempt
 from mynode.sql.functions.comparison import EQUALITY
-from mynode.sql.optimizer.optional_conditions import tests_rows
+from mynode.sql.optimizer.optional_conditions import is_of_parameters, tests_rows
 from mynode.sql.plan.expressions import (
     AggregateCall,
     And,
@@ -88,7 +89,7 @@ _WITH_LITERALS: Final = frozenset((type(None), bool, int, float, str, bytes))
 OF_ANY_LENGTH: Final = (*TEXTS, BYTEA)
 """Types whose values can be slow to compare."""
 _FEW_ITEMS: Final = 8
-"""For up to this many items of an IN list, comparing is faster than a look-up in a set."""
+"""For up to this many items of an IN list, comparing them one by one is fast enough."""
 _MEMBERSHIPS: Final = ("= ANY", "<> ALL")
 _LONGEST_LOGICAL: Final = 32
 """The maximum number of operands of AND, OR and COALESCE in one Python expression."""
@@ -112,6 +113,15 @@ class _Operand(Frozen):
     name: str
     tested: str
     nullable: bool
+
+
+class _LookUp(Frozen):
+    """A test whether the `key` is in a set of `members`, which `may_be_odd`: empty, or with NULL."""
+
+    key: str
+    members: str
+    if_found: bool
+    may_be_odd: bool = True
 
 
 _CALLED: Final = (canonical, first_branch, in_list, is_distinct, large, nan_last, reached)
@@ -210,8 +220,8 @@ class PythonSource:
                 return _Code(f"p[{expression.number - 1}]", nullable=True, simple=True)
             case CaseValue() | PreviousValue():
                 return _Code(self._known_values[expression.id], nullable=True, simple=True)
-            case Call(function, (value, array)) if function.name in _MEMBERSHIPS and tests_rows(value, array):
-                return self._in_array(expression)
+            case InList() | Call() if look_up := self._look_up(expression):
+                return _Code(self._membership(look_up), is_nullable(expression))
             case Call(function, (value,)) if is_attempt(function):
                 name, arguments = self._define(self.value(value).text)
                 return _Code(f"{self.global_name(function.implementation)}(c, {name}, {arguments})", nullable=True)
@@ -227,6 +237,8 @@ class PythonSource:
                 return _Code(self.test(expression, True), nullable=False)
             case IsDistinct():
                 left, right = self.value(expression.left), self.value(expression.right)
+                if expression.equal.inline == EQUALITY:
+                    return _Code(f"(not {left.text} == {right.text})", nullable=False)
                 equal = self.global_name(expression.equal.implementation)
                 return _Code(f"is_distinct({equal}, {left.text}, {right.text})", nullable=False)
             case InList():
@@ -274,7 +286,7 @@ class PythonSource:
             source = PythonSource()
             code = source.value(call)
             compute = source.function(f"def f(c):\n p = c.parameters\n return {code.text}")
-            return _Code(f"{self.global_name(Recalled(compute))}(c)", code.nullable)
+            return _Code(self._once(compute, lambda c: c.recall(compute, compute(c))), code.nullable)
         if not call.function.strict:
             arguments = [self.value(argument).text for argument in call.arguments]
             if call.function.inline is None and arguments:
@@ -326,28 +338,52 @@ class PythonSource:
         return _Code(f"({decisive} if {decided} else None if {unknown} else {decisive == 'False'})", nullable=True)
 
     def _in_list(self, expression: InList) -> _Code:
-        """Many items that do not depend on the row become a set. Other items are compared one by one."""
-        operand, with_nan = self.value(expression.operand), holds_nan(expression.operand.type)
-        steady = [item for item in expression.items if is_steady(item)]
-        if len(steady) <= _FEW_ITEMS:
-            texts = [self.value(item).text for item in expression.items]
-            wanted, *items = (
-                [f"canonical({text})" for text in (operand.text, *texts)] if with_nan else (operand.text, *texts)
-            )
-            return _Code(f"in_list({wanted}, [{self.listed(items)}])", is_nullable(expression))
-        if len(steady) < len(expression.items):
+        """For a list that is not a `_look_up` as a whole. The items that depend on the row are compared one by one."""
+        steady = tuple(filter(is_steady, expression.items)) if self._recalls else ()
+        if len(steady) > _FEW_ITEMS:
             rest = tuple(item for item in expression.items if not is_steady(item))
-            return self._logical(Or((replace(expression, items=tuple(steady)), replace(expression, items=rest))))
-        members = self.global_name(Members(picked(steady) or _computed(steady), with_nan=with_nan))
-        return _Code(f"{members}(c, {operand.text})", is_nullable(expression))
+            return self._logical(Or((replace(expression, items=steady), replace(expression, items=rest))))
+        texts = [self.value(each).text for each in (expression.operand, *expression.items)]
+        wanted, *items = [f"canonical({text})" for text in texts] if holds_nan(expression.operand.type) else texts
+        return _Code(f"in_list({wanted}, [{self.listed(items)}])", is_nullable(expression))
 
-    def _in_array(self, call: Call) -> _Code:
-        """Like `_in_list`, for `= ANY` or `<> ALL` with an array that is the same for all rows."""
-        operand, array = call.arguments
-        members = self.global_name(Members(_elements_of(array), with_nan=holds_nan(operand.type)))
-        found, name = f"{members}(c, {self.value(operand).text})", self.temporary()
-        is_any = call.function.name == "= ANY"
-        return _Code(found if is_any else f"(None if ({name} := {found}) is None else not {name})", nullable=True)
+    def _look_up(self, test: InList | Call) -> _LookUp | None:
+        """For IN, `= ANY` and `<> ALL` with items that are the same for all rows; else None."""
+        if isinstance(test, Call):
+            if not (test.function.name in _MEMBERSHIPS and self._recalls and tests_rows(*test.arguments)):
+                return None
+            operand, items = test.arguments[0], _elements_of(test.arguments[1])
+        elif len(values := [each.value for each in test.items if isinstance(each, Constant)]) == len(test.items):
+            with_nan = holds_nan(test.operand.type) and has_nan(values)
+            known = self.global_name(members(values, with_nan=with_nan))
+            return _LookUp(self._key(test.operand, with_nan), known, True, not values or None in values)
+        elif self._recalls and self._is_worth_a_set(test.items):
+            operand, items = test.operand, picked(test.items) or _computed(test.items)
+        else:
+            return None
+        with_nan, key = holds_nan(operand.type), object()
+        known = self._once(key, lambda c: c.kept.setdefault(key, members(items(c), with_nan=with_nan)))
+        return _LookUp(self._key(operand, with_nan), known, isinstance(test, InList) or test.function.name == "= ANY")
+
+    def _is_worth_a_set(self, items: Sequence[Expression]) -> bool:
+        if len(items) > _FEW_ITEMS:
+            return all(map(is_steady, items))
+        return bool(self._rows) and all(isinstance(each, Constant) or is_of_parameters(each) for each in items)
+
+    def _key(self, operand: Expression, with_nan: bool) -> str:
+        text = self.value(operand).text
+        return f"canonical({text})" if with_nan else text
+
+    def _membership(self, look_up: _LookUp) -> str:
+        key, known = self.temporary(), self.temporary()
+        found = f"({key} := {look_up.key}) in ({known} := {look_up.members})"
+        unknown = f"{key} is None and {known} or ... in {known}" if look_up.may_be_odd else f"{key} is None"
+        return f"({look_up.if_found} if {found} else None if {unknown} else {not look_up.if_found})"
+
+    def _once(self, key: object, keep: Callable[[ExecutionContext], object]) -> str:
+        """Source of a value in `ExecutionContext.kept`. If it is missing, `keep` puts it there and returns it."""
+        name = self.global_name(key)
+        return f"(c.kept[{name}] if {name} in c.kept else {self.global_name(keep)}(c))"
 
     def _codes(self, expression: And | Or | Coalesce) -> list[_Code]:
         """The operands. Many operands are split into parts, each computed by a function."""
@@ -434,8 +470,8 @@ class PythonSource:
             case IsTruth():
                 found = self.test(expression.operand, expression.truth)
                 return found if wanted else f"(not {found})"
-            case InList() if all(isinstance(item, Constant) and not has_nan(item.value) for item in expression.items):
-                return self._test_in_constants(expression, wanted)
+            case InList() | Call() if look_up := self._look_up(expression):
+                return self._test_membership(look_up, wanted)
             case Call() if expression.function.strict and not expression.function.nullable:
                 return self._test_call(expression, wanted)
         code = self.value(expression)
@@ -454,16 +490,13 @@ class PythonSource:
             return f"({' and '.join([call_text, *tests[:1]])})"  # Most rows differ, and need no other test.
         return f"({' and '.join([*tests, call_text if wanted else f'not {call_text}'])})"
 
-    def _test_in_constants(self, expression: InList, wanted: bool) -> str:
-        values = {item.value for item in expression.items if isinstance(item, Constant)}
-        known = self.global_name(frozenset(values - {None}))
-        (operand,) = self._operands((expression.operand,))
-        if wanted:
-            return f"({operand.tested} in {known})"
-        if None in values:
-            return "False"
-        present = f"{operand.tested} is not None and " if operand.nullable else ""
-        return f"({present}{operand.name} not in {known})"
+    def _test_membership(self, look_up: _LookUp, wanted: bool) -> str:
+        if wanted is look_up.if_found:
+            return f"({look_up.key} in {look_up.members})"
+        if look_up.may_be_odd:
+            return f"({self._membership(look_up)} is {wanted})"
+        key = self.temporary()
+        return f"(({key} := {look_up.key}) is not None and {key} not in {look_up.members})"
 
     # --- names and functions ------------------------------------------------------------------------------------------
 

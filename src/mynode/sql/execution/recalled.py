@@ -3,7 +3,8 @@
 | what                                                    | for example               | where         |
 |---------------------------------------------------------|---------------------------|---------------|
 | built-in functions of constants and parameters          | `to_tsquery($1)`          | anywhere      |
-| the same with `current_setting`                         |                           | in conditions |
+| the transaction's time, and a sub-query that runs once  | `current_date`            | anywhere      |
+| built-in functions with `current_setting`               |                           | in conditions |
 | a STABLE or IMMUTABLE routine, for the same arguments   | `is_member(team)`         | in conditions |
 
 For a condition, an index could have computed the value once, too. Elsewhere each call of a routine runs, because
@@ -17,11 +18,11 @@ from itertools import islice
 from typing import Final
 
 from mynode.base.limits import KIB
-from mynode.sql.execution.context import RECALLED, ExecutionContext
+from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Implementation
 from mynode.sql.plan.expressions import Call, Case, Coalesce, Constant, IsNull, ParameterValue, walk
 from mynode.values.sizes import estimated_bytes
-from mynode.values.types import BOOLEAN, INTEGERS, TEXT, UUID, VARCHAR, Row, Value
+from mynode.values.types import BOOLEAN, INTEGERS, TEXT, UUID, VARCHAR, Category, Row, Value
 
 _EXACT: Final = frozenset((BOOLEAN, *INTEGERS, TEXT, VARCHAR, UUID))
 """Types whose equal values are the same in every respect."""
@@ -39,7 +40,9 @@ def can_be_recalled(call: Call) -> bool:
 
 def is_same_for_all_rows(call: Call, *, in_condition: bool) -> bool:
     """Whether the call has one result in an execution, and that is worth keeping."""
-    if call.function.inline is not None or not call.arguments:
+    if call.function.inline is not None:
+        return False
+    if not (call.arguments or call.function.is_query or call.type.category is Category.TIME):
         return False
     parts = list(islice(walk(call), _MOST_PARTS))
     for part in parts:
@@ -63,11 +66,9 @@ class Recalled:
 
     def __call__(self, context: ExecutionContext, *arguments: Value) -> Value:
         """The routine's value."""
-        effects = 0 if context.routines is None else context.routines.activation.effects
-        kept = context.kept.get(RECALLED)
-        if kept is None or kept[0] != effects:
-            context.kept[RECALLED] = effects, {}
-        known: dict[Row, Value] = context.kept[RECALLED][1].setdefault(self._implementation, {})
+        known: dict[Row, Value] | None = context.kept.get(self._implementation)
+        if known is None:
+            known = context.recall(self._implementation, {})
         if arguments in known:
             return known[arguments]
         result: Value = self._implementation(context, *arguments)

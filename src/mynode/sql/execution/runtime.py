@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime
 from decimal import Decimal
 from operator import itemgetter
@@ -41,39 +41,23 @@ def in_list(operand: Value, items: list[Value]) -> bool | None:
     if operand is None:
         return None
     has_null = None in items
-    if isinstance(operand, str | bytes) and len(operand) >= LARGE:
+    if isinstance(operand, (str, bytes)) and len(operand) >= LARGE:
         found = any(operand == items.pop() for _ in with_pauses(range(len(items))))
     else:
         found = operand in items
     return True if found else None if has_null else False
 
 
-class Members:
-    """`operand IN (items)` for items that are the same for all rows. Each execution puts them into a set, once.
-
-    So a list of a thousand parameters is as fast as one of two.
+def members(items: Iterable[Value], *, with_nan: bool) -> set[object]:
+    """The items of an IN list as a set. It has `...` in place of NULL, so that a NULL operand is not found.
 
     Args:
-        items: computes the items.
-        with_nan: whether they can be NaN. Python's NaNs differ from each other, but those of SQL are equal.
+        with_nan: whether the items can hold NaN. Python's NaNs differ from each other, but those of SQL are equal.
     """
-
-    __slots__ = ("_items", "_with_nan")
-
-    def __init__(self, items: ContextFunction, *, with_nan: bool) -> None:
-        self._items = items
-        self._with_nan = with_nan
-
-    def __call__(self, context: Context, operand: Value) -> bool | None:
-        """Whether the operand is one of the items."""
-        known: frozenset[Value] | None = context.kept.get(self)
-        if known is None:
-            known = context.kept[self] = frozenset(map(canonical, with_pauses(self._items(context))))
-        if operand is None:
-            return None if known else False
-        if (canonical(operand) if self._with_nan else operand) in known:
-            return True
-        return None if None in known else False
+    found: set[object] = set(map(canonical, with_pauses(items)) if with_nan else with_pauses(items))
+    if None in found:
+        found ^= {None, ...}
+    return found
 
 
 def picked(values: Sequence[Expression]) -> ContextFunction | None:

@@ -257,6 +257,7 @@ class Frame:
             writer=activation.transaction,
             before=None,
             unsettled=None,
+            kept={},
             routines=running,
         )
         self.values: list[Value] = []
@@ -376,7 +377,7 @@ class Frame:
     def _execute(
         self, sql: Sql, values: Row, types: Sequence[SqlType], tables: Mapping[str, int], most: int | None, keeps: bool
     ) -> Result:
-        transaction = self.context.transaction
+        transaction, self.context.kept = self.context.transaction, {}  # The statement can outdate what was kept.
         postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
         try:
             parsed = sql.parsed
