@@ -4,28 +4,34 @@ The rows are attached to their leaf. A leaf of a committed tree never changes, s
 makes a new leaf without rows. They are freed with their leaf, when no view needs it any more or the page cache evicts
 it.
 
-The first scan only marks a leaf, so an export or another single scan uses no memory here.
+A leaf gets them once scans have spent about as much on decoding its rows as keeping all would cost. So an export
+uses no memory here, and a leaf that changes all the time, or of which only one row is wanted, wastes little work.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from operator import itemgetter
 from typing import Any, Final, TypeAlias
 from weakref import ref
 
 from mynode.base.limits import DECODED_ROWS_BYTES
+from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import TABLE_BYTES
 from mynode.storage.nodes import MAX_PART_BYTES, Leaf, Record
-from mynode.storage.tree import Tree
+from mynode.storage.tree import MIN_FILL
 
 Decode: TypeAlias = Callable[[Sequence[bytes]], list[Any]]
 Run: TypeAlias = tuple[list[bytes], list[Any]]
 """Keys and their values, in parallel lists."""
+Part: TypeAlias = tuple[list[bytes], list[Any], bool]
+"""A `Run` from one leaf, and whether it is decoded."""
 
-_SCANNED_ONCE: Final = object()
+_FULL_COST: Final = 3
+"""Decoding all columns counts as so many times decoding only the used ones."""
 _REFUSALS_PER_EVICTION: Final = 8
 """A full cache changes slowly. Otherwise, scans of a larger table would evict all rows before using them again."""
 
@@ -43,31 +49,55 @@ class Decoder:
             return [row for value in values for row in self.decode_used((value,))]
         return self.decode_used(values)
 
-    def scan(self, tree: Tree, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
-        """As `ReadView.scan_leaves`, but with rows instead of values."""
-        for leaf, first, end in tree.leaves(low, high, reverse=reverse):
+    def parts(self, leaves: Iterator[tuple[Leaf, int, int]], wanted: int, *, reverse: bool) -> Iterator[Part]:
+        """The rows or values in `Tree.leaves` of one table. `wanted` is the size of the first run."""
+        cost = _FULL_COST if self.decode_used is self.cache.decode else 1
+        for leaf, first, end in leaves:
             if leaf.long:
                 step = -1 if reverse else 1
                 for each in leaf.parts_with_long_values(leaf.keys[first:end][::step], leaf.records[first:end][::step]):
-                    yield _decoded(*each, self.decode_used)
-                continue
-            if first == end:
-                continue
-            run = leaf.decoded if isinstance(leaf.decoded, tuple) else self.cache.admit(leaf)
-            if run is None:
-                run = _decoded(leaf.keys[first:end], leaf.records[first:end], self.decode_used)
-            elif end - first < len(leaf.keys):
-                keys, rows = run  # They lack the deleted ones, so the slots of the leaf do not apply.
-                part = slice(bisect_left(keys, low), None if high is None else bisect_left(keys, high))
-                run = keys[part], rows[part]
-            yield (run[0][::-1], run[1][::-1]) if reverse else run
+                    yield *_live(*each), False
+            elif first < end:
+                count, low = end - first, leaf.keys[first]
+                kept = self.cache.rows_of(leaf, low[:TABLE_BYTES], cost * (count if count < wanted else wanted))
+                keys, items = kept or _live(leaf.keys[first:end], leaf.records[first:end])
+                if kept and count < len(leaf.keys):  # They lack the deleted ones, so the leaf's slots do not apply.
+                    part = slice(bisect_left(keys, low), bisect_right(keys, leaf.keys[end - 1]))
+                    keys, items = keys[part], items[part]
+                wanted += len(keys)
+                yield (keys[::-1], items[::-1], kept is not None) if reverse else (keys, items, kept is not None)
+
+    def runs(self, parts: Iterator[Part], size: int, longest: int, *, all_keys: bool) -> Iterator[Run]:
+        """The rows in runs; see `Transaction.scan_runs`. A value is decoded only when its run is due."""
+        keys: list[bytes] = []
+        rows: list[Any] = []
+        long_bytes = 0
+        for part in parts:
+            more_keys, items, is_decoded = part
+            if not items:
+                pause_if_due()
+            elif not is_decoded and len(items) < MIN_FILL:  # A leaf with long values comes in short parts.
+                long_bytes += sum(map(len, items))
+            while len(items) >= (room := size - len(rows)):
+                keys += more_keys[0 if all_keys else room - 1 : room]
+                rows += items[:room] if is_decoded else self.decode_used(items[:room])
+                yield keys, rows
+                keys, rows, size = [], [], min(2 * size, longest)
+                more_keys, items = more_keys[room:], items[room:]
+            if items:
+                keys += more_keys if all_keys else more_keys[-1:]
+                rows += items if is_decoded else self.decode_used(items)
+                if long_bytes > MAX_PART_BYTES // 2:
+                    yield keys, rows
+                    keys, rows, long_bytes = [], [], 0
+        yield keys, rows
 
 
-def _decoded(keys: list[bytes], records: list[Record], decode: Decode) -> Run:
+def _live(keys: list[bytes], records: list[Record]) -> Run:
     values = [value for _, value in records if value is not None]
     if len(values) < len(keys):
         keys = [key for key, (_, value) in zip(keys, records, strict=True) if value is not None]
-    return keys, decode(values)
+    return keys, values
 
 
 class RowCache:
@@ -87,24 +117,30 @@ class RowCache:
         self._sizes: OrderedDict[ref[Leaf], int] = OrderedDict()
         self._refusals = 0
 
-    def admit(self, leaf: Leaf) -> Run | None:
-        """Decode and keep the rows of the leaf, if it was scanned before, has one table and there is room."""
-        if leaf.keys[0][:TABLE_BYTES] != leaf.keys[-1][:TABLE_BYTES]:
-            return None
-        if leaf.decoded is None:
-            leaf.decoded = _SCANNED_ONCE
-            return None
+    def rows_of(self, leaf: Leaf, table: bytes, cost: int) -> Run | None:
+        """The kept rows of the leaf with this prefix. If None, the scan decodes some by itself, at this cost."""
+        known = leaf.decoded
+        if not isinstance(known, int):
+            return known.get(table) or self._admit(leaf, table, known)
+        if known >= _FULL_COST * len(leaf.keys):
+            return self._admit(leaf, table, {})
+        leaf.decoded = known + cost
+        return None
+
+    def _admit(self, leaf: Leaf, table: bytes, others: dict[bytes, Run]) -> Run | None:
         if self.kept_bytes >= self.limit_bytes:
             self._refusals += 1
             if self._refusals % _REFUSALS_PER_EVICTION == 0:
                 self._evict_oldest()
             return None
-        leaf.decoded = run = _decoded(leaf.keys, leaf.records, self.decode)
-        size, entry = self._size_of(run[1]), ref(leaf, self._forget)
-        self._forget(entry)  # Another thread may have admitted the same leaf.
+        own = slice(bisect_left(leaf.keys, table), bisect_right(leaf.keys, table, key=itemgetter(slice(TABLE_BYTES))))
+        keys, values = _live(leaf.keys[own], leaf.records[own])
+        leaf.decoded = known = {**others, table: (keys, self.decode(values))}
+        size, entry = sum(self._size_of(rows) for _, rows in known.values()), ref(leaf, self._forget)
+        self._forget(entry)  # It may be there for another table, or from another thread.
         self._sizes[entry] = size
         self.kept_bytes += size
-        return run
+        return known[table]
 
     def _evict_oldest(self) -> None:
         try:
@@ -113,7 +149,7 @@ class RowCache:
             return
         self.kept_bytes -= size
         if (leaf := oldest()) is not None:
-            leaf.decoded = None
+            leaf.decoded = 0
 
     def _forget(self, entry: ref[Leaf]) -> None:
         size = self._sizes.pop(entry, 0)

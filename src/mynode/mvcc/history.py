@@ -51,7 +51,7 @@ from mynode.base.ids import Version
 from mynode.base.limits import APPLY_STEP_WRITES, TIME_SAMPLE_MS
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc import keyspace
-from mynode.mvcc.decoded import Decoder, Run
+from mynode.mvcc.decoded import Decoder, Part
 from mynode.mvcc.retention import retention_of
 from mynode.mvcc.view import ReadView
 from mynode.storage.nodes import Record
@@ -162,9 +162,11 @@ class HistoricView(ReadView):
     def short_values(self, keys: Sequence[bytes]) -> None:
         """At an old version, each key needs its own search."""
 
-    def scan_decoded(self, decoder: Decoder, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
-        """Like `scan_leaves`, but with decoded values. The rows that the decoder keeps are too new for this view."""
-        return ((keys, decoder.decode(values)) for keys, values in self.scan_leaves(low, high, reverse=reverse))
+    def scan_parts(
+        self, decoder: Decoder, low: bytes, high: bytes | None, first: int, *, reverse: bool
+    ) -> Iterator[Part]:
+        """The parts of `scan_leaves`. The rows that the decoder keeps are too new for this view."""
+        return ((keys, values, False) for keys, values in self.scan_leaves(low, high, reverse=reverse))
 
     def newest_in(self, low: bytes, high: bytes | None) -> Version:
         """The newest version of a record in the range, up to this version; 0 without records."""

@@ -318,7 +318,8 @@ class Transaction:
         elif decoder is None:
             runs = _resized(self.view.scan_leaves(low, high, reverse=reverse), first, longest)
         else:
-            runs = _decoded(self.view, walk, decoder, first, longest, all_keys=all_keys)
+            parts = self.view.scan_parts(decoder, low, high, first, reverse=reverse)
+            runs = decoder.runs(parts, first, longest, all_keys=all_keys)
         runs = runs if sift is None else sift(runs)
         return self._recorded(runs, walk) if self.record_reads else runs
 
@@ -350,32 +351,6 @@ def runs_of(items: Iterable[Item], size: int, later: int, longest: int) -> Itera
             keys, values, size_bytes, size = [], [], 0, min(max(later, count // 3), longest)
     if keys:
         yield keys, values
-
-
-def _decoded(
-    view: ReadView, walk: _Walk, decoder: Decoder, first: int, longest: int, *, all_keys: bool
-) -> Iterator[Run]:
-    """Decoded runs. Those of the full length consist of whole leaves, whose rows are kept."""
-    low, high = walk.low, walk.high
-    if first < longest:
-        for keys, values in _resized(view.scan_leaves(low, high, reverse=walk.reverse), first, longest):
-            yield keys, decoder.decode(values)
-            if len(keys) == longest:
-                break
-        else:
-            return
-        low, high = (low, keys[-1]) if walk.reverse else (keys[-1] + b"\0", high)
-    keys, values, is_part = [], [], False
-    for more_keys, more_values in view.scan_decoded(decoder, low, high, reverse=walk.reverse):
-        if len(values) + len(more_values) > longest or (is_part and values):
-            yield keys, values
-            keys, values = [], []
-        if not more_values:
-            pause_if_due()
-        keys += more_keys if all_keys else more_keys[-1:]
-        values += more_values
-        is_part = 0 < len(more_values) < MIN_FILL  # A leaf with long values comes in parts.
-    yield keys, values
 
 
 def _resized(leaves: Iterator[Run], size: int, longest: int) -> Iterator[Run]:

@@ -10,10 +10,10 @@ from typing import Any, Final
 
 from mynode.base.ids import Version
 from mynode.base.pausing import pause_if_due
-from mynode.mvcc.decoded import Decoder, Run
+from mynode.mvcc.decoded import Decoder, Part
 from mynode.mvcc.gaps import WORTH_NOTING, Gaps
 from mynode.mvcc.keyspace import ROWS, is_of_table
-from mynode.storage.tree import Tree
+from mynode.storage.tree import FAN_OUT, Tree
 
 _value_of: Final[Any] = itemgetter(1)
 
@@ -54,14 +54,11 @@ class ReadView:
         self, low: bytes, high: bytes | None, *, reverse: bool = False
     ) -> Iterator[tuple[list[bytes], list[bytes]]]:
         """Like `scan`, but a leaf at a time: parallel lists, perhaps empty, which the caller must not change."""
-        start, end = (high, low) if reverse else (low, high)
-        if start is not None:
-            begin = self.gaps.end(self.tree, self.version, start, reverse=reverse)
-            low, high = (low, begin) if reverse else (begin, high)
-        if high is not None and high <= ROWS and not reverse:
-            leaves = self.gaps.scan_catalog(self.tree, low, high)
+        start, end = self._past_gap(low, high, reverse)
+        if end is not None and end <= ROWS and not reverse:
+            leaves = self.gaps.scan_catalog(self.tree, start, end)
         else:
-            leaves = self.tree.scan_leaves(low, high, reverse=reverse)
+            leaves = self.tree.scan_leaves(start, end, reverse=reverse)
         deleted, has_begun = 0, False
         for all_keys, records in leaves:
             keys, values = all_keys, list(map(_value_of, records))
@@ -74,15 +71,40 @@ class ReadView:
                 pause_if_due()
             if values and not has_begun:
                 has_begun = True
-                if deleted >= WORTH_NOTING and start is not None:
-                    self.gaps.note(self.version, start, keys[0] + b"\0" if reverse else keys[0], reverse=reverse)
+                if deleted >= WORTH_NOTING:
+                    self._note_gap(low, high, keys, reverse)
             yield keys, values
-        if not has_begun and deleted >= WORTH_NOTING and start is not None and end is not None:
-            self.gaps.note(self.version, start, end, reverse=reverse)
+        if not has_begun and deleted >= WORTH_NOTING:
+            self._note_gap(low, high, (), reverse)
 
-    def scan_decoded(self, decoder: Decoder, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[Run]:
-        """Like `scan_leaves`, but with decoded values."""
-        return decoder.scan(self.tree, low, high, reverse=reverse)
+    def scan_parts(
+        self, decoder: Decoder, low: bytes, high: bytes | None, first: int, *, reverse: bool
+    ) -> Iterator[Part]:
+        """Like `scan_leaves`, but with the rows that are kept in place of their values; see `Decoder.parts`."""
+        leaves = self.tree.leaves(*self._past_gap(low, high, reverse), reverse=reverse)
+        parts, empty = decoder.parts(leaves, first, reverse=reverse), 0
+        keys: Sequence[bytes] = ()
+        for part in parts:
+            if keys := part[0]:
+                parts = chain((part,), parts)
+                break
+            empty += 1
+            pause_if_due()
+        if empty * FAN_OUT >= WORTH_NOTING:
+            self._note_gap(low, high, keys, reverse)
+        yield from parts
+
+    def _past_gap(self, low: bytes, high: bytes | None, reverse: bool) -> tuple[bytes, bytes | None]:
+        if not reverse:
+            return self.gaps.end(self.tree, self.version, low, reverse=False), high
+        return low, high and self.gaps.end(self.tree, self.version, high, reverse=True)
+
+    def _note_gap(self, low: bytes, high: bytes | None, first_keys: Sequence[bytes], reverse: bool) -> None:
+        start, end = (high, low) if reverse else (low, high)
+        if first_keys:
+            end = first_keys[0] + b"\0" if reverse else first_keys[0]
+        if start is not None and end is not None:
+            self.gaps.note(self.version, start, end, reverse=reverse)
 
     def newest_in(self, low: bytes, high: bytes | None) -> Version:
         """The newest version in the range, deletions included; 0 if nothing was ever there."""

@@ -100,7 +100,8 @@ def test_unused_columns_are_not_decoded_unless_the_rows_are_kept(database: SqlDa
     with patch.object(records, "unpack_stored", wraps=unpack_stored) as unpack:
         assert database.rows("SELECT max(a) FROM n") == [(ROWS,)]
     assert unpack.call_count == ROWS
-    assert database.rows("SELECT max(a) FROM n") == [(ROWS,)]
+    for _ in range(3):
+        assert database.rows("SELECT max(a) FROM n") == [(ROWS,)]
     assert _kept_leaves(database) > 5
     database.execute("ALTER TABLE n ADD COLUMN c INTEGER DEFAULT 1")
     assert database.rows("SELECT min(b), sum(c) FROM n") == [(-ROWS, ROWS)]
@@ -119,7 +120,7 @@ def test_a_large_document_is_split_only_once(database: SqlDatabase) -> None:
 
 
 def _kept_leaves(database: SqlDatabase) -> int:
-    return sum(isinstance(leaf.decoded, tuple) for leaf, _, _ in database.view.tree.leaves(b"", None))
+    return sum(isinstance(leaf.decoded, dict) for leaf, _, _ in database.view.tree.leaves(b"", None))
 
 
 def test_arrays_count_as_memory(database: SqlDatabase, monkeypatch: pytest.MonkeyPatch) -> None:

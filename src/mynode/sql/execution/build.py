@@ -675,9 +675,7 @@ class Builder:
         if node.partitions is not None:
             return node.partitions.operator(partial(self._of_partition, is_read_whole=is_read_whole))
         rows, path = self.tables[node.table.key], node.path
-        # A range with an open end can begin with the deleted rows of a queue, which only small batches skip.
-        is_closed = isinstance(access := node.access, plan.KeyRange) and bool(access.low and access.high)
-        give = _given(node, is_read_whole=is_read_whole, in_full_batches=(is_closed or node.fetches) and is_read_whole)
+        give = _given(node, is_read_whole=is_read_whole)
         give = replace(give, first_rows=self._first_rows.pop(id(node), give.first_rows), sieve=sieve)
         if path is None:
             table = scan(rows, whole((rows.low, rows.high)), give)
@@ -917,7 +915,7 @@ def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
     return key_range(path, values, len(access.prefix), *inclusive)
 
 
-def _given(node: plan.Scan, *, is_read_whole: bool = False, in_full_batches: bool = False) -> Given:
+def _given(node: plan.Scan, *, is_read_whole: bool = False) -> Given:
     decoder, with_key = scan_decoder(node.table, node.unused), node.key is not None
     return Given(
         reverse=node.reverse,
@@ -927,7 +925,6 @@ def _given(node: plan.Scan, *, is_read_whole: bool = False, in_full_batches: boo
         from_entries=_from_entries(node),
         decoder=decoder,
         is_read_whole=is_read_whole,
-        in_full_batches=in_full_batches,
         first_rows=lambda _: 0,
     )
 

@@ -8,7 +8,6 @@ fetches one sale for each shop. The number is only a hint: if a filter rejects t
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
 
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.sql import plan
@@ -18,9 +17,6 @@ from mynode.sql.execution.sort import rows_wanted
 from mynode.sql.optimizer.optional_conditions import is_of_parameters
 from mynode.sql.plan.expressions import Constant, Expression
 from mynode.values.types import BIGINT
-
-_MOST_ROWS: Final = ROWS_PER_BATCH // 2
-"""A scan that begins with a full batch would not skip the deleted rows of a queue."""
 
 
 def first_rows_below(node: plan.QueryNode) -> Iterator[tuple[int, FirstRows]]:
@@ -35,7 +31,7 @@ def first_rows_below(node: plan.QueryNode) -> Iterator[tuple[int, FirstRows]]:
             pass
         case _:
             return
-    most, is_filtered = _MOST_ROWS, False
+    most, is_filtered = ROWS_PER_BATCH, False
     while isinstance(below, plan.Project | plan.Filter | plan.Apply | plan.Barrier | plan.LookupJoin):
         if isinstance(below, plan.LookupJoin):  # One of its left rows may be enough.
             below, most = below.left, FIRST_LOOKUPS

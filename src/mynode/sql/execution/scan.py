@@ -48,8 +48,7 @@ class Given(Frozen):
         is_locked: the statement changes or locks them. They have their keys.
         fetches: see `plan.Scan.fetches`.
         from_entries: makes them from what the path has, for a scan that is index-only or needs no columns.
-        is_read_whole: all rows will be read.
-        in_full_batches: from the first batch on, because of that.
+        is_read_whole: all rows will be read, so even the first batch is full.
         sieve: for locked rows; see `_sifted`.
     """
 
@@ -60,7 +59,6 @@ class Given(Frozen):
     from_entries: FromEntries | None
     decoder: Decoder
     is_read_whole: bool
-    in_full_batches: bool
     first_rows: FirstRows
     sieve: Sieve | None = None
 
@@ -71,7 +69,7 @@ class Given(Frozen):
     @property
     def first_lookups(self) -> int:
         """The size of the first batch of rows that an index finds."""
-        return _MANY_LOOKUPS if self.in_full_batches else FIRST_LOOKUPS
+        return _MANY_LOOKUPS if self.is_read_whole else FIRST_LOOKUPS
 
 
 def without_columns(keys: Sequence[bytes], _: Sequence[bytes]) -> list[Row]:
@@ -106,7 +104,7 @@ def rows_between(
         low,
         high,
         reverse=give.reverse,
-        first=1 if is_exact else first or (ROWS_PER_BATCH if give.in_full_batches else _FIRST_STEP),
+        first=1 if is_exact else first or (ROWS_PER_BATCH if give.is_read_whole else _FIRST_STEP),
         longest=ROWS_PER_BATCH,
         decoder=None if give.from_entries else give.decoder,
         all_keys=give.with_key,

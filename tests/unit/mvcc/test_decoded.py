@@ -1,0 +1,77 @@
+"""Scans that use kept rows, against scans of the records."""
+
+from itertools import islice
+from random import Random
+from unittest.mock import Mock
+
+import pytest
+
+from mynode.mvcc.decoded import Decoder, RowCache
+from mynode.mvcc.gaps import Gaps
+from mynode.mvcc.keyspace import ROWS
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.storage.tree import Tree
+
+SIZES = (5, 600, 20, 90)
+
+
+def key(table, number):
+    return ROWS + table.to_bytes(4) + number.to_bytes(2)
+
+
+def decode(values):
+    return list(map(int, values))
+
+
+def filled():
+    editor = Tree.empty().edit()
+    for table, size in enumerate(SIZES):
+        for number in range(size):
+            editor.put(key(table, number), 1, b"%d" % number)
+    return editor
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_runs_and_read_sets_are_the_same_with_kept_rows(seed):
+    random, editor, gaps, views = Random(seed), filled(), Gaps(), []
+    cache = RowCache(decode, len)
+    cache.limit_bytes = random.choice((200, 10_000))
+    for version in range(2, 40):
+        table, is_deleted = random.choice((0, 1, 1, 2, 3)), random.random() < 0.6
+        start = random.choice((0, random.randrange(SIZES[table])))
+        for number in range(start, min(SIZES[table], start + random.choice((1, 300)))):
+            editor.put(key(table, number), version, None if is_deleted else b"%d" % random.randrange(999))
+        views.append(ReadView(version, editor.commit(), gaps=gaps))
+        for _ in range(40):
+            view, table, count = random.choice(views[-3:]), random.randrange(len(SIZES)), random.choice((1, 2, 99))
+            limits = [key(table, each) for each in sorted(random.sample((0, 3, 17, 70, 400, 999), 2))]
+            how = {"reverse": random.random() < 0.5, "first": random.choice((1, 16, 128)), "longest": 128}
+            own, plain, all_keys = Transaction(view), Transaction(ReadView(view.version, view.tree)), count != 2
+            found = list(
+                islice(own.scan_runs(*limits, **how, decoder=Decoder(cache, decode), all_keys=all_keys), count)
+            )
+            expected = list(islice(plain.scan_runs(*limits, **how), count))
+            at = 0 if all_keys else -1
+            assert [(keys[at:], rows) for keys, rows in found] == [(keys[at:], decode(each)) for keys, each in expected]
+            assert own.reads.ranges == plain.reads.ranges
+    assert len(gaps) > 0
+    assert cache.kept_bytes > 0
+
+
+def test_small_tables_keep_their_rows_in_a_shared_leaf():
+    view, counted = ReadView(1, filled().commit()), Mock(wraps=decode)
+    decoder = Decoder(RowCache(counted, len), counted)
+    for _ in range(5):
+        counted.reset_mock()
+        for table in range(len(SIZES)):
+            list(Transaction(view).scan_runs(key(table, 0), key(table, 999), first=16, longest=256, decoder=decoder))
+    assert (counted.call_count, decoder.cache.kept_bytes) == (0, sum(SIZES))
+
+
+def test_a_few_reads_of_one_row_decode_no_other():
+    view, counted = ReadView(1, filled().commit()), Mock(wraps=decode)
+    decoder = Decoder(RowCache(counted, len), counted)
+    for _ in range(10):
+        next(Transaction(view).scan_runs(key(1, 300), key(1, 999), first=1, longest=256, decoder=decoder))
+    assert [call.args for call in counted.call_args_list] == [([b"300"],)] * 10
