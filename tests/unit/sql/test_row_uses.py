@@ -246,6 +246,27 @@ def test_aliases_and_joins_keep_their_columns(run, query, changes):
         assert run("TABLE w") == run(run("SELECT pg_get_viewdef('w')")[0][0]) == rows
 
 
+@pytest.mark.parametrize("changes", [("t ADD z INT", "u ADD z INT"), ("t ADD x INT, ADD y INT", "u DROP a")])
+@pytest.mark.parametrize(
+    "query",
+    [
+        "q, s FROM unnest({t}, {u}) AS j (p, q, r, s)",
+        "q, b FROM ROWS FROM (unnest({t}), unnest({u})) AS j (p, q, r)",
+        "q, s, w, n FROM unnest({u}, {t}, {t}) WITH ORDINALITY AS j (p, q, r, s, v, w, n)",
+        "w FROM unnest({t}, {t}, {u}) AS j (p, q, r, s, v, w)",
+        "q, s FROM (unnest({t}) AS f CROSS JOIN unnest({u}) AS g) AS j (p, q, r, s)",
+    ],
+)
+def test_one_alias_list_follows_each_of_its_tables(run, query, changes):
+    run("ALTER TABLE t DROP c")
+    run("CREATE TABLE u AS SELECT 3 AS a, 4 AS b")
+    run("CREATE VIEW w AS SELECT " + query.format(t="ARRAY(SELECT t FROM t)", u="ARRAY(SELECT u FROM u)"))
+    rows = run("TABLE w")
+    for change in changes:
+        run(f"ALTER TABLE {change}")
+        assert run("TABLE w") == run(run("SELECT pg_get_viewdef('w')")[0][0]) == rows
+
+
 def test_an_alias_is_dropped_with_its_column(run):
     run("CREATE VIEW w AS SELECT y FROM f() AS f (x, y)")
     run("ALTER TABLE t DROP a CASCADE")

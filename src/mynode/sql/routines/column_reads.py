@@ -27,13 +27,14 @@ class Read(NamedTuple):
     Attributes:
         name: for an entry, its name in the row type, whatever its alias is.
         row: the names of all entries of that type; empty for other columns.
-        source: the number of its item of FROM. An alias would not do, because an outer query can have it too.
+        source: the number of its item of FROM, and of its row in that item: `unnest(a, b)` has two. An alias would
+            not do, because an outer query can have it too.
     """
 
     name: str
     type: SqlType = UNKNOWN
     row: tuple[str, ...] = ()
-    source: int | None = None
+    source: tuple[int, int] | None = None
     has_alias: bool = False
 
     def fits(self, table: Table) -> bool:
@@ -70,10 +71,12 @@ class Reads:
         self._columns: dict[PlanColumn, Read] = {}
         items = (node for node in self.nodes if isinstance(node, ast.NamedTable | ast.DerivedTable | ast.FunctionTable))
         for number, item in with_pauses(enumerate(items)):
+            row = 0
             for ordinal, column in enumerate(source.columns if (source := notes.source(item)) else ()):
                 read = _entry(*notes.entries[column]) if column in notes.entries else Read(column.name, column.type)
+                row += column in notes.entries and notes.entries[column][1] == 0
                 has_alias = ordinal < len(item.columns) or id(item) in map(id, aliased)
-                self._columns[column] = read._replace(source=number, has_alias=has_alias)
+                self._columns[column] = read._replace(source=(number, row), has_alias=has_alias)
 
     def is_same(self, new: Reads, changes: Changes) -> bool:
         """Whether `new` reads the same columns after the changes. The two texts differ only in names."""
@@ -105,6 +108,10 @@ class Reads:
         if isinstance(node, ast.Field) and node.name is not None:  # A later column can have the name of an alias.
             return [each for each in entries if each[0] == node.name][:1]
         return entries
+
+    def source_of(self, column: PlanColumn) -> tuple[int, int] | None:
+        """The `Read.source` of a column."""
+        return self._columns[column].source if column in self._columns else None
 
     def _column(self, value: Expression) -> Read | None:
         return self._columns.get(value.column) if isinstance(value, ColumnValue | OuterValue) else None

@@ -16,7 +16,7 @@ from typing import TypeAlias
 
 from mynode.base.pausing import with_pauses
 from mynode.relation.schema import Table
-from mynode.sql.plan.expressions import AggregateCall, ColumnValue
+from mynode.sql.plan.expressions import AggregateCall, ColumnValue, PlanColumn
 from mynode.sql.routines.column_reads import Changes, Reads
 from mynode.sql.routines.query_edits import cursor_at, following, replaced, subsets
 from mynode.sql.syntax import ast
@@ -27,38 +27,42 @@ from mynode.sql.syntax.parser.sources import parse_table_or_parenthesis
 
 _Item: TypeAlias = ast.FunctionTable | ast.JoinedTables
 _List: TypeAlias = ast.RowValue | _Item
+_Ordinals: TypeAlias = dict[PlanColumn, int]
+"""The columns that come from one row value, with their ordinals in it."""
 
 
 def possible_texts(reads: Reads, old: Table, new: Table, changes: Changes) -> Iterator[tuple[str, Reads]]:
     """Texts for the changed table, the least edited first, each with what it must read. The caller must check that.
 
-    Only a cast says which table a list belongs to, so the other lists are tried in all combinations.
+    Only a cast says which table a list belongs to, so the other lists are tried in all combinations. So are the rows
+    that share an alias list.
     """
     slots = {column.slot for column in new.columns}
     dropped = [at for at, column in enumerate(old.columns) if column.slot not in slots]
     added = [column.name for column in new.columns[len(old.columns) - len(dropped) :]]
     casts = {id(row): node.type for node in reads.nodes if isinstance(node, ast.Cast) for row in _rows(node.operand)}
     tables = {(schema, table.name) for table, _ in changes for schema in (None, table.schema)}
-    certain, possible = list[_List](), list[_List]()
+    certain, possible = list[_List](), list[tuple[_List, _Ordinals]]()
     for node in with_pauses(reads.nodes):
-        if isinstance(node, _Item) and any(at is not None for _, at in _columns(node, reads, old)):
-            possible.append(node)
+        if isinstance(node, _Item):
+            possible += [(node, row) for row in _rows_like(old, node, reads)]
         elif isinstance(node, ast.RowValue) and (dropped or added) and _can_follow(node, reads, old, dropped):
             if (name := casts.get(id(node))) is None:
-                possible.append(node)
+                possible.append((node, {}))
             elif (name.schema, name.identifier) in tables:
                 certain.append(node)
     for chosen in subsets(possible):
-        lists = sorted((*certain, *chosen), key=_start, reverse=True)
+        lists = sorted((*certain, *{id(node): node for node, _ in chosen}.values()), key=_start, reverse=True)
         lost = [row.entries[at] for row in lists if isinstance(row, ast.RowValue) for at in dropped]
-        rest = Reads(reads.text, reads.nodes[0], reads.notes, lost, chosen)
+        rest = Reads(reads.text, reads.nodes[0], reads.notes, lost, lists)
         for renamed in following(rest, old, new):
             text, starts = renamed, _starts(reads, renamed) if lists else {}
             for each in with_pauses(lists):
                 if isinstance(each, ast.RowValue):
                     text = _with_entries(text, starts[id(each)], dropped, added)
                 else:
-                    names = list(_aliases(_columns(each, reads, old), dropped, added, text))
+                    rows = [row for node, row in chosen if node is each]
+                    names = list(_aliases(_columns(each, reads), rows, dropped, added, text))
                     text = _with_aliases(text, starts[id(each)], each, names)
             yield text, rest
 
@@ -106,26 +110,33 @@ def _with_entries(text: str, position: int, dropped: Sequence[int], added: Seque
 # --- aliases ----------------------------------------------------------------------------------------------------------
 
 
-def _columns(item: _Item, reads: Reads, table: Table) -> list[tuple[str, int | None]]:
-    """The names of the item's columns, with their ordinals in the table if they can come from its rows."""
+def _columns(item: _Item, reads: Reads) -> Sequence[PlanColumn]:
     source = reads.notes.source(item)
-    if source is None or (isinstance(item, ast.JoinedTables) and not item.columns):
-        return []
-    entries = reads.notes.entries.items()
-    ordinals = {column: at for column, (row, at) in entries if len(row.fields) == len(table.columns)}
-    return [(column.name, ordinals.get(column)) for column in source.columns]
+    return () if source is None or (isinstance(item, ast.JoinedTables) and not item.columns) else source.columns
+
+
+def _rows_like(table: Table, item: _Item, reads: Reads) -> list[_Ordinals]:
+    """The rows that the item takes apart and that can come from the table."""
+    rows: dict[object, _Ordinals] = {}
+    for column in _columns(item, reads):
+        if (entry := reads.notes.entries.get(column)) and len(entry[0].fields) == len(table.columns):
+            rows.setdefault(reads.source_of(column), {})[column] = entry[1]
+    return list(rows.values())
 
 
 def _aliases(
-    columns: Sequence[tuple[str, int | None]], dropped: Sequence[int], added: Sequence[str], text: str
+    columns: Sequence[PlanColumn], rows: Sequence[_Ordinals], dropped: Sequence[int], added: Sequence[str], text: str
 ) -> Iterator[str]:
-    """The old names of the columns that remain, and unused names for the new columns."""
-    last = max(at or 0 for _, at in columns)
-    for name, at in columns:
-        if at not in dropped:
-            yield name
-        for new in added if at == last else ():
-            yield next(alias for number in count(1) if (alias := f"{new}_{number}").lower() not in text.lower())
+    """The old names of the columns that remain, and unused names for the new columns of these rows."""
+    lost = {column for row in rows for column, at in row.items() if at in dropped}
+    last, taken = {next(reversed(row)) for row in rows}, text.lower()
+    for column in columns:
+        if column not in lost:
+            yield column.name
+        for new in added if column in last else ():
+            alias = next(each for number in count(1) if (each := f"{new}_{number}").lower() not in taken)
+            taken += f" {alias.lower()}"
+            yield alias
 
 
 def _with_aliases(text: str, position: int, item: _Item, names: Sequence[str]) -> str:
