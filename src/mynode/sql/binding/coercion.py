@@ -9,7 +9,7 @@ from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, SqlError
-from mynode.sql.binding.late import routines, text_search
+from mynode.sql.binding.late import routines, text_search, unlike_rows
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
@@ -40,6 +40,7 @@ from mynode.values.types import (
     UNKNOWN,
     Category,
     SqlType,
+    has_rows,
     uncollated,
 )
 
@@ -203,6 +204,8 @@ def common_type(types: Sequence[SqlType], construct: str, position: int) -> SqlT
     common = UNKNOWN
     for type_ in with_pauses(types):
         wider = matching_type((common, type_))
+        if wider is None and has_rows(common):
+            wider = unlike_rows.narrowest(common, type_)
         if wider is None:
             raise DatatypeMismatchError(f"{construct} types {common} and {type_} cannot be matched", position=position)
         common = wider
