@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from mynode.base.sql_errors import CharacterNotInRepertoireError
 from mynode.shell.copying import CopyData, awaits_data
 from mynode.shell.shell import Shell
-from mynode.sql.syntax.tokens import is_complete
+from mynode.sql.syntax.tokens import is_complete, split_statements
 
 
 async def run_script(shell: Shell, read: Callable[[], Awaitable[str]], *, keeps_going: bool = False) -> bool:
@@ -32,6 +32,11 @@ async def run_script(shell: Shell, read: Callable[[], Awaitable[str]], *, keeps_
             if shell.is_done or not (went_well or keeps_going):
                 return went_well
     return went_well
+
+
+def can_run(text: str) -> bool:
+    """Whether `text` is complete, and does not end inside BEGIN ATOMIC, which would take in the next statement."""
+    return is_complete(text) and ("atomic" not in text.lower() or split_statements(f"{text}\nnext")[-1] == "next")
 
 
 def ends_with_command(text: str) -> bool:
@@ -78,7 +83,7 @@ class ScriptCutter:
                 yield line + "\n"
                 continue
             self.unfinished += line + "\n"
-            if ";" in line and is_complete(self.unfinished):
+            if ";" in line and can_run(self.unfinished):
                 yield self.unfinished
                 if awaits_data(self.unfinished):
                     self._copy = self.unfinished
