@@ -29,7 +29,8 @@ from typing import Final
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.limits import PLAN_CACHE_ENTRIES, PORTION, SHORT_STATEMENT_CHARS
+from mynode.base.limits import PLAN_CACHE_CHARS, PLAN_CACHE_ENTRIES, PORTION, SHORT_STATEMENT_CHARS
+from mynode.base.text_cache import text_cache
 from mynode.postgres import replies
 from mynode.postgres.codec import Codec
 from mynode.postgres.formats import shape
@@ -154,10 +155,9 @@ class Rounds:
             return None
         at = data.index(0, 5, end) + 1
         name, parse, following = data[5:at], data[at:end], data[end:]
-        is_short = end <= SHORT_STATEMENT_CHARS
         if name != b"\0" or following[:1] != b"B":
-            return self._prepare(name, parse, following, data) if is_short else None
-        if following[5:7] != b"\0\0" or (shared := _parsed(parse) if is_short else _parsed_long(parse)) is None:
+            return self._prepare(name, parse, following, data) if end <= SHORT_STATEMENT_CHARS else None
+        if following[5:7] != b"\0\0" or (shared := _parsed(parse)) is None:
             return None
         statement = Statement(shared.sql, shared.declared)
         request = self._bind(statement, shared, following, 7, replies.PARSED + replies.BOUND)
@@ -386,17 +386,13 @@ def _only_statement(sql: str) -> tuple[int, str] | None:
     return (len(sql) - len(text), text.rstrip()) if text[:1].isalpha() else None
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
+@text_cache(PLAN_CACHE_ENTRIES, PLAN_CACHE_CHARS)
 def _parsed(parse: bytes) -> Statement | None:
     """The statement for the bytes of a `Parse` after its name. All clients share it, only to keep its codec."""
     match whole_requests(message(b"P", b"\0" + parse)):
         case [Parse(_, sql, declared)] if _only_statement(sql) is not None:
             return Statement.prepared(sql, declared)
     return None
-
-
-_parsed_long: Final = lru_cache(PLAN_CACHE_ENTRIES // 8)(_parsed.__wrapped__)
-"""Long texts have a smaller cache, which bounds their memory."""
 
 
 @lru_cache(PLAN_CACHE_ENTRIES)

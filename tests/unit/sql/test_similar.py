@@ -230,10 +230,10 @@ def test_fixed_items_stay_beside_a_few_that_vary(varying) -> None:
     assert set(last.general.values) == {"c"}
 
 
-def test_the_outlines_of_long_lists_are_not_kept() -> None:
-    before = padding._padded.cache_info(), slots._places.cache_info()
-    assert shape_of(f"UPDATE t SET a = NULL WHERE id IN {tuple(range(2_000))}").copies
-    assert (padding._padded.cache_info(), slots._places.cache_info()) == before
+def test_few_outlines_of_long_lists_are_kept() -> None:
+    for length in range(2_000, 2_030):
+        assert shape_of(f"UPDATE t SET a{length} = NULL WHERE id IN {tuple(range(length))}").copies
+    assert all(len(cached.__self__) < 25 for cached in (padding._padded, slots._places))
 
 
 @pytest.mark.parametrize(

@@ -15,12 +15,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Sequence
-from functools import lru_cache
 from itertools import count, islice
 from typing import Final, NamedTuple
 
-from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_CHARS
-from mynode.sql.syntax.slots import is_worth_keeping
+from mynode.base.limits import OUTLINE_CHARS, SHORT_LIST_ITEMS, SIMILAR_CHARS
+from mynode.base.text_cache import text_cache
 
 
 def _bare_or_enclosed(pattern: str) -> str:
@@ -62,7 +61,7 @@ class _Padded(NamedTuple):
 def pad(pieces: list[str]) -> tuple[Sequence[int], Collection[range]]:
     """Pad the lists in the pieces of a `Shape`, unless they would get too long. Returns its `sources` and `copies`."""
     outline = "\0".join(pieces[::2])
-    if (padded := (_padded if is_worth_keeping(outline, pieces) else _padded.__wrapped__)(outline)) is None:
+    if (padded := _padded(outline)) is None:
         return (), ()
     longer, chars = pieces.copy(), 0
     for item, missing in padded.repeats:
@@ -76,7 +75,7 @@ def pad(pieces: list[str]) -> tuple[Sequence[int], Collection[range]]:
     return padded.sources, padded.copies
 
 
-@lru_cache(128)
+@text_cache(128, OUTLINE_CHARS)
 def _padded(outline: str) -> _Padded | None:
     """None if nothing is missing. Parameters are repeated only if the text uses each once and in order."""
     given = outline.count("$")

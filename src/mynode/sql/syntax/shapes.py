@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Sequence
-from functools import lru_cache
+from functools import partial
 from typing import Final, NamedTuple
 
 from mynode.base.limits import LONG_TEXT_CHARS, SHORT_LIST_ITEMS, SIMILAR_CHARS, SIMILAR_LITERALS
 from mynode.base.pausing import pause_if_due
+from mynode.base.text_cache import text_cache
 from mynode.sql.syntax import padding
 from mynode.sql.syntax.slots import WORDS, cut_slots, may_have_slots
 
@@ -64,15 +65,13 @@ class Shape(NamedTuple):
 
 def shape_of(text: str, *, with_slots: bool = True) -> Shape | None:
     """Split a text at its literals; None if no other text can be similar, or if that would take a parser."""
-    if len(text) <= LONG_TEXT_CHARS:
-        return _shape(text, with_slots)
     if len(text) > SIMILAR_CHARS:
         return None
-    return _long_shape(text, with_slots, _BATCH_LITERALS if _INSERT.match(text) else SIMILAR_LITERALS)
+    return _with_slots(text) if with_slots else _without_slots(text)
 
 
-@lru_cache(128)  # The statistics ask when a statement arrives, and the engine when its batch runs.
-def _shape(text: str, with_slots: bool, most_literals: int = 0) -> Shape | None:
+def _shape(with_slots: bool, text: str) -> Shape | None:
+    most_literals = 0 if len(text) <= LONG_TEXT_CHARS else _BATCH_LITERALS if _INSERT.match(text) else SIMILAR_LITERALS
     may_have_comments = "--" in text or "/*" in text  # These tests are much faster than the patterns.
     may_be_unclear = may_have_comments or "\\" in text or "$" in text or "\0" in text
     bare = _without_comments(text) if may_have_comments else text
@@ -105,8 +104,9 @@ def _shape(text: str, with_slots: bool, most_literals: int = 0) -> Shape | None:
     return Shape("".join(marked), pieces, had_comments, slots, sources, copies)
 
 
-_long_shape: Final = lru_cache(2)(_shape.__wrapped__)
-"""Long texts have a smaller cache, which bounds their memory."""
+_with_slots: Final = text_cache(128, 2 * SIMILAR_CHARS)(partial(_shape, True))
+"""The statistics ask when a statement arrives, and the engine when its batch runs."""
+_without_slots: Final = text_cache(128, SIMILAR_CHARS)(partial(_shape, False))
 
 
 def _may_have_list(lowered: str) -> bool:

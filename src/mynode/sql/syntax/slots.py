@@ -10,14 +10,13 @@ An ORM writes all columns of a row, so a wide table has countless patterns of NU
 from __future__ import annotations
 
 import re
-from functools import lru_cache
 from typing import Final
 
-from mynode.base.limits import LONG_TEXT_CHARS
+from mynode.base.limits import OUTLINE_CHARS
+from mynode.base.text_cache import text_cache
 
 WORDS: Final = {"null": (None, None), "true": (True, "boolean"), "false": (False, "boolean")}
 """Their values and types."""
-_MOST_KEPT_PIECES: Final = 3_000
 _WRITE: Final = re.compile(r"\s*+(?:insert|update)\b")
 _IN_SLOT: Final = [re.compile(rf"{word}\b(?:(?<=[(,=]{word})|(?<=[(,=] {word})|(?<= then {word}))") for word in WORDS]
 """`re` finds a pattern much faster if it begins with a fixed text."""
@@ -42,7 +41,7 @@ def may_have_slots(lowered: str) -> bool:
 def cut_slots(pieces: list[str]) -> list[int]:
     """The ordinals of the slots in the pieces of a `Shape`. The cast of a string there moves into its piece."""
     slots, outline = [], "\0".join(pieces[::2])
-    for ordinal, cast, rest in (_places if is_worth_keeping(outline, pieces) else _places.__wrapped__)(outline):
+    for ordinal, cast, rest in _places(outline):
         if (first := pieces[ordinal][0]) != '"':
             slots.append(ordinal)
             if cast and first == "'":
@@ -51,12 +50,7 @@ def cut_slots(pieces: list[str]) -> list[int]:
     return slots
 
 
-def is_worth_keeping(outline: str, pieces: list[str]) -> bool:
-    """Whether a cache may have the text around these pieces. What is known about a longer one can take a megabyte."""
-    return len(outline) <= LONG_TEXT_CHARS and len(pieces) <= _MOST_KEPT_PIECES
-
-
-@lru_cache(128)
+@text_cache(128, OUTLINE_CHARS)
 def _places(outline: str) -> list[tuple[int, str | None, str]]:
     """For the text around the pieces: where slots can be, each with its cast and the text after that."""
     lowered = outline.lower().partition("returning")[0]

@@ -1,0 +1,38 @@
+"""A cache for functions of a text. With `lru_cache`, a few hundred long texts would take too much memory."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from threading import Lock
+from typing import TypeVar
+
+Text = TypeVar("Text", str, bytes)
+Result = TypeVar("Result")
+
+
+def text_cache(entries: int, chars: int) -> Callable[[Callable[[Text], Result]], Callable[[Text], Result]]:
+    """Keeps the results for the newest texts, up to this number and this total length. It is thread-safe."""
+    return lambda compute: _Results(compute, entries, chars).__getitem__
+
+
+class _Results(dict[Text, Result]):
+    """A hit runs no Python code, so entries leave in the order in which they came."""
+
+    __slots__ = ("_compute", "_entries", "_lock", "_order", "_room")
+
+    def __init__(self, compute: Callable[[Text], Result], entries: int, chars: int) -> None:
+        self._compute: Callable[[Text], Result] = compute
+        self._order: deque[Text] = deque()
+        self._entries, self._room, self._lock = entries, chars, Lock()
+
+    def __missing__(self, text: Text) -> Result:
+        result = self._compute(text)  # It can pause, so it must not hold the lock.
+        with self._lock:
+            self[text] = result
+            self._order.append(text)
+            self._room -= len(text)
+            while self._room < 0 or len(self._order) > self._entries:
+                self.pop(oldest := self._order.popleft(), None)
+                self._room += len(oldest)
+        return result
