@@ -10,7 +10,7 @@ A `Binder` has one method for each kind of node. The longer cases live in the ot
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import replace
 from typing import Final, TypeAlias
 
@@ -676,10 +676,15 @@ class Binder:
     def _aggregate(self, node: ast.FunctionCall) -> Expression:
         with self.inside_aggregate() as mark:
             filter_ = None if node.filter is None else self.condition(node.filter, "FILTER")
-            arguments = [self.bind(argument) for argument in node.arguments]
-            order = [self.value(item.expression) for item in node.order_by]
+            with self.behind_filter(node):
+                arguments = [self.bind(argument) for argument in node.arguments]
+                order = [self.value(item.expression) for item in node.order_by]
         call = aggregate_call(self._calls, node, arguments, order, filter_)
         return finished(call.aggregate, self.own_aggregate(call, node.position, mark))
+
+    def behind_filter(self, node: ast.FunctionCall) -> AbstractContextManager[None]:
+        """A block for binding the inputs of an aggregate. They must not fail for rows that its FILTER rejects."""
+        return nullcontext() if node.filter is None else self._results.conditionally()
 
     @contextmanager
     def inside_aggregate(self) -> Iterator[int]:

@@ -56,13 +56,11 @@ def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Ex
     _check(node)
     with binder.inside_aggregate() as mark:
         filter_ = None if node.filter is None else binder.condition(node.filter, "FILTER")
+        with binder.behind_filter(node):
+            values = [binder.value(item.expression) for item in node.order_by]
         order = tuple(
-            SortKey(
-                binder.value(item.expression),
-                item.descending,
-                item.descending if item.nulls_first is None else item.nulls_first,
-            )
-            for item in node.order_by
+            SortKey(value, item.descending, item.descending if item.nulls_first is None else item.nulls_first)
+            for value, item in zip(values, node.order_by, strict=True)
         )
         given = [binder.bind(argument) for argument in node.arguments]
     outside = [binder.value(argument) for argument in node.arguments]

@@ -81,7 +81,8 @@ class Windows:
                     f"{what} is not implemented for window functions", position=node.position
                 )
         with self._refusing("window function calls cannot be nested"):
-            arguments = [self._binder.bind(argument) for argument in node.arguments]
+            with self._binder.behind_filter(node):
+                arguments = [self._binder.bind(argument) for argument in node.arguments]
             filter_ = None if node.filter is None else self._binder.condition(node.filter, "FILTER")
         bound = self._find(over) if isinstance(over, ast.Identifier) else self._bound(over)
         window, frame = bound.window, bound.frame or DEFAULT_FRAME

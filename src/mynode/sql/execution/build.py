@@ -804,22 +804,12 @@ class Builder:
         return set_operations.matched(left, right, keys[0], keys[1], keep=is_intersect)
 
     def _aggregation(self, node: plan.Aggregation) -> Batches:
-        def values_of(call: AggregateCall) -> grouping.ValuesFunction | None:
-            if call.argument is None and call.filter is None:
-                return None
-            return Compiler(node.input.columns).known_values(call.argument or _COUNTED, call.filter, call.second)
-
         if not (self._measures or self.uses_routines) and (lifted := with_values_below(node)) is not None:
             builder = self._fresh()
             builder._chosen[id(lifted[0].input)] = lifted[1]
             return builder.query(lifted[0])
-        steps = [
-            grouping.AggregateStep(
-                call.aggregate, values_of(call), call.distinct, sort_passes(call.order, node.input.columns)
-            )
-            for call in node.aggregates
-        ]
         columns = node.input.columns
+        steps = [_aggregate_step(call, columns) for call in node.aggregates]
         all_keys = (node.keys, *node.more_keys) if node.keys else ()
         keys = [
             grouping.GroupKey(Compiler(columns).groups(each), Compiler(columns).accumulate(each, node.aggregates))
@@ -913,6 +903,15 @@ def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
     values = Compiler().values([*access.prefix, *(bound.value for bound in (low, high) if bound is not None)])
     inclusive = (None if bound is None else bound.inclusive for bound in (low, high))
     return key_range(path, values, len(access.prefix), *inclusive)
+
+
+def _aggregate_step(call: AggregateCall, columns: Sequence[PlanColumn]) -> grouping.AggregateStep:
+    if call.argument is None and call.filter is None:
+        return grouping.AggregateStep(call.aggregate, None, call.distinct)
+    passes = sort_passes(call.order, columns)
+    chosen = Compiler(columns).rows(call.filter, None) if passes and call.filter is not None else None
+    values = Compiler(columns).known_values(call.argument or _COUNTED, None if passes else call.filter, call.second)
+    return grouping.AggregateStep(call.aggregate, values, call.distinct, passes, chosen)
 
 
 def _given(node: plan.Scan, *, is_read_whole: bool = False) -> Given:

@@ -51,12 +51,14 @@ class AggregateStep(Frozen):
     Attributes:
         values: computes the values of its argument; None for `count(*)`.
         order: for ORDER BY among its arguments, the sort passes for the rows of a group.
+        chosen: applies FILTER before that sort, whose keys can fail for the other rows. Without one, `values` does.
     """
 
     aggregate: Aggregate
     values: ValuesFunction | None
     distinct: bool
     order: Sequence[SortPass] = ()
+    chosen: RowsFunction | None = None
 
 
 class GroupKey(Frozen):
@@ -198,8 +200,9 @@ class _Groups:
             states = self.new(key)
         for ordinal, step in enumerate(self._steps):
             if step.order:
-                self._hold(rows)
-                states[ordinal] += rows
+                chosen = rows if step.chosen is None else step.chosen(rows, self._context)
+                self._hold(chosen)
+                states[ordinal] += chosen
                 continue
             values = _EVERY_ROW * len(rows) if step.values is None else step.values(rows, self._context)
             if step.distinct:
