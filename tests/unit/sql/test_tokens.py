@@ -145,6 +145,7 @@ def test_numbers() -> None:
         ('SELECT ";" , $$;$$;SELECT ?', ['SELECT ";" , $$;$$', "SELECT ?"]),
         ("SELECT 1; SELECT 'open; SELECT 2", ["SELECT 1", "SELECT 'open; SELECT 2"]),
         ("SELECT 1; /* open; SELECT 2", ["SELECT 1", "/* open; SELECT 2"]),
+        ("CREATE PROCEDURE p$() BEGIN ATOMIC SELECT; END;", ["CREATE PROCEDURE p$() BEGIN ATOMIC SELECT; END"]),
         ("SELECT 1; !; SELECT 2;", ["SELECT 1", "!", "SELECT 2"]),
         ("SELECT e'\\';' , name';' -- ;\n, 1e';', a$b$;$b$", ["SELECT e'\\';' , name';' -- ;\n, 1e';', a$b$", "$b$"]),
     ],

@@ -517,7 +517,7 @@ def locate_statements(text: str) -> list[tuple[int, str]]:
 
 
 _ATOMIC: Final = re.compile(
-    r"create\s+(?:or\s+replace\s+)?(?:function|procedure)\s[^$]*?\sbegin\s+atomic\b(?!\s*end\Z)", re.IGNORECASE
+    r"create\s+(?:or\s+replace\s+)?(?:function|procedure)\s(?s:.)*?\sbegin\s+atomic\b(?!\s*end\Z)", re.IGNORECASE
 )
 _LONGEST_HEAD: Final = 10_000
 
