@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import replace
+from itertools import groupby
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -202,7 +203,7 @@ def common_type(types: Sequence[SqlType], construct: str, position: int) -> SqlT
     If all are UNKNOWN, it is TEXT. Raises `DatatypeMismatchError`, which names the `construct`, such as "CASE".
     """
     common = UNKNOWN
-    for type_ in with_pauses(types):
+    for type_, _ in groupby(with_pauses(types)):
         wider = matching_type((common, type_))
         if wider is None and has_rows(common):
             wider = unlike_rows.narrowest(common, type_)
@@ -219,7 +220,7 @@ def matching_type(types: Iterable[SqlType]) -> SqlType | None:
     kept, and a TEXT is not cut to a NAME.
     """
     common = UNKNOWN
-    for type_ in with_pauses(types):
+    for type_, _ in groupby(with_pauses(types)):
         if (type_.collation and not common.collation and _is_wider(type_, common)) or (common, type_) == (NAME, TEXT):
             common = type_
         elif common is UNKNOWN or (not common.preferred and _is_wider(type_, common) and not _is_wider(common, type_)):

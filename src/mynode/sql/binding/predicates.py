@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import groupby
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedFunctionError
@@ -58,8 +57,7 @@ def in_list(calls: TypedCalls, node: ast.InList, operand: Expression, items: Seq
     """
     operand, *items = calls.agreed((operand, *items))
     fixed = [item for item in with_pauses(items) if is_fixed(item)]
-    types = (type_ for type_, _ in groupby(item.type for item in with_pauses(fixed)))
-    common = matching_type([operand.type, *types]) if len(fixed) > 1 else None
+    common = matching_type(each.type for each in (operand, *fixed)) if len(fixed) > 1 else None
     lists: dict[Expression, list[Expression]] = {}
     without_cast: dict[SqlType, list[Expression]] = {}  # The operator is chosen once for the values of such a type.
     for item, source in with_pauses(zip(items, node.items, strict=True)):
