@@ -18,6 +18,7 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.intervals import Interval
+from mynode.values.nans import canonical
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
 from mynode.values.types import CITEXT, FLOAT, INTERVAL, JSONB, NUMERIC, REAL, RECORD, SqlType, Value
@@ -95,7 +96,7 @@ class ArrayKey:
         return self._compared(other) >= 0
 
     def __hash__(self) -> int:
-        return hash(self.value)
+        return hash(canonical(self.value))
 
     def _compared(self, other: ArrayKey) -> int:
         """-1, 0 or 1 if the array is less than, equal to or greater than the other one."""
