@@ -103,6 +103,12 @@ def test_executemany_does_what_as_many_statements_do(connection: dbapi.Connectio
     assert ids(connection) == []
 
 
+def test_each_row_of_executemany_has_its_own_list(connection: dbapi.Connection) -> None:
+    cursor, insert = connection.cursor(), f"INSERT INTO t VALUES (?, (15 IN ({', '.join('?' * 10)}))::int)"
+    cursor.executemany(insert, [(n, *range(n, n + 10)) for n in range(40)])
+    assert cursor.execute("SELECT min(id), max(id) FROM t WHERE value = 1").fetchall() == [(6, 15)]
+
+
 def test_an_error_of_executemany_names_its_row(connection: dbapi.Connection) -> None:
     cursor = connection.cursor()
     rows: list[tuple[object, ...]] = [(1, 1), (2, 2), (1, 3), (4, 4)]
