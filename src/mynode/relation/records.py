@@ -175,6 +175,8 @@ def _by_ordinal(table: Table) -> Callable[[Row], Row] | None:
     for column in table.columns:
         missing[column.slot] = column.missing
     padding = tuple(missing)
+    if _is_identity(table):
+        return lambda values: values + padding[len(values) :]
     return lambda values: pick(values + padding[len(values) :])
 
 

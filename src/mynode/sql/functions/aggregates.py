@@ -13,11 +13,12 @@ from mynode.base.limits import MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import NumericOutOfRangeError
 from mynode.sql.functions.function import Aggregate
-from mynode.sql.functions.numeric import add, divide
+from mynode.sql.functions.numeric import divide
 from mynode.sql.functions.regression import REGRESSION
 from mynode.sql.functions.statistics import STATISTICS, merged_sums
 from mynode.values.casts import check_bigint
 from mynode.values.compare import order_key, order_key_for
+from mynode.values.numeric import MAX_TEXT_LENGTH, checked, with_digits
 from mynode.values.portions import too_long
 from mynode.values.reals import exact, to_real
 from mynode.values.types import (
@@ -45,6 +46,9 @@ from mynode.values.types import (
 _Mean: TypeAlias = tuple[float, int]
 _ExactMean: TypeAlias = tuple[Decimal, int]
 """The sum and the number of values."""
+
+_UNLIMITED: Final = with_digits(2 * MAX_TEXT_LENGTH)
+"""Keeps a partial sum exact even if it is too large for a NUMERIC."""
 
 _Scalar = TypeVar("_Scalar", bound=Value)
 _Choose: TypeAlias = Callable[[Iterable[_Scalar]], _Scalar]
@@ -86,8 +90,12 @@ def _finish_wide_integers(total: int | None) -> Decimal | None:
     return None if total is None else Decimal(total)
 
 
+def _total(values: Sequence[Decimal]) -> Decimal:
+    return checked(reduce(_UNLIMITED.add, with_pauses(values)))
+
+
 def _sum_numerics(total: Decimal | None, values: Sequence[Decimal]) -> Decimal | None:
-    return reduce(add, with_pauses(values if total is None else (total, *values))) if values else total
+    return _total(values if total is None else (total, *values)) if values else total
 
 
 def _add_to_mean(mean: _Mean, values: Sequence[float]) -> _Mean:
@@ -108,7 +116,7 @@ def _add_integers_to_mean(mean: tuple[int, int], values: Sequence[int]) -> tuple
 
 
 def _add_to_exact_mean(mean: _ExactMean, values: Sequence[Decimal]) -> _ExactMean:
-    return reduce(add, with_pauses(values), mean[0]), mean[1] + len(values)
+    return _total((mean[0], *values)), mean[1] + len(values)
 
 
 def _finish_exact_mean(mean: tuple[Decimal | int, int]) -> Decimal | None:
