@@ -38,6 +38,7 @@ EXACT: Final = Context(prec=MAX_TEXT_LENGTH, Emax=999_999_999, Emin=-999_999_999
 
 Undefined results, such as Infinity - Infinity, are NaN.
 """
+_multiply: Final = EXACT.multiply
 
 
 @lru_cache(256)
@@ -48,8 +49,12 @@ def with_digits(precision: int, rounding: str = ROUND_DOWN) -> Context:
 
 def scale_of(value: Decimal) -> int:
     """The number of digits after the point; 0 for NaN and infinities."""
-    exponent = value.as_tuple().exponent
-    return -exponent if isinstance(exponent, int) else 0
+    return -_multiply(value, _ZERO).adjusted()  # The zero keeps the exponent. `as_tuple` would copy every digit.
+
+
+@lru_cache(256)
+def _unit(scale: int) -> Decimal:
+    return _ONE.scaleb(-scale, EXACT)
 
 
 def with_scale(value: Decimal, scale: int, rounding: str = ROUND_HALF_UP) -> Decimal:
@@ -62,7 +67,7 @@ def with_scale(value: Decimal, scale: int, rounding: str = ROUND_HALF_UP) -> Dec
         return value
     if value and value.adjusted() >= MAX_WHOLE_DIGITS:
         raise overflow()
-    rounded = (value or _ZERO).quantize(_ONE.scaleb(-scale, EXACT), rounding, EXACT)
+    rounded = (value or _ZERO).quantize(_unit(scale), rounding, EXACT)
     return checked(rounded if scale >= 0 else rounded.quantize(_ONE, context=EXACT))
 
 
@@ -135,10 +140,7 @@ def format_numeric(value: Decimal) -> str:
 
 def from_float(value: float, digits: int = 15) -> Decimal:
     """The float rounded to `digits` significant digits, without trailing zeros, as in PostgreSQL."""
-    if value != value:
-        return NAN
-    rounded = Decimal(f"{value:.{digits}g}")
-    return with_scale(rounded, max(scale_of(rounded), 0))
+    return as_numeric(Decimal(f"{value:.{digits}g}"))
 
 
 def round_to_integer(value: Decimal) -> int:

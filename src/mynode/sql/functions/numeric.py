@@ -58,7 +58,7 @@ def divide(dividend: Decimal, divisor: Decimal) -> Decimal:
     digits = dividend.adjusted() - divisor.adjusted() + scale + 2
     if digits > MAX_WHOLE_DIGITS + scale + 2:
         raise overflow()
-    return with_scale(with_digits(digits, ROUND_DOWN).divide(dividend, divisor), scale)
+    return with_scale(with_digits(digits).divide(dividend, divisor), scale)
 
 
 def modulo(dividend: Decimal, divisor: Decimal) -> Decimal:
@@ -79,27 +79,24 @@ def _check_divisor(dividend: Decimal, divisor: Decimal) -> None:
 
 
 def _quotient_scale(dividend: Decimal, divisor: Decimal) -> int:
-    weights = _weight(dividend) - _weight(divisor)
-    if _first_group(dividend) <= _first_group(divisor):
-        weights -= 1
-    return bounded_scale(SIGNIFICANT_DIGITS - weights * GROUP_DIGITS, dividend, divisor)
+    weight, first = _first_group(dividend)
+    divisor_weight, divisor_first = _first_group(divisor)
+    weight -= divisor_weight + (first <= divisor_first)
+    return bounded_scale(SIGNIFICANT_DIGITS - weight * GROUP_DIGITS, dividend, divisor)
 
 
 def bounded_scale(wanted: int, *operands: Decimal) -> int:
     """The wanted scale, raised to the operands' scale and capped at the maximum."""
-    return min(max(wanted, 0, *map(scale_of, operands)), _MAX_RESULT_SCALE)
+    for operand in operands:
+        if (scale := scale_of(operand)) > wanted:
+            wanted = scale
+    return 0 if wanted < 0 else wanted if wanted < _MAX_RESULT_SCALE else _MAX_RESULT_SCALE
 
 
-def _weight(value: Decimal) -> int:
-    """The number of the first group of four digits that is not zero: 0 for the one before the point, -1 after it."""
-    return value.adjusted() // GROUP_DIGITS if value else 0
-
-
-def _first_group(value: Decimal) -> int:
-    """The value of the first group of four digits that is not zero."""
-    if not value:
-        return 0
-    return abs(int(value.scaleb(-GROUP_DIGITS * _weight(value), EXACT)))
+def _first_group(value: Decimal) -> tuple[int, int]:
+    """The weight and value of the first group that is not zero. The weight is 0 before the point, and -1 after it."""
+    weight = value.adjusted() // GROUP_DIGITS if value else 0
+    return weight, abs(int(value.scaleb(-GROUP_DIGITS * weight, EXACT) if weight else value))
 
 
 # --- roundings ------------------------------------------------------------------------------------------------------
@@ -138,7 +135,7 @@ def square_root(value: Decimal) -> Decimal:
         raise InvalidArgumentForPowerError("cannot take square root of a negative number")
     if not value.is_finite():
         return value
-    scale = bounded_scale(SIGNIFICANT_DIGITS + 1 - (_weight(value) + 1) * GROUP_DIGITS // 2, value)
+    scale = bounded_scale(SIGNIFICANT_DIGITS + 1 - (_first_group(value)[0] + 1) * GROUP_DIGITS // 2, value)
     return root_to_scale(value, scale)
 
 
