@@ -39,7 +39,7 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import date, datetime
 from decimal import Decimal
 from enum import IntEnum
-from functools import lru_cache, partial
+from functools import cache, lru_cache, partial
 from operator import methodcaller
 from typing import Final, TypeAlias
 
@@ -67,7 +67,16 @@ from mynode.values.portions import strip
 from mynode.values.ranges import Multirange
 from mynode.values.reals import exact, to_real
 from mynode.values.records import Record
-from mynode.values.text import format_text, formatter, late_types, parse_text, shortened, to_char_byte, to_name
+from mynode.values.text import (
+    format_text,
+    formatter,
+    late_types,
+    parse_text,
+    shortened,
+    text_parser,
+    to_char_byte,
+    to_name,
+)
 from mynode.values.time_zones import offset_at, to_local, to_moment
 from mynode.values.types import (
     ARRAYS,
@@ -156,6 +165,7 @@ _OIDS: Final = (OID, INTEGER, BIGINT)
 _KEPT_CASTS: Final = 1_024
 
 
+@cache
 def integer_check(target: SqlType) -> Callable[[int], int]:
     """A function that returns its argument if this fits the type, or raises `NumericOutOfRangeError`."""
     most = MOST[target]
@@ -190,7 +200,7 @@ def float_to_integer(value: float, target: SqlType) -> int:
     return integer_check(target)(round(value))
 
 
-def numeric_to_integer(value: Decimal, target: SqlType) -> int:
+def numeric_to_integer(target: SqlType, value: Decimal) -> int:
     """The nearest integer, with ties rounded away from zero: 2.5 becomes 3. Raises `NumericOutOfRangeError`."""
     if not value.is_finite():
         raise FeatureNotSupportedError(f"cannot convert {'NaN' if value != value else 'infinity'} to {target}")
@@ -258,7 +268,7 @@ def _with_integers() -> Iterator[Cast]:
         yield Cast(type_, FLOAT, CastLevel.IMPLICIT, float)
         yield Cast(type_, OID, CastLevel.IMPLICIT, check_oid)
         yield Cast(type_, BOOLEAN, CastLevel.EXPLICIT, bool)
-        yield Cast(NUMERIC, type_, CastLevel.ASSIGNMENT, partial(numeric_to_integer, target=type_))
+        yield Cast(NUMERIC, type_, CastLevel.ASSIGNMENT, partial(numeric_to_integer, type_))
         yield Cast(REAL, type_, CastLevel.ASSIGNMENT, partial(_real_to_integer, target=type_))
         yield Cast(FLOAT, type_, CastLevel.ASSIGNMENT, partial(float_to_integer, target=type_))
         yield Cast(BOOLEAN, type_, CastLevel.EXPLICIT, int)
@@ -285,7 +295,7 @@ def _of_documents() -> Iterator[Cast]:
     yield Cast(JSONB, BOOLEAN, CastLevel.EXPLICIT, partial(_from_document, target=BOOLEAN, convert=_same))
     yield Cast(JSONB, NUMERIC, CastLevel.EXPLICIT, partial(_from_document, target=NUMERIC, convert=_same))
     to_integers: Iterable[tuple[SqlType, Converter]] = (
-        (type_, partial(numeric_to_integer, target=type_)) for type_ in INTEGERS
+        (type_, partial(numeric_to_integer, type_)) for type_ in INTEGERS
     )
     for type_, convert in (*to_integers, (REAL, _numeric_to_real), (FLOAT, numeric_to_float)):
         yield Cast(JSONB, type_, CastLevel.EXPLICIT, partial(_from_document, target=type_, convert=convert))
@@ -354,7 +364,7 @@ def _built_in(source: SqlType, target: SqlType) -> Cast | None:
         write = Inet.with_prefix if source is INET else formatter(source)
         return Cast(source, target, CastLevel.ASSIGNMENT, _TO_TEXTS.get(target, write))
     if source in TEXTS and target in _NOT_TEXTS:
-        return Cast(source, target, CastLevel.EXPLICIT, partial(parse_text, target=target))
+        return Cast(source, target, CastLevel.EXPLICIT, text_parser(target))
     return _BY_TYPES.get((source, target))
 
 
