@@ -33,5 +33,7 @@ _ALIASES: Final = {
 
 def unit_named(text: str) -> str:
     """The unit's usual name; for an unknown unit, the beginning of the text in lower case."""
+    if text in _ALIASES:
+        return _ALIASES[text]
     unit = text[:_UNIT_CHARS].lower()
     return _ALIASES.get(unit, unit)

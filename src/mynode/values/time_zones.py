@@ -95,6 +95,7 @@ _NO_OFFSET: Final = timedelta()
 _FIRST_SAFE: Final = datetime(1, 1, 2, tzinfo=UTC)
 _LAST_SAFE: Final = datetime(9999, 12, 30, tzinfo=UTC)
 MAX_ZONE_HOURS: Final = 15
+_combine: Final = datetime.combine
 
 
 _SESSION_ZONE: Final[ContextVar[tzinfo]] = ContextVar("time zone of the session", default=UTC)
@@ -108,13 +109,18 @@ def use_session_zone(zone: tzinfo) -> None:
         _SESSION_ZONE.set(zone)
 
 
+def _with_zone(value: datetime, zone: tzinfo | None) -> datetime:
+    """`value.replace(tzinfo=zone)`, but several times faster."""
+    return _combine(value, value.time(), zone) if type(value) is datetime else value.replace(tzinfo=zone)
+
+
 def to_local(moment: datetime, zone: tzinfo | None = None) -> datetime:
     """What clocks in this zone show at a moment. The default is the session's zone. Raises `DatetimeOverflowError`."""
     zone = _SESSION_ZONE.get() if zone is None else zone
     if zone is UTC:
-        return moment.replace(tzinfo=None)
+        return _with_zone(moment, None)
     try:
-        return moment.astimezone(zone).replace(tzinfo=None, fold=0)
+        return _with_zone(moment.astimezone(zone), None) + _NO_OFFSET  # Adding clears `fold`.
     except OverflowError:
         raise DatetimeOverflowError("timestamp out of range") from None
 
@@ -123,9 +129,9 @@ def to_moment(local: datetime, zone: tzinfo | None = None) -> datetime:
     """The moment, in UTC, at which clocks in this zone show a time. The inverse of `to_local`."""
     zone = _SESSION_ZONE.get() if zone is None else zone
     if zone is UTC:
-        return local.replace(tzinfo=UTC)
+        return _with_zone(local, UTC)
     try:
-        return (local - offset_in(zone, local)).replace(tzinfo=UTC)
+        return _with_zone(local - offset_in(zone, local), UTC)
     except OverflowError:
         raise DatetimeOverflowError("timestamp out of range") from None
 
@@ -139,7 +145,7 @@ def offset_at(moment: datetime) -> timedelta:
         not _FIRST_SAFE <= moment <= _LAST_SAFE
     ):  # The local time may not exist in Python. No zone changes on those days.
         moment = min(max(moment, _FIRST_SAFE), _LAST_SAFE)
-    return to_local(moment, zone) - moment.replace(tzinfo=None)
+    return zone.utcoffset(moment.astimezone(zone)) or _NO_OFFSET
 
 
 def zone_named(name: str) -> tzinfo:
@@ -241,5 +247,5 @@ def offset_in(zone: tzinfo, local: datetime) -> timedelta:
         return zone.utcoffset(None)
     if isinstance(local, Infinite):
         return timedelta()
-    offsets = (local.replace(tzinfo=zone, fold=fold).utcoffset() for fold in (0, 1))
-    return min(offset for offset in offsets if offset is not None)
+    other = local.replace(fold=1 - local.fold)
+    return min(zone.utcoffset(local) or _NO_OFFSET, zone.utcoffset(other) or _NO_OFFSET)

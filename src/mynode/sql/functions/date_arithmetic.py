@@ -6,7 +6,7 @@ import calendar
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
@@ -17,7 +17,7 @@ from mynode.base.sql_errors import (
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.intervals import negate
 from mynode.sql.functions.series import returning
-from mynode.values.datetimes import DAY, MICROSECOND, midnight, shifted, since_midnight
+from mynode.values.datetimes import DAY, MICROSECOND, midnight, shifted
 from mynode.values.infinite_times import (
     Infinite,
 )
@@ -29,12 +29,14 @@ from mynode.values.intervals import (
     multiple,
     of_microseconds,
 )
-from mynode.values.time_zones import to_local, to_moment
+from mynode.values.time_zones import session_zone, to_local, to_moment
 from mynode.values.types import DATE, INTERVAL, TIMESTAMP, TIMESTAMPTZ
 
+T = TypeVar("T")
 
-def plus(value: datetime, interval: Interval) -> datetime:
-    """Add an interval: first its months, then its days, then the rest.
+
+def plus(value: datetime, interval: Interval, sign: int = 1) -> datetime:
+    """Add `sign` times the interval: first its months, then its days, then the rest.
 
     If a month has no such day, the result is its last day. For a time with a time zone, months and days are counted in
     the session's zone, so that a day can have 23 or 25 hours. Raises `DatetimeOverflowError`.
@@ -43,27 +45,35 @@ def plus(value: datetime, interval: Interval) -> datetime:
         return value
     months, days, microseconds = interval.parts
     if months:
-        value = _on_calendar(value, lambda local: _months_later(local, months))
+        value = _on_calendar(value, _months_later, sign * months)
     if days:
-        value = _on_calendar(value, lambda local: shifted(local, days * DAY))
-    return shifted(value, microseconds * MICROSECOND)
+        value = _on_calendar(value, shifted, DAY * (sign * days))
+    return shifted(value, MICROSECOND * (sign * microseconds)) if microseconds else value
 
 
-def _on_calendar(value: datetime, move: Callable[[datetime], datetime]) -> datetime:
+def _on_calendar(value: datetime, move: Callable[[datetime, T], datetime], by: T) -> datetime:
     """Move a time. A time with a time zone is moved by the calendar and clock of the session's zone."""
-    return move(value) if value.tzinfo is None else to_moment(move(to_local(value)))
+    if value.tzinfo is None or (zone := session_zone()) is UTC:
+        return move(value, by)
+    return to_moment(move(to_local(value, zone), by), zone)
 
 
 def minus(value: datetime, interval: Interval) -> datetime:
     """Subtract an interval. Raises `DatetimeOverflowError`."""
-    return plus(value, negate(interval))
+    if interval.days == timedelta.max.days:
+        negate(interval)  # Fails if the negative is out of range.
+    return plus(value, interval, -1)
 
 
 def _months_later(value: datetime, months: int) -> datetime:
     year, month = divmod(value.year * MONTHS_PER_YEAR + value.month - 1 + months, MONTHS_PER_YEAR)
     if not 1 <= year <= 9999:
         raise DatetimeOverflowError("timestamp out of range")
-    return value.replace(year, month + 1, min(value.day, calendar.monthrange(year, month + 1)[1]))
+    return value.replace(year, month + 1, min(value.day, _days_in(year, month + 1)))
+
+
+def _days_in(year: int, month: int) -> int:
+    return 28 + calendar.isleap(year) if month == 2 else 30 if month in (4, 6, 9, 11) else 31
 
 
 def difference(left: datetime, right: datetime) -> Interval:
@@ -78,15 +88,14 @@ def age(left: datetime, right: datetime) -> Interval:
     """
     if left.tzinfo is not None:
         left, right = to_local(left), to_local(right)
-    first, last = sorted((left, right))
+    sign, first, last = (1, right, left) if left >= right else (-1, left, right)
     months = MONTHS_PER_YEAR * (last.year - first.year) + last.month - first.month
-    days, time = divmod(since_midnight(last.time()) - since_midnight(first.time()), DAY)
-    days += last.day - first.day
+    days = last.day - first.day - (last.time() < first.time())
     if days < 0:
-        days += calendar.monthrange(first.year, first.month)[1]
+        days += _days_in(first.year, first.month)
         months -= 1
-    found = Interval(months, days, time // MICROSECOND)
-    return found if left >= right else negate(found)
+    rest = last - first
+    return Interval(sign * months, sign * days, sign * (rest.seconds * MICROSECONDS_PER_SECOND + rest.microseconds))
 
 
 def _age_today(context: Any, value: datetime) -> Interval:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from datetime import UTC, date, datetime, time, tzinfo
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from decimal import Decimal
 from typing import Final, NoReturn
 
@@ -105,7 +105,7 @@ def extract_from_timestamp(field: str, value: datetime) -> Decimal | None:
     if value.tzinfo is not None and unit in ZONE_PARTS:
         return Decimal(ZONE_PARTS[unit](round(offset_at(value).total_seconds())))
     if value.tzinfo is not None and unit != "epoch":
-        return extract_from_timestamp(unit, to_local(value)) if _is_known(unit) else refused(field, TIMESTAMPTZ)
+        value = to_local(value) if _is_known(unit) else refused(field, TIMESTAMPTZ)
     if unit in DATE_PARTS:
         return Decimal(DATE_PARTS[unit](value))
     if unit in _TIME_PARTS:
@@ -180,34 +180,33 @@ _DAY_STARTS: Final[dict[str, Callable[[datetime], tuple[int, int, int]]]] = {
     "month": lambda value: (value.year, value.month, 1),
     "day": lambda value: (value.year, value.month, value.day),
 }
+_LENGTHS: Final = {
+    "week": timedelta(weeks=1),
+    "hour": timedelta(hours=1),
+    "minute": timedelta(minutes=1),
+    "second": timedelta(seconds=1),
+    "milliseconds": timedelta(milliseconds=1),
+    "microseconds": timedelta(microseconds=1),
+}
+_MONDAY: Final = datetime(2024, 1, 1)
+_MONDAY_UTC: Final = _MONDAY.replace(tzinfo=UTC)
 
 
 def truncate(field: str, value: datetime) -> datetime:
     """The beginning of the day, week or other unit that contains the time."""
-    match unit_named(field):
-        case _ if isinstance(value, Infinite):
-            return value
-        case "microseconds":
-            return value
-        case "milliseconds":
-            return value.replace(microsecond=value.microsecond // 1000 * 1000)
-        case "second":
-            return value.replace(microsecond=0)
-        case "minute":
-            return value.replace(second=0, microsecond=0)
-        case "hour":
-            return value.replace(minute=0, second=0, microsecond=0)
-        case "week":
-            monday = midnight(date_plus_days(value, 1 - value.isoweekday()))
-            return monday.replace(tzinfo=value.tzinfo)
-        case unit if unit in _DAY_STARTS:
-            year, month, day = _DAY_STARTS[unit](value)
-            if year < 1:
-                raise DatetimeOverflowError("timestamp out of range")
-            return datetime(year, month, day, tzinfo=value.tzinfo)
-        case unit if unit in ZONE_PARTS:
-            raise unsupported(field, TIMESTAMP if value.tzinfo is None else TIMESTAMPTZ)
-    raise unrecognized(field, TIMESTAMP if value.tzinfo is None else TIMESTAMPTZ)
+    unit = unit_named(field)
+    if isinstance(value, Infinite):
+        return value
+    if unit in _DAY_STARTS:
+        year, month, day = _DAY_STARTS[unit](value)
+        if year < 1:
+            raise DatetimeOverflowError("timestamp out of range")
+        return datetime(year, month, day, 0, 0, 0, 0, value.tzinfo)
+    if unit in _LENGTHS:
+        return value - (value - (_MONDAY if value.tzinfo is None else _MONDAY_UTC)) % _LENGTHS[unit]
+    raise (unsupported if unit in ZONE_PARTS else unrecognized)(
+        field, TIMESTAMP if value.tzinfo is None else TIMESTAMPTZ
+    )
 
 
 def truncate_in_zone(field: str, value: datetime, zone: str) -> datetime:
