@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import date, datetime, timedelta
+from functools import partial
 from typing import Final
 
 from mynode.base.sql_errors import DatetimeOverflowError
@@ -90,9 +91,8 @@ _ZONES: Final = ("TZH", "TZM", "OF", "FX")
 _CAPITALIZED: Final = ("Month", "Mon", "Day", "Dy")
 DATE_PATTERNS: Final = ("Y,YYY", *_NUMBERS, *_FRACTIONS, *_WORDS, *_ZONES, *_CAPITALIZED)
 
-date_items: Final = template_reader(
-    (*DATE_PATTERNS, *map(str.lower, DATE_PATTERNS)), prefixes="FM|fm|TM|tm", suffixes="TH|th|SP", build=tuple
-)
+_SYNTAX: Final = ((*DATE_PATTERNS, *map(str.lower, DATE_PATTERNS)), "FM|fm|TM|tm", "TH|th|SP")
+date_items: Final = template_reader(*_SYNTAX, build=tuple)
 
 
 def time_to_text(value: datetime, template: str) -> str | None:
@@ -107,29 +107,44 @@ def time_to_text(value: datetime, template: str) -> str | None:
             value = value.astimezone(session_zone())
         except OverflowError:
             raise DatetimeOverflowError("timestamp out of range") from None
-    return "".join([_written(item, value) for item in date_items(template)]) if template else None
+    return _writer_of(template)(value) if template else None
 
 
 def date_to_text(value: date, template: str) -> str | None:
     return time_to_text(midnight(value), template)
 
 
-def _written(item: Item, value: datetime) -> str:
+def _writer(items: tuple[Item, ...]) -> Callable[[datetime], str]:
+    """Translate a template for Python's `%` operator: `YYYY-MM` becomes `%04d-%02d` of the year and the month."""
+    form, fields = "", []
+    for item in items:
+        if item.pattern:
+            specifier, field = _field(item)
+            form += specifier
+            fields.append(field)
+        else:
+            form += item.text.replace("%", "%%")
+    return lambda value: form % tuple([field(value) for field in fields])
+
+
+_writer_of: Final = template_reader(*_SYNTAX, build=_writer)
+
+
+def _field(item: Item) -> tuple[str, Callable[[datetime], object]]:
+    """The `%` specifier for a pattern, and the function that computes its argument."""
     pattern = item.pattern
-    if not pattern:
-        return item.text
-    if pattern in _WORDS:
-        return _word(item, value)
-    if pattern in _ZONES:
-        return _offset(item, value)
-    if pattern in _FRACTIONS:
-        width, number_of = _FRACTIONS[pattern]
-        digits = f"{number_of(value):0{width}d}"
-    elif pattern == "Y,YYY":
-        digits = f"{value.year // 1000},{value.year % 1000:03d}"
-    else:
-        width, number_of = _NUMBERS[pattern]
-        digits = f"{number_of(value):0{0 if item.prefix == 'FM' else width}d}"
+    if pattern in _WORDS or pattern in _ZONES:
+        return "%s", partial(_word if pattern in _WORDS else _offset, item)
+    if pattern == "Y,YYY":
+        return "%s", lambda value: _with_suffix(f"{value.year:05,d}", item)
+    width, number_of = _FRACTIONS.get(pattern) or _NUMBERS[pattern]
+    specifier = "%d" if item.prefix == "FM" and pattern in _NUMBERS else f"%0{width}d"
+    if item.suffix:
+        return "%s", lambda value: _with_suffix(specifier % number_of(value), item)
+    return specifier, number_of
+
+
+def _with_suffix(digits: str, item: Item) -> str:
     return digits + ordinal_suffix(digits, item.suffix)
 
 
