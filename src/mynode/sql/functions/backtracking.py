@@ -29,8 +29,6 @@ class Backtracking:
         aside: runs a search on another thread.
     """
 
-    programsize = 0
-
     def __init__(self, found: Translation, aside: Callable[[Callable[[], Any]], Any], *, tests: bool) -> None:
         is_longest = not (tests or found.starts_lazy)
         try:
@@ -40,7 +38,7 @@ class Backtracking:
         self._aside = aside
         self._shortens = found.starts_lazy and found.greedy and not (tests or found.looks_ahead)
 
-    def search(self, text: str, start: int) -> Any:
+    def search(self, text: str, start: int = 0) -> Any:
         """The first match from `start` on, or None. Raises `ProgramLimitExceededError`."""
         match = self._in_time(self._pattern.search, text, start, len(text))
         return self._shortest(text, match) if match and self._shortens else match

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache
 from itertools import chain, islice
-from typing import Final, Protocol, TypeVar
+from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 from mynode.base.limits import MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -56,26 +56,27 @@ _REASONS: Final = {
 
 
 class Match(Protocol):
-    """RE2's match: a part of a text, and the parts of its groups. Group 0 is the whole match."""
+    """RE2's match: where a pattern and its groups are in a text. Group 0 is the whole match."""
 
-    def group(self, number: int = 0) -> str | None:
-        """The text of a group."""
-
-    def groups(self) -> tuple[str | None, ...]:
-        """The texts of all groups."""
+    re: re.Pattern[str]
 
     def span(self, number: int = 0) -> tuple[int, int]:
         """The offsets of a group; -1 if it took no part in the match."""
 
 
-class _Compiled(Protocol):
-    """RE2's compiled pattern. `programsize` is the greatest number of steps for each character."""
+class _Compiled(NamedTuple):
+    """A compiled pattern.
 
-    programsize: int
+    Attributes:
+        size: the greatest number of steps for each character.
+        prepare: turns a text into the argument of a search. RE2 is much faster with bytes, so it gets them whenever
+            their offsets are those of the characters, or do not matter.
+    """
 
-    def search(self, text: str, start: int) -> Match | None: ...
-
-    def finditer(self, text: str, start: int) -> Iterator[Match]: ...
+    search: Callable[[Any], Match | None]
+    finditer: Callable[[Any, int], Iterator[Match]]
+    size: int
+    prepare: Callable[[str], str | bytes]
 
 
 class _Expression:
@@ -106,48 +107,50 @@ class _Expression:
         options.never_capture = self._tests
         options.longest_match = not found.lazy and not self._tests
         try:
-            compiled: _Compiled = re2.compile(found.pattern, options)
+            compiled = re2.compile(found.pattern, options)
         except re2.error as error:
             why = error.args[0].decode(errors="replace").split(":")[0]  # drop the translated pattern that follows
             raise invalid(_REASONS.get(why, why)) from None
         if not (found.backtracks or (found.greedy and found.lazy and not self._tests)):
-            return compiled
+            prepare = str.encode if for_ascii or self._tests else str
+            return _Compiled(compiled.search, compiled.finditer, compiled.programsize, prepare)
         with late_import("regular expressions"):
             from mynode.sql.functions.backtracking import Backtracking
 
         found = translate(self._pattern, read_flags(self._letters, Flags()), for_ascii=for_ascii, for_re2=False)
-        return Backtracking(found, _aside, tests=self._tests)
+        backtracking = Backtracking(found, _aside, tests=self._tests)
+        return _Compiled(backtracking.search, backtracking.finditer, 0, str)
 
     def _fitting(self, text: str) -> _Compiled:
         if text.isascii():
             found = self._for_ascii
         else:
             found = self._for_others = self._for_others or self._compiled(for_ascii=False)
-        if len(text) * found.programsize > _MOST_STEPS:
+        if len(text) * found.size > _MOST_STEPS:
             raise ProgramLimitExceededError("the regular expression is too complex for a text of this length")
         return found
 
     def first(self, text: str) -> Match | None:
         found = self._fitting(text)
-        if len(text) * found.programsize <= _FEW_STEPS:
-            return found.search(text, 0)
-        return _aside(lambda: found.search(text, 0))
+        if len(text) * found.size <= _FEW_STEPS:
+            return found.search(found.prepare(text))
+        return _aside(lambda: found.search(found.prepare(text)))
 
-    def all(self, text: str, start: int = 0) -> Iterator[Match]:
-        """All matches from `start` on, which do not overlap."""
+    def all(self, text: str, start: int = 0) -> Iterator[tuple[Match, tuple[int, int]]]:
+        """All matches from `start` on, which do not overlap, each with its span."""
         if start > len(text):
             return
         fitting = self._fitting(text)
-        found = search = fitting.finditer(text, start)
-        if len(text) * fitting.programsize > _FEW_STEPS:
+        found = search = fitting.finditer(fitting.prepare(text), start)
+        if len(text) * fitting.size > _FEW_STEPS:
             batches = iter(lambda: _aside(lambda: list(islice(search, _MATCHES_AT_ONCE))), [])
             found = chain.from_iterable(batches)
         last = None
         for match in found:
             pause_if_due()
-            if match.span() != last:  # RE2 can return the same empty match twice
-                yield match
-            last = match.span()
+            if (span := match.span()) != last:  # RE2 can return the same empty match twice
+                yield match, span
+            last = span
 
 
 def _aside(search: Callable[[], Found]) -> Found:
@@ -164,11 +167,11 @@ def _expression(pattern: str, letters: str = "", *, tests: bool = False) -> _Exp
     """The compiled pattern. Raises the errors of `translate`, and `ProgramLimitExceededError`."""
     if len(pattern) > _MOST_PATTERN_CHARS:
         raise ProgramLimitExceededError(f"a regular expression has at most {_MOST_PATTERN_CHARS:,} characters")
-    return _known(pattern, letters[:_MOST_FLAGS], tests=tests)
+    return _known(pattern, letters[:_MOST_FLAGS], tests)
 
 
 @lru_cache(_KEPT)
-def _known(pattern: str, letters: str, *, tests: bool) -> _Expression:
+def _known(pattern: str, letters: str, tests: bool) -> _Expression:
     return _Expression(pattern, letters, tests=tests)
 
 
@@ -193,7 +196,7 @@ def matches_with(text: str, pattern: str, letters: str = "") -> bool:
 
 def similar(text: str, pattern: str, escape: str) -> bool:
     """SIMILAR TO: whether the whole text matches a pattern of standard SQL."""
-    return _known(_similar_to_escape(pattern, escape), "", tests=True).first(text) is not None
+    return _known(_similar_to_escape(pattern, escape), "", True).first(text) is not None
 
 
 def _similar_to_escape(pattern: str, escape: str = "\\") -> str:
@@ -237,27 +240,30 @@ def _of_standard(pattern: str, escape: str) -> str:
 def _first_part(text: str, pattern: str) -> str | None:
     """`substring(text FROM pattern)`: the part in the first parentheses of the pattern or, without any, the match."""
     match = _expression(pattern).first(text)
-    if match is None:
-        return None
-    groups = match.groups()
-    return groups[0] if groups else match.group()
+    return None if match is None else _group(text, match, min(match.re.groups, 1))
 
 
-def _groups(match: Match) -> Row:
+def _group(text: str, match: Match, number: int) -> str | None:
+    first, last = match.span(number)
+    return None if first < 0 else text[first:last]
+
+
+def _groups(text: str, match: Match) -> Row:
     """What the parentheses match, or the whole match if there are none."""
-    return match.groups() or (match.group(),)
+    return tuple([_group(text, match, number) for number in range(1, match.re.groups + 1) or (0,)])
 
 
 def _match(text: str, pattern: str, letters: str = "") -> Row | None:
     if "g" in letters:
         raise _no_global("regexp_match")
     match = _expression(pattern, letters).first(text)
-    return None if match is None else _groups(match)
+    return None if match is None else _groups(text, match)
 
 
 def _matches(text: str, pattern: str, letters: str = "") -> Iterator[Row]:
     expression = _expression(pattern, letters)
-    return map(_groups, islice(expression.all(text), None if expression.flags.all_matches else 1))
+    found = islice(expression.all(text), None if expression.flags.all_matches else 1)
+    return (_groups(text, match) for match, _ in found)
 
 
 def _split(text: str, pattern: str, letters: str = "") -> Iterator[str]:
@@ -265,8 +271,7 @@ def _split(text: str, pattern: str, letters: str = "") -> Iterator[str]:
     if "g" in letters:
         raise _no_global("regexp_split_to_table")
     end = 0
-    for match in _expression(pattern, letters).all(text):
-        first, last = match.span()
+    for _, (first, last) in _expression(pattern, letters).all(text):
         if last > end or (first == last and end < first < len(text)):
             if first == last and first in (0, len(text)):
                 continue
@@ -302,9 +307,9 @@ def _span(matches: Iterator[Match], number: int, group: int) -> tuple[int, int] 
     if group < 0:
         raise InvalidParameterValueError(f'invalid value for parameter "subexpr": {group}')
     match = next(islice(matches, _positive("n", number) - 1, None), None)
-    if match is None or group > max(len(match.groups()), 1):
+    if match is None or group > max(match.re.groups, 1):
         return None
-    span = match.span(group if match.groups() else 0)
+    span = match.span(group if match.re.groups else 0)
     return None if span[0] < 0 else span
 
 
@@ -324,7 +329,7 @@ def _similar_part(text: str, pattern: str, escape: str) -> str | None:
         return None
     for start in with_pauses(range(len(text) + 1)):  # The first part takes as little as it can.
         if matches(text[:start], f"^{tests[0]}$") and (match := rest.first(text[start:])):
-            return match.group(1)
+            return _group(text[start:], match, 1)
     return None
 
 
@@ -335,7 +340,7 @@ def _count(text: str, pattern: str, start: int = 1, letters: str = "") -> int:
 def _from(text: str, pattern: str, start: int, letters: str, function: str) -> Iterator[Match]:
     if "g" in letters:
         raise _no_global(function)
-    return _expression(pattern, letters).all(text, _positive("start", start) - 1)
+    return (match for match, _ in _expression(pattern, letters).all(text, _positive("start", start) - 1))
 
 
 def _positive(name: str, number: int) -> int:
@@ -369,11 +374,15 @@ def _replaced(text: str, expression: _Expression, replacement: str, start: int, 
     pieces = _replacement_pieces(replacement)
     output: list[str] = []
     length = end = 0
-    for ordinal, match in enumerate(expression.all(text, start), 1):
+    for ordinal, (match, (first, last)) in enumerate(expression.all(text, start), 1):
         if number and ordinal < number:
             continue
-        first, last = match.span()
-        parts = (text[end:first], *(part if isinstance(part, str) else _group(match, part) for part in pieces))
+        parts = [text[end:first]]
+        for piece in pieces:
+            if isinstance(piece, str):
+                parts.append(piece)
+            elif piece <= match.re.groups:
+                parts.append(_group(text, match, piece) or "")
         output += parts
         length += sum(map(len, parts))
         if length > MAX_ROW_BYTES:
@@ -382,10 +391,6 @@ def _replaced(text: str, expression: _Expression, replacement: str, start: int, 
         if number:
             break
     return "".join((*output, text[end:]))
-
-
-def _group(match: Match, number: int) -> str:
-    return match.group(number) or "" if number <= len(match.groups()) else ""
 
 
 def _replacement_pieces(replacement: str) -> tuple[str | int, ...]:
