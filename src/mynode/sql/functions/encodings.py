@@ -6,11 +6,11 @@ import base64
 import codecs
 import hashlib
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from struct import Struct
 from typing import Final
 
-from mynode.base.limits import MAX_ROW_BYTES
+from mynode.base.limits import MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
@@ -172,18 +172,18 @@ def unescaped(text: str) -> str:
     return check_text(unescape_unicode(text, "\\", None, letters=True))
 
 
-def _digest(name: str) -> Callable[[bytes], bytes]:
-    def digest(value: bytes) -> bytes:
-        found = hashlib.new(name, usedforsecurity=False)
-        for part in portions(value):
-            found.update(part)
-        return found.digest()
+_empty_hash: Final = cache(partial(hashlib.new, usedforsecurity=False))
 
-    return digest
+
+def _digest(name: str, value: bytes) -> bytes:
+    found = _empty_hash(name).copy()
+    for part in (value,) if len(value) <= PORTION else portions(value):
+        found.update(part)
+    return found.digest()
 
 
 def _md5_of_text(text: str) -> str:
-    return _digest("md5")(change(text, str.encode, b"")).hex()
+    return _digest("md5", change(text, str.encode, b"")).hex()
 
 
 ENCODINGS: Final = (
@@ -221,8 +221,8 @@ ENCODINGS: Final = (
     Function("normalize", (TEXT, TEXT), TEXT, normalized),
     Function("unistr", (TEXT,), TEXT, unescaped),
     Function("md5", (TEXT,), TEXT, _md5_of_text),
-    Function("md5", (BYTEA,), TEXT, lambda value: _digest("md5")(value).hex()),
-    *(Function(name, (BYTEA,), BYTEA, _digest(name)) for name in ("sha224", "sha256", "sha384", "sha512")),
+    Function("md5", (BYTEA,), TEXT, lambda value: _digest("md5", value).hex()),
+    *(Function(name, (BYTEA,), BYTEA, partial(_digest, name)) for name in ("sha224", "sha256", "sha384", "sha512")),
     Function("ascii", (TEXT,), INTEGER, lambda text: ord(text[0]) if text else 0),
     Function("chr", (INTEGER,), TEXT, character),
     Function("to_hex", (INTEGER,), TEXT, partial(to_hexadecimal, width=32)),

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from functools import lru_cache
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
@@ -35,13 +36,14 @@ _SPECIFIER: Final = re.compile(
 )
 _BACKSLASH: Final = "\\"
 _MOST_SPECIFIERS: Final = 100_000
+_MOST_KEPT_CHARS: Final = 256
 
 
 def shown(value: Value) -> str:
     """The text of a value that is not NULL. As in PostgreSQL, booleans are `t` and `f` here."""
-    if isinstance(value, bool):
-        return "t" if value else "f"
-    return format_text(value)
+    if type(value) is str:
+        return value
+    return "t" if value is True else "f" if value is False else format_text(value)
 
 
 def concat(*values: Value) -> str:
@@ -82,45 +84,52 @@ def formatted(template: str | None, *values: Value) -> str | None:
     """
     if template is None:
         return None
+    pieces = _kept_pieces(template) if len(template) <= _MOST_KEPT_CHARS else _pieces(template)
+    return joined(_formatted(pieces, values), "")
+
+
+def _pieces(template: str) -> Iterator[str | tuple[str, ...]]:
+    """The plain texts in a template, and the groups of each `_SPECIFIER`."""
     if sum(part.count("%") for part in portions(template)) > _MOST_SPECIFIERS:
         raise ProgramLimitExceededError(f'a format() template can contain at most {_MOST_SPECIFIERS} "%" characters')
-    return joined(_formatted(template, values), "")
-
-
-def _formatted(template: str, values: tuple[Value, ...]) -> Iterator[str]:
-    """The parts of the result, in their order."""
-    next_ordinal, end = 1, 0
+    end = 0
     for found in _SPECIFIER.finditer(template):
         pause_if_due()
         yield template[end : found.start()]
+        yield "%" if found[0] == "%%" else found.groups("")
         end = found.end()
-        kind = found["kind"]
-        if kind == "%" and found.group() == "%%":
-            yield "%"
-            continue
-        if kind not in ("s", "I", "L"):
-            raise _bad_specifier(kind)
-        width, next_ordinal = _width(found, values, next_ordinal)
-        value, next_ordinal = _taken(found["ordinal"], values, next_ordinal)
-        text = _converted(kind, value)
-        if abs(width) > len(text):
-            text = (pad_right if found["left"] or width < 0 else pad_left)(text, abs(width))
-        yield text
     yield template[end:]
 
 
-def _width(specifier: re.Match[str], values: tuple[Value, ...], next_ordinal: int) -> tuple[int, int]:
-    """The width to which a text is padded, on the right if it is negative, and the number of the next value."""
-    written = specifier["width"]
-    if not written.startswith("*"):
-        return int(written or 0), next_ordinal
-    value, next_ordinal = _taken(specifier["width_ordinal"], values, next_ordinal)
-    return 0 if value is None else int(str(parse_text(shown(value), INTEGER))), next_ordinal
+@lru_cache(256)
+def _kept_pieces(template: str) -> Iterable[str | tuple[str, ...]]:
+    return [piece for piece in _pieces(template) if piece]
 
 
-def _taken(written: str | None, values: tuple[Value, ...], next_ordinal: int) -> tuple[Value, int]:
+def _formatted(pieces: Iterable[str | tuple[str, ...]], values: tuple[Value, ...]) -> Iterator[str]:
+    """The parts of the result, in their order."""
+    next_ordinal = 1
+    for piece in pieces:
+        if isinstance(piece, str):
+            yield piece
+            continue
+        pause_if_due()
+        ordinal, left, written_width, width_ordinal, kind = piece
+        if kind not in ("s", "I", "L"):
+            raise _bad_specifier(kind)
+        if "*" in written_width:
+            value, next_ordinal = _taken(width_ordinal, values, next_ordinal)
+            written_width = "" if value is None else str(parse_text(shown(value), INTEGER))
+        value, next_ordinal = _taken(ordinal, values, next_ordinal)
+        text = _converted(kind, value)
+        if written_width and abs(width := int(written_width)) > len(text):
+            text = (pad_right if left or width < 0 else pad_left)(text, abs(width))
+        yield text
+
+
+def _taken(written: str, values: tuple[Value, ...], next_ordinal: int) -> tuple[Value, int]:
     """The value with the number in the specifier or, without one, the next value; and the number after it."""
-    found = next_ordinal if written is None else int(written)
+    found = int(written) if written else next_ordinal
     if found == 0:
         raise InvalidParameterValueError("format specifies argument 0, but arguments are numbered from 1")
     if found > len(values):
