@@ -49,6 +49,14 @@ class Decoder:
             return [row for value in values for row in self.decode_used((value,))]
         return self.decode_used(values)
 
+    def completed(self, run: Run) -> Run:
+        """The rows for a mixture of rows and values."""
+        keys, items = run
+        if not (values := [item for item in items if type(item) is bytes]):
+            return run
+        rows = iter(decoded := self.decode(values))
+        return keys, decoded if len(values) == len(items) else [next(rows) if type(v) is bytes else v for v in items]
+
     def parts(self, leaves: Iterator[tuple[Leaf, int, int]], wanted: int, *, reverse: bool) -> Iterator[Part]:
         """The rows or values in `Tree.leaves` of one table. `wanted` is the size of the first run."""
         cost = _FULL_COST if self.decode_used is self.cache.decode else 1

@@ -311,15 +311,16 @@ class Transaction:
                 items after that one must have no effect.
         """
         walk = _Walk(low, high, reverse=reverse)
-        if (own := self.writes.chunks(low, high, reverse=reverse)) is not None:
-            leaves = _with_own(self.view.scan_leaves(low, high, reverse=reverse), own, reverse=reverse)
-            runs = _resized(leaves, first, longest)
-            runs = runs if decoder is None else ((keys, decoder.decode(values)) for keys, values in runs)
-        elif decoder is None:
-            runs = _resized(self.view.scan_leaves(low, high, reverse=reverse), first, longest)
-        else:
+        own = self.writes.chunks(low, high, reverse=reverse)
+        if decoder is None:
+            leaves = self.view.scan_leaves(low, high, reverse=reverse)
+            runs = _resized(leaves if own is None else _with_own(leaves, own, reverse=reverse), first, longest)
+        elif own is None:
             parts = self.view.scan_parts(decoder, low, high, first, reverse=reverse)
             runs = decoder.runs(parts, first, longest, all_keys=all_keys)
+        else:
+            leaves = (part[:2] for part in self.view.scan_parts(decoder, low, high, first, reverse=reverse))
+            runs = map(decoder.completed, _resized(_with_own(leaves, own, reverse=reverse), first, longest))
         runs = runs if sift is None else sift(runs)
         return self._recorded(runs, walk) if self.record_reads else runs
 

@@ -21,7 +21,7 @@ def key(table, number):
 
 
 def decode(values):
-    return list(map(int, values))
+    return [(int(value),) for value in values]
 
 
 def filled():
@@ -48,6 +48,9 @@ def test_runs_and_read_sets_are_the_same_with_kept_rows(seed):
             limits = [key(table, each) for each in sorted(random.sample((0, 3, 17, 70, 400, 999), 2))]
             how = {"reverse": random.random() < 0.5, "first": random.choice((1, 16, 128)), "longest": 128}
             own, plain, all_keys = Transaction(view), Transaction(ReadView(view.version, view.tree)), count != 2
+            for number in random.sample(range(100), random.choice((0, 0, 1, 30))):
+                for each in (own, plain):
+                    each.put(key(table, number), b"-1") if number % 3 else each.delete(key(table, number))
             found = list(
                 islice(own.scan_runs(*limits, **how, decoder=Decoder(cache, decode), all_keys=all_keys), count)
             )
