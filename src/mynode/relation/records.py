@@ -16,7 +16,8 @@ In most tables, the slot of every column is its ordinal. One call of C code then
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence, Set
-from functools import partial
+from functools import lru_cache, partial
+from itertools import repeat
 from operator import itemgetter
 from struct import Struct
 from types import GenericAlias
@@ -25,6 +26,7 @@ from typing import Any, Final, TypeAlias
 import msgpack
 import msgspec
 from msgspec.msgpack import Ext
+from msgspec.structs import astuple
 
 from mynode.base.limits import LONG_BYTES, MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -58,6 +60,10 @@ _ARRAY: Final = Struct(">BI")
 _SLOW_TYPES: Final = frozenset(
     (NUMERIC, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID, JSON, JSONB, INET, *RANGES)
 )
+_MOST_PADDING_BYTES: Final = 32_768
+_SKIPPED: Final = Ext | None
+_PLAIN_ARRAY: Final = tuple[str | int | None, ...] | None
+"""Without a type, msgspec would make a list."""
 
 decode_record: Final[RecordDecoder] = partial(msgpack.unpackb, use_list=False, ext_hook=unpack_stored)
 """The values of a record by slot."""
@@ -113,27 +119,42 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
     """Decodes the records of a scan that does not use the columns at these ordinals.
 
     Creating a NUMERIC or a TIMESTAMP takes as long as decoding dozens of integers, so unused values of such types stay
-    encoded. msgspec can do this for single columns, but it would turn arrays into lists.
+    encoded. msgspec can do this for single columns.
     """
-    columns = table.columns
-    skipped = {columns[ordinal].slot for ordinal in unused if columns[ordinal].type.base in _SLOW_TYPES}
-    used = (column for ordinal, column in enumerate(columns) if ordinal not in unused)
-    if not skipped or any(column.type.base.element is not None for column in used):
+    slots: list[object] = [Any] * table.slots
+    for ordinal, column in enumerate(table.columns):
+        if ordinal in unused:
+            slots[column.slot] = _SKIPPED if column.type.base in _SLOW_TYPES else Any
+        elif column.type.base.element is not None:
+            slots[column.slot] = _PLAIN_ARRAY
+    padding = () if table.shortest_record >= table.slots else _padding(table)
+    if _SKIPPED not in slots or (padding and estimated_bytes([padding]) > _MOST_PADDING_BYTES):
         return Decoder(ROW_CACHE, decode_records)
-    slots = tuple(Ext | None if slot in skipped else Any for slot in range(table.slots))
-    typed: msgspec.msgpack.Decoder[list[Row]] = msgspec.msgpack.Decoder(
-        GenericAlias(list, GenericAlias(tuple, slots)), ext_hook=lambda code, data: unpack_stored(code, bytes(data))
-    )
+    typed = _typed_decoder(tuple(slots), pack(padding) if padding else None)
 
     def decode(records: Sequence[bytes]) -> list[Row]:
         if len(records) == 1:  # It may be long.
             return decode_records(records)
         try:
-            return typed.decode(_joined(records))
-        except msgspec.ValidationError:  # A record from before ADD COLUMN has fewer slots.
+            return typed(_joined(records))
+        except msgspec.ValidationError:  # An array is not plain.
             return decode_records(records)
 
     return Decoder(ROW_CACHE, decode)
+
+
+@lru_cache(256)
+def _typed_decoder(slots: tuple[object, ...], padding: bytes | None) -> Callable[[bytes], list[Row]]:
+    """For joined records with these types. Short ones are filled up from the record `padding`."""
+    decoder = partial(msgspec.msgpack.Decoder, ext_hook=lambda code, data: unpack_stored(code, bytes(data)))
+    if padding is None:
+        return decoder(GenericAlias(list, GenericAlias(tuple, slots))).decode
+    fields = [
+        (f"slot{slot}", type_, msgspec.field(default_factory=repeat(value).__next__))
+        for slot, (type_, value) in enumerate(zip(slots, decode_record(padding), strict=True))
+    ]
+    decode = decoder(GenericAlias(list, msgspec.defstruct("Record", fields, array_like=True))).decode
+    return lambda joined: list(map(astuple, decode(joined)))
 
 
 def encode_record(values: Row) -> bytes:
@@ -171,13 +192,18 @@ def _by_ordinal(table: Table) -> Callable[[Row], Row] | None:
     )
     if table.shortest_record >= table.slots:
         return None if _is_identity(table) else pick
-    missing: list[Value] = [None] * table.slots
-    for column in table.columns:
-        missing[column.slot] = column.missing
-    padding = tuple(missing)
+    padding = _padding(table)
     if _is_identity(table):
         return lambda values: values + padding[len(values) :]
     return lambda values: pick(values + padding[len(values) :])
+
+
+def _padding(table: Table) -> Row:
+    """For each slot, its value in the records from before ADD COLUMN."""
+    missing: list[Value] = [None] * table.slots
+    for column in table.columns:
+        missing[column.slot] = column.missing
+    return tuple(missing)
 
 
 def record_encoder(table: Table) -> RecordEncoder:

@@ -54,6 +54,8 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatetimeOverflowError
 from mynode.values.citext import Citext, Collated
 from mynode.values.datetimes import (
+    EPOCH,
+    EPOCH_UTC,
     MICROSECOND,
     SECOND,
     ZonedTime,
@@ -326,6 +328,7 @@ def unpack_value(code: int, data: bytes) -> Value:
     raise ValueError(f"an extension value of code {code} is not a SQL value")
 
 
+_from_bytes: Final = int.from_bytes
 _stored_date: Final = lru_cache(8_192)(partial(unpack_value, DATE_CODE))
 
 
@@ -336,7 +339,7 @@ def unpack_stored(code: int, data: bytes) -> Value:
     if code == NUMERIC_CODE and data[-1] <= _LAST_DIGIT:
         return Decimal(data.decode())
     if code in (TIMESTAMPTZ_CODE, TIMESTAMP_CODE) and not data[0]:  # from 1970 to 4253
-        return from_microseconds(int.from_bytes(data), aware=code == TIMESTAMPTZ_CODE)
+        return (EPOCH if code == TIMESTAMP_CODE else EPOCH_UTC) + MICROSECOND * _from_bytes(data)
     if code == UUID_CODE:
         return msgspec.convert(data, uuid.UUID)
     if code == JSONB_CODE and len(data) <= LONG_BYTES:

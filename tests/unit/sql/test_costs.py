@@ -107,6 +107,18 @@ def test_unused_columns_are_not_decoded_unless_the_rows_are_kept(database: SqlDa
     assert database.rows("SELECT min(b), sum(c) FROM n") == [(-ROWS, ROWS)]
 
 
+def test_unused_columns_stay_encoded_beside_arrays_and_added_columns(database: SqlDatabase) -> None:
+    database.execute("CREATE TABLE n AS SELECT id, id::numeric AS unused, ARRAY[id, NULL] AS a FROM t WHERE id < 4")
+    database.execute("CREATE TYPE pair AS (x int, y int[])")
+    database.execute("ALTER TABLE n ADD b numeric DEFAULT 1.50, ADD c pair DEFAULT '(1,{2})', ADD d jsonb DEFAULT '1'")
+    database.execute("UPDATE n SET b = NULL WHERE id = 2")
+    query = "SELECT a, b::text, (c).y FROM n ORDER BY id"
+    with patch.object(records, "decode_records", side_effect=AssertionError):
+        assert database.rows(query) == [((1, None), "1.50", (2,)), ((2, None), None, (2,)), ((3, None), "1.50", (2,))]
+    database.execute("UPDATE n SET a = '{{7}}' WHERE id = 1")
+    assert database.rows(query)[0] == (((7,),), "1.50", (2,))
+
+
 def test_a_large_document_is_split_only_once(database: SqlDatabase) -> None:
     document = "jsonb_build_object('a', jsonb_build_array(jsonb_agg(lpad(v::text, 1100))))"
     values = "(d->'a'->0->>(id - 1))::int, jsonb_array_length(d #> '{a,0}'), d ?| '{a}'"
