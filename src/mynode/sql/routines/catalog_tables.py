@@ -27,7 +27,6 @@ from mynode.sql.routines.dependents import all_triggers
 from mynode.sql.routines.operator_definitions import cast_rows, operator_rows
 from mynode.sql.routines.resolution import named
 from mynode.sql.routines.settings import as_text
-from mynode.sql.routines.standard_bodies import standard_body
 from mynode.sql.routines.syntax import parse_signature_text
 from mynode.sql.routines.texts import default_text
 from mynode.values.arrays import Vector
@@ -158,7 +157,6 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
             continue
         yield *own, _NAMESPACE, objects.schemas[routine.schema], 0, "n"
         yield from ((*own, _PROC, FIRST_ID + part, 0, "n") for part in routine.parts)
-        yield from _of_body(routine, objects)
         for parameter in routine.parameters:
             yield from ((*own, *needed) for needed in named_objects(parameter.default, objects))
         for each in routine.types:
@@ -169,17 +167,6 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
     for relation, trigger in with_pauses(all_triggers(objects.catalog)):
         yield _TRIGGER, FIRST_ID + trigger.id, _PROC, FIRST_ID + trigger.function, 0, "n"
         yield _TRIGGER, FIRST_ID + trigger.id, _CLASS, objects.oid_of(relation.key), 0, "a"
-
-
-def _of_body(routine: Routine, objects: CatalogObjects) -> Iterator[Row]:
-    if (body := standard_body(routine, objects.catalog)) is None:
-        return
-    own = _PROC, FIRST_ID + routine.id
-    needed = {row[:2] for query in body.queries for row in named_objects(query, objects) if row[0] != _PROC}
-    needed |= {(_CLASS, objects.oid_of(key)) for key in body.relations}
-    needed |= {(_class_of(each), FIRST_ID + each.id) for each in body.routines}
-    yield from ((*own, *each, 0, "n") for each in sorted(needed - {own}))
-    yield from sorted((_CAST, FIRST_ID + each.id, *own, 0, "n") for each in body.ignored if each.function != routine.id)
 
 
 # --- information_schema -----------------------------------------------------------------------------------------------
@@ -335,9 +322,8 @@ def described(what: str, oid: int, objects: CatalogObjects, *, pretty: bool = Fa
     if routine is None or not routine.is_called:
         return None
     match what:
-        case "functiondef" | "sqlbody":
-            text = body.text if (body := standard_body(routine, catalog)) else None
-            return texts.routine_definition(routine, catalog, text) if what == "functiondef" else text
+        case "functiondef":
+            return texts.routine_definition(routine, catalog)
         case "function_result":
             return texts.result_text(routine, catalog)
         case "regproc":

@@ -43,7 +43,7 @@ from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.casts import CastLevel
 from mynode.values.types import BOOLEAN, SqlType
 
-OF_RESOURCES: Final = "53", "54"
+_OF_RESOURCES: Final = "53", "54"
 """The classes of errors that do not show a definition to be broken."""
 
 
@@ -138,7 +138,7 @@ def meaning_of(definition: Definition, catalog: Catalog) -> tuple[ast.Expression
     try:
         return _bound(definition, catalog)
     except SqlError as error:
-        if error.sqlstate.startswith(OF_RESOURCES):
+        if error.sqlstate.startswith(_OF_RESOURCES):
             raise
         return None
 

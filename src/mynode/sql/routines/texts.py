@@ -79,8 +79,8 @@ def result_text(routine: Routine, catalog: Catalog) -> str | None:
     return None if routine.kind == "procedure" else "SETOF " * routine.returns_set + type_text(routine.result, catalog)
 
 
-def routine_definition(routine: Routine, catalog: Catalog, standard_body: str | None) -> str:
-    """The statement that creates the routine. Without a `standard_body`, it has a quoted one."""
+def routine_definition(routine: Routine, catalog: Catalog) -> str:
+    """The statement that creates the routine."""
     name, result = f"{quoted(routine.schema)}.{quoted(routine.name)}", result_text(routine, catalog)
     if routine.aggregation is not None:
         return _aggregate_definition(name, routine, routine.aggregation, catalog)
@@ -100,7 +100,7 @@ def routine_definition(routine: Routine, catalog: Catalog, standard_body: str | 
         f" LANGUAGE {routine.language}",
         "".join(f" {option}" for option in options if option),
         *(f" SET {setting} TO {', '.join(map(string_literal, values))}" for setting, values in routine.settings),
-        standard_body or f"AS {tag}{routine.body}{tag}",
+        f"AS {tag}{routine.body}{tag}",
     ]
     return "".join(f"{line}\n" for line in lines if line)
 
