@@ -2,7 +2,7 @@
 
 import pytest
 
-from mynode.base.sql_errors import DependentObjectsError, InvalidColumnReferenceError
+from mynode.base.sql_errors import DependentObjectsError, InvalidColumnReferenceError, SqlError
 from tests.support.sql_sessions import SessionDatabase
 
 
@@ -127,7 +127,8 @@ def test_tables_with_compared_rows_change_one_at_a_time(run, condition, changes)
     for change in changes[:-1]:
         run(f"ALTER TABLE {change}")
         assert run("SELECT pg_get_viewdef('w')")
-        assert run("TABLE w") == ([] if "DROP" in change else [(1,)])
+        with pytest.raises(SqlError):
+            run("TABLE w")
     run(f"ALTER TABLE {changes[-1]}")
     assert run("TABLE w") == [(1,)]
 

@@ -14,10 +14,9 @@ from mynode.base.sql_errors import (
 from mynode.sql import plan
 from mynode.sql.binding.coercion import as_regtype, beside_regtypes, common_type
 from mynode.sql.binding.documents import part_of_document
-from mynode.sql.binding.late import unlike_rows
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.typed_calls import TypedCalls, are_unlike_rows
+from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.functions.arrays import array_maker, boxing, compared_with_elements, slicing, subscript
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_aggregate, resolve_operator
@@ -122,8 +121,6 @@ def compared_with_array(
     symbol, with_all = node.operator.value, node.quantifier is ast.Quantifier.ALL
     if array.type is not UNKNOWN and array.type.element is None:
         raise DatatypeMismatchError("op ANY/ALL (array) requires array on right side", position=node.position)
-    if are_unlike_rows(left, array):
-        left, array = unlike_rows.keys(left, array)
     element = UNKNOWN if array.type.element is None else array.type.element.base
     left = as_regtype(left) if element in (REGTYPE, OID) else left
     function = resolve_operator(symbol, [left.type, element], node.position)

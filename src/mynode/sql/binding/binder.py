@@ -61,9 +61,10 @@ from mynode.sql.binding.row_values import (
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.binding.subquery_results import SubqueryNode, SubqueryResults
-from mynode.sql.binding.typed_calls import TypedCalls, are_unlike_rows
+from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.window_calls import Windows
 from mynode.sql.functions.conditional import choice
+from mynode.sql.functions.function import Function
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.partitions import TABLE_OF_KEY
 from mynode.sql.functions.records import ROW_ADDRESS, ROW_VERSION, entry_of
@@ -122,6 +123,29 @@ _CASTS: Final = (
 """The names of types that can be called like functions: `date(x)` means `x::date`."""
 
 
+class _DefinitionCalls(TypedCalls):
+    """As in PostgreSQL, a definition may compare rows with different columns, but it fails when it runs.
+
+    A view with `t = u` must still be bound while a migration has changed only `t`, to print it or find its columns.
+    """
+
+    __slots__ = ()
+
+    def compared(
+        self, symbol: str, left: Expression, right: Expression, position: int
+    ) -> tuple[Expression, Expression, Function]:
+        try:
+            return super().compared(symbol, left, right, position)
+        except (UndefinedFunctionError, DatatypeMismatchError):
+            if not left.type.oid == right.type.oid == RECORD.oid:
+                raise
+        return left, right, Function(symbol, (left.type, right.type), BOOLEAN, _refuse_comparison)
+
+
+def _refuse_comparison(*_: object) -> bool:
+    raise DatatypeMismatchError("cannot compare the columns of these rows")
+
+
 class Binder:
     """Binds the expressions of one clause, such as a WHERE or a select list.
 
@@ -156,7 +180,7 @@ class Binder:
     ) -> None:
         self._scope = scope
         self._parameters = parameters
-        self._calls = TypedCalls(parameters)
+        self._calls = TypedCalls(parameters) if current_notes() is None else _DefinitionCalls(parameters)
         self._ids = ids
         self.in_aggregate = False
         self._previous = PreviousValue(0, UNKNOWN)
@@ -451,13 +475,12 @@ class Binder:
         bound = list(map(self.bind, operands))
         if isinstance(node, ast.Binary) and self._is_own_operator(node, bound):
             return routines.bind_operator(node, bound, self._calls) or unreachable("it fits")
-        if node.operator.value in COMPARISONS and are_unlike_rows(bound[0], bound[-1]):
-            own = current_catalog().of_kind("operator") and routines.bind_operator(node, bound, self._calls)
-            return own or self._calls.comparison(node.operator.value, bound[0], bound[1], node.position)
         try:
             return self._calls.operator(node.operator.value, bound, _positions(operands), node.position)
         except (UndefinedFunctionError, AmbiguousFunctionError, DatatypeMismatchError):
             own = current_catalog().of_kind("operator") and routines.bind_operator(node, bound, self._calls)
+            if not own and node.operator.value in COMPARISONS and [each.type.oid for each in bound] == [RECORD.oid] * 2:
+                return self._calls.comparison(node.operator.value, bound[0], bound[1], node.position)
             if not own:
                 raise
             return own

@@ -10,7 +10,7 @@ from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, SqlError
-from mynode.sql.binding.late import routines, text_search, unlike_rows
+from mynode.sql.binding.late import routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
@@ -41,7 +41,6 @@ from mynode.values.types import (
     UNKNOWN,
     Category,
     SqlType,
-    has_rows,
     uncollated,
 )
 
@@ -205,8 +204,6 @@ def common_type(types: Sequence[SqlType], construct: str, position: int) -> SqlT
     common = UNKNOWN
     for type_, _ in groupby(with_pauses(types)):
         wider = matching_type((common, type_))
-        if wider is None and has_rows(common):
-            wider = unlike_rows.narrowest(common, type_)
         if wider is None:
             raise DatatypeMismatchError(f"{construct} types {common} and {type_} cannot be matched", position=position)
         common = wider

@@ -27,12 +27,10 @@ __all__ = [
     "routines",
     "spellings",
     "text_search",
-    "unlike_rows",
     "writable_views",
 ]
 
 if TYPE_CHECKING:
-    from mynode.sql.binding import unlike_rows
     from mynode.sql.collations import api as collations
     from mynode.sql.extensions import api as extensions
     from mynode.sql.held_queries import api as held_queries
@@ -59,7 +57,6 @@ else:
     partitions = LateModule("mynode.sql.partitions.api", "partitions")
     ranges = LateModule("mynode.sql.ranges.api", "exclusion constraints and indexes of ranges")
     spellings = LateModule("mynode.sql.plan.spellings", "indexes with expressions")
-    unlike_rows = LateModule("mynode.sql.binding.unlike_rows", "rows with different columns")
     routines = LateModule("mynode.sql.routines.api", "functions and triggers")
 
 CALLED: Final[ContextVar[list[tuple[Routine, ast.FunctionCall]]]] = ContextVar("routines that a plan calls")

@@ -28,13 +28,12 @@ class Notes:
         columns: the columns that the text names. A whole row names none.
         entries: the row type and ordinal of each column of a function's rows.
         routines: the user-defined functions that it calls, by the `id()` of the call.
-        narrowed: the conversions that leave out the last entries of a row: the other entries, and the target.
         keys: the oids of the tables whose primary keys let GROUP BY select their other columns.
     """
 
     __slots__ = (
         "_bound", "_casts", "_join_columns", "_kept", "_results", "_sources", "_twins",
-        "columns", "entries", "keys", "narrowed", "routines", "rows",
+        "columns", "entries", "keys", "routines", "rows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -48,7 +47,6 @@ class Notes:
         self.columns: set[PlanColumn] = set()
         self.entries: dict[PlanColumn, tuple[SqlType, int]] = {}
         self.keys: set[int] = set()
-        self.narrowed: set[tuple[object, SqlType]] = set()
         self.routines: dict[int, Routine] = {}
         self.rows: dict[int, Expression] = {}
 

@@ -7,8 +7,7 @@ from collections.abc import Sequence
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedFunctionError
 from mynode.sql.binding.coercion import matching_type
-from mynode.sql.binding.late import unlike_rows
-from mynode.sql.binding.typed_calls import TypedCalls, are_unlike_rows, has_collations
+from mynode.sql.binding.typed_calls import TypedCalls, has_collations
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.registry import resolve_function
 from mynode.sql.plan.expressions import (
@@ -98,8 +97,6 @@ def null_if(calls: TypedCalls, arguments: Sequence[Expression], position: int) -
     """NULLIF. Its type is that in which the arguments are compared, but an integer keeps its width."""
     if len(arguments) != 2:
         raise UndefinedFunctionError("NULLIF takes two arguments", position=position)
-    if are_unlike_rows(*arguments):
-        return unlike_rows.null_if(arguments[0], calls.comparison("=", arguments[0], arguments[1], position))
     left, right, _ = calls.compared("=", arguments[0], arguments[1], position)
     result = arguments[0].type if arguments[0].type in INTEGERS and left.type in INTEGERS else left.type
     return calls.coerced(Call(choice("nullif", left.type), (left, right)), result, CastLevel.ASSIGNMENT, position)

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from contextvars import ContextVar
 from datetime import UTC, tzinfo
-from typing import Final, TypeAlias
+from typing import TypeAlias
 
 from mynode.relation.names import SearchPath, search_path
 from mynode.values.interval_texts import USUAL_STYLE, interval_style, use_interval_style
@@ -14,22 +13,11 @@ from mynode.values.styles import Styles, styles, usual_styles
 from mynode.values.time_zones import session_zone, use_session_zone
 
 SessionContext: TypeAlias = tuple[tzinfo, str, Styles, SearchPath]
-IN_DEFINITION: Final = ContextVar("whether a definition is being bound", default=False)
 
 
 def session_context() -> SessionContext:
     """The time zone, the styles of values and the search path of the current statement."""
     return session_zone(), interval_style(), styles(), search_path()
-
-
-@contextmanager
-def in_definition() -> Iterator[None]:
-    """In this block, a stored text or a new view is bound. This matters to `unlike_rows`."""
-    token = IN_DEFINITION.set(True)
-    try:
-        yield
-    finally:
-        IN_DEFINITION.reset(token)
 
 
 @contextmanager
@@ -43,7 +31,7 @@ def as_stored(*, in_utc: bool = False) -> Iterator[None]:
     use_session_zone(UTC if in_utc else zone)
     use_interval_style(USUAL_STYLE)
     try:
-        with usual_styles(), in_definition():
+        with usual_styles():
             yield
     finally:
         use_session_zone(zone)

@@ -20,7 +20,7 @@ from mynode.relation.names import INTERNAL
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.coercion import as_regtype, beside_regtypes, coerce, common_type
-from mynode.sql.binding.late import CALLED, collations, routines, text_search, unlike_rows
+from mynode.sql.binding.late import CALLED, collations, routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions import json_oids
@@ -52,7 +52,6 @@ from mynode.values.types import (
     VOID,
     Category,
     SqlType,
-    has_rows,
 )
 
 _COMPARISONS: Final = ("=", "<>", "<", "<=", ">", ">=")
@@ -150,8 +149,6 @@ class TypedCalls:
         except UndefinedFunctionError:
             if (typed := list(map(as_regtype, operands))) != list(operands):
                 return self._resolved(resolve, typed)
-            if any(has_rows(each.type) for each in typed) and (narrow := unlike_rows.narrowed(typed)) != typed:
-                return self._resolved(resolve, narrow)
             converted = current_catalog().of_kind("cast") and routines.with_implicit_casts(resolve, operands, self)
             if not converted:
                 raise
@@ -175,7 +172,7 @@ class TypedCalls:
         self, symbol: str, left: Expression, right: Expression, position: int
     ) -> tuple[Expression, Expression, Function]:
         """Both operands of a comparison, cast to its types, and the function of the comparison."""
-        left, right = unlike_rows.keys(left, right) if are_unlike_rows(left, right) else self.agreed((left, right))
+        left, right = self.agreed((left, right))
         function, (left, right) = self._resolved(partial(resolve_operator, symbol, position=position), (left, right))
         sides = [
             self.coerced(side, wanted, CastLevel.IMPLICIT, position)
@@ -209,20 +206,12 @@ class TypedCalls:
             plain = TEXT if wanted is ANY else TEXT_ARRAY
             wanted = plain if expression.type is UNKNOWN else expression.type
         coerced = coerce(expression, wanted, level, self._parameters, position)
-        if coerced is None and has_rows(wanted):
-            coerced = unlike_rows.converted(expression, wanted)
         if coerced is None:
             number = expression.number if isinstance(expression, ParameterValue) else 0
             raise DatatypeMismatchError(
                 f"inconsistent types deduced for parameter ${number}", position=position or None
             )
         return coerced
-
-
-def are_unlike_rows(left: Expression, right: Expression) -> bool:
-    """Whether both are rows, or arrays of rows, with columns that do not match."""
-    are_rows = left.type is not right.type and has_rows(left.type) and has_rows(right.type)
-    return are_rows and unlike_rows.need_keys(left, right)
 
 
 def has_collations(operands: Iterable[Expression]) -> bool:

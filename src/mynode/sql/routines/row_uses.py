@@ -155,22 +155,17 @@ def _same_text(old: Definition, new: Definition, changes: Changes, before: Catal
         unfit = None
         for text, expected in islice(possible_texts(expanded, was, now, changes), _MOST_TEXTS):
             if (edited := _reads(new, text, after)) and expected.is_same(edited, changes):
-                if edited.notes.narrowed <= reads.notes.narrowed:
-                    return text
-                if {each.slot for each in was.columns} <= {each.slot for each in now.columns}:  # No column has moved.
-                    unfit = unfit or text
+                return text
             if only_adds and not (unfit or edited or reads.notes.routines) and _has_unfit_rows(new, text, after):
                 unfit = text
         if unfit:
             return unfit
     unedited = _reads(new, new.text, after)
-    if unedited is None or unedited.notes.narrowed - reads.notes.narrowed:
-        return None
-    return new.text if reads.is_same(unedited, changes) else None
+    return new.text if unedited and reads.is_same(unedited, changes) else None
 
 
 def _has_unfit_rows(definition: Definition, text: str, catalog: Catalog) -> bool:
-    """Whether the text fails only for its types, as a recursive query can until both tables have a new column."""
+    """Whether the text fails only for its types, as `coalesce(t, u)` does until `u` gets the new column too."""
     try:
         bind_view(replace(query_of(definition) or unreachable("it is a query"), query=text), catalog)
     except SqlError as error:

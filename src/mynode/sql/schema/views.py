@@ -38,7 +38,6 @@ from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.session_context import in_definition
 from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.catalog.tables import system_table
 from mynode.sql.plan.expressions import PlanColumn
@@ -93,7 +92,6 @@ def checked(view: View, catalog: Catalog, position: int) -> View:
     return view
 
 
-@in_definition()
 def define_view(statement: ast.CreateView, schema: str, catalog: Catalog) -> View:
     """The view as it is stored. Privileges on its tables are checked when it is used, not here. Raises `SqlError`."""
     tables, ids = TableNames(catalog, only_defines=True), ColumnIds()
