@@ -126,10 +126,10 @@ PLAN_CACHE_ENTRIES: Final = 1_024
 PLAN_CACHE_CHARS: Final = 4 * MIB
 """How many syntax trees and plans a node caches, and the total length of the statements in each cache."""
 SIMILAR_CHARS: Final = 256 * KIB
-OUTLINE_CHARS: Final = 128 * KIB
-"""For each cache of the text around literals. An entry can take 50 bytes for each character."""
 SIMILAR_LITERALS: Final = 10_000
 """Texts up to this length, with fewer than so many literals, parameters and quoted names, can share a plan."""
+OUTLINE_CHARS: Final = 512 * KIB
+"""For each cache of the text around literals. An entry can take 50 bytes for each character."""
 LONG_TEXT_CHARS: Final = 20_000
 """Statistics and logs show only the first word of a longer statement."""
 SHORT_LIST_ITEMS: Final = 4
