@@ -14,7 +14,7 @@ from bisect import bisect_left, bisect_right
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from operator import itemgetter
+from operator import countOf, itemgetter
 from typing import Any, Final, TypeAlias
 from weakref import ref
 
@@ -31,7 +31,7 @@ Part: TypeAlias = tuple[list[bytes], list[Any], bool]
 """A `Run` from one leaf, and whether it is decoded."""
 
 _FULL_COST: Final = 3
-"""Decoding all columns counts as so many times decoding only the used ones."""
+"""The cost of decoding all columns, relative to decoding only the used ones."""
 _REFUSALS_PER_EVICTION: Final = 8
 """A full cache changes slowly. Otherwise, scans of a larger table would evict all rows before using them again."""
 
@@ -49,13 +49,13 @@ class Decoder:
             return [row for value in values for row in self.decode_used((value,))]
         return self.decode_used(values)
 
-    def completed(self, run: Run) -> Run:
+    def decode_remaining(self, run: Run) -> Run:
         """The rows for a mixture of rows and values."""
         keys, items = run
-        if not (values := [item for item in items if type(item) is bytes]):
-            return run
-        rows = iter(decoded := self.decode(values))
-        return keys, decoded if len(values) == len(items) else [next(rows) if type(v) is bytes else v for v in items]
+        if (count := countOf(map(type, items), bytes)) in (0, len(items)):
+            return keys, self.decode(items) if count else items
+        rows = iter(self.decode([item for item in items if type(item) is bytes]))
+        return keys, [next(rows) if type(item) is bytes else item for item in items]
 
     def parts(self, leaves: Iterator[tuple[Leaf, int, int]], wanted: int, *, reverse: bool) -> Iterator[Part]:
         """The rows or values in `Tree.leaves` of one table. `wanted` is the size of the first run."""

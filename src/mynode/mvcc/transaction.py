@@ -320,7 +320,7 @@ class Transaction:
             runs = decoder.runs(parts, first, longest, all_keys=all_keys)
         else:
             leaves = (part[:2] for part in self.view.scan_parts(decoder, low, high, first, reverse=reverse))
-            runs = map(decoder.completed, _resized(_with_own(leaves, own, reverse=reverse), first, longest))
+            runs = map(decoder.decode_remaining, _resized(_with_own(leaves, own, reverse=reverse), first, longest))
         runs = runs if sift is None else sift(runs)
         return self._recorded(runs, walk) if self.record_reads else runs
 

@@ -51,7 +51,8 @@ class AggregateStep(Frozen):
     Attributes:
         values: computes the values of its argument; None for `count(*)`.
         order: for ORDER BY among its arguments, the sort passes for the rows of a group.
-        chosen: applies FILTER before that sort, whose keys can fail for the other rows. Without one, `values` does.
+        chosen: applies FILTER before that sort, whose keys can fail for the other rows.
+            Without ORDER BY, `values` applies FILTER.
     """
 
     aggregate: Aggregate

@@ -116,12 +116,12 @@ class _Operand(Frozen):
 
 
 class _LookUp(Frozen):
-    """A test whether the `key` is in a set of `members`, which `may_be_odd`: empty, or with NULL."""
+    """A test whether the `key` is in a set of `members`. A set `is_plain` if it has values, but no NULL."""
 
     key: str
     members: str
     if_found: bool
-    may_be_odd: bool = True
+    is_plain: bool = False
 
 
 _CALLED: Final = (canonical, first_branch, in_list, is_distinct, large, nan_last, reached)
@@ -356,7 +356,7 @@ class PythonSource:
         elif len(values := [each.value for each in test.items if isinstance(each, Constant)]) == len(test.items):
             with_nan = holds_nan(test.operand.type) and has_nan(values)
             known = self.global_name(members(values, with_nan=with_nan))
-            return _LookUp(self._key(test.operand, with_nan), known, True, not values or None in values)
+            return _LookUp(self._key(test.operand, with_nan), known, True, is_plain=bool(values) and None not in values)
         elif self._recalls and self._is_worth_a_set(test.items):
             operand, items = test.operand, picked(test.items) or _computed(test.items)
         else:
@@ -377,7 +377,7 @@ class PythonSource:
     def _membership(self, look_up: _LookUp) -> str:
         key, known = self.temporary(), self.temporary()
         found = f"({key} := {look_up.key}) in ({known} := {look_up.members})"
-        unknown = f"{key} is None and {known} or ... in {known}" if look_up.may_be_odd else f"{key} is None"
+        unknown = f"{key} is None" if look_up.is_plain else f"{key} is None and {known} or ... in {known}"
         return f"({look_up.if_found} if {found} else None if {unknown} else {not look_up.if_found})"
 
     def _once(self, key: object, keep: Callable[[ExecutionContext], object]) -> str:
@@ -493,7 +493,7 @@ class PythonSource:
     def _test_membership(self, look_up: _LookUp, wanted: bool) -> str:
         if wanted is look_up.if_found:
             return f"({look_up.key} in {look_up.members})"
-        if look_up.may_be_odd:
+        if not look_up.is_plain:
             return f"({self._membership(look_up)} is {wanted})"
         key = self.temporary()
         return f"(({key} := {look_up.key}) is not None and {key} not in {look_up.members})"

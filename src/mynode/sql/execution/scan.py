@@ -48,7 +48,7 @@ class Given(Frozen):
         is_locked: the statement changes or locks them. They have their keys.
         fetches: see `plan.Scan.fetches`.
         from_entries: makes them from what the path has, for a scan that is index-only or needs no columns.
-        is_read_whole: all rows will be read, so even the first batch is full.
+        is_read_whole: the plan reads all rows, so even the first batch is full.
         sieve: for locked rows; see `_sifted`.
     """
 
