@@ -40,7 +40,7 @@ from mynode.sql.schema import (
     types,
     views,
 )
-from mynode.sql.schema.tables import define_table, table_of_query, with_free_key_name
+from mynode.sql.schema import tables as new_tables
 from mynode.sql.syntax import ast
 
 
@@ -203,7 +203,7 @@ class Planner:
     def _create_table_as(self, statement: ast.CreateTableAs) -> plan.CreateTableAs:
         schema = self._schema_of(statement)
         rows = self._queries().query(statement.query)
-        table = table_of_query(statement, schema, rows)
+        table = new_tables.table_of_query(statement, schema, rows)
         table = replace(table, on_commit=statement.on_commit)
         return plan.CreateTableAs(table, rows, statement.if_not_exists, statement.with_data)
 
@@ -211,8 +211,8 @@ class Planner:
         if statement.partition_of is not None:
             statement = partitions.written_out(statement, self._tables)
         statement = like.written_out(statement, self._tables)
-        table = define_table(statement, self._schema_of(statement), self.ids)
-        table = with_free_key_name(table, statement, self._tables)
+        table = new_tables.define_table(statement, self._schema_of(statement), self.ids)
+        table = new_tables.with_free_key_name(table, statement, self._tables)
         table = sequences.with_sequences(table, statement.columns, self._tables)
         if statement.partition_by is not None:
             table = partitions.with_key(table, statement.partition_by)
