@@ -130,6 +130,7 @@ from mynode.values.types import (
     has_rows,
     is_late_type,
     range_within,
+    record_of,
     uncollated,
 )
 
@@ -366,6 +367,20 @@ def _built_in(source: SqlType, target: SqlType) -> Cast | None:
     if source in TEXTS and target in _NOT_TEXTS:
         return Cast(source, target, CastLevel.EXPLICIT, text_parser(target))
     return _BY_TYPES.get((source, target))
+
+
+def widened_row(first: SqlType, second: SqlType) -> SqlType:
+    """The first type. If it is an unnamed row, its numbers and times are widened to hold those of the second too."""
+    if first is second or first.oid != RECORD.oid or not 0 < len(first.fields) == len(second.fields):
+        return first
+
+    def wider(ours: SqlType, theirs: SqlType) -> SqlType:
+        are_alike = ours is not theirs and ours.category is theirs.category in (Category.NUMBER, Category.TIME)
+        return theirs if are_alike and find_cast(ours, theirs, CastLevel.IMPLICIT) else widened_row(ours, theirs)
+
+    pairs = zip(first.fields, second.fields, strict=True)
+    fields = tuple((name, wider(ours, theirs)) for (name, ours), (_, theirs) in pairs)
+    return first if fields == first.fields else record_of(fields)
 
 
 def find_cast(source: SqlType, target: SqlType, level: CastLevel) -> Cast | None:

@@ -20,7 +20,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.records import ROW, row_function
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue
-from mynode.values.casts import Cast, CastLevel, find_cast
+from mynode.values.casts import Cast, CastLevel, find_cast, widened_row
 from mynode.values.datetime_texts import names_now
 from mynode.values.interval_texts import parse_interval
 from mynode.values.intervals import FIELDS
@@ -32,6 +32,7 @@ from mynode.values.types import (
     INTERVAL,
     NAME,
     OID,
+    RECORD,
     REGISTERED,
     REGTYPE,
     SEARCH_NAMES,
@@ -140,7 +141,9 @@ def _converted(
         and (target.fields or target.oid == expression.type.oid)
         and len(expression.arguments) == len(target.fields)
     ):
-        return _as_row(expression, target, level, parameters)
+        row = _as_row(expression, target, level, parameters)
+        if row is not None or target.oid != RECORD.oid:
+            return row
     if target.category is Category.BITS and expression.type is BYTEA and isinstance(expression, Constant):
         return _converted(as_bits(expression), target, level, parameters)
     if current_catalog().of_kind("cast") and (own := routines.bind_cast(expression, target, level, parameters)):
@@ -224,6 +227,8 @@ def matching_type(types: Iterable[SqlType]) -> SqlType | None:
             common = type_ if type_ is not UNKNOWN else common
         elif type_ not in (common, UNKNOWN) and not _is_wider(common, type_):
             return None
+        elif common.fields:
+            common = widened_row(common, type_)
     return common
 
 

@@ -26,7 +26,7 @@ import difflib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from functools import lru_cache, partial
+from functools import lru_cache, partial, reduce
 from typing import TYPE_CHECKING, Final
 
 from mynode.base.process.imports import LateModule
@@ -69,7 +69,7 @@ from mynode.sql.functions.times import TIMES
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.syntax import other_databases
 from mynode.sql.syntax.keywords import quoted
-from mynode.values.casts import CastLevel, find_cast
+from mynode.values.casts import CastLevel, find_cast, widened_row
 from mynode.values.compare import has_labels
 from mynode.values.types import (
     ANY,
@@ -348,6 +348,7 @@ def _candidates(known: Sequence[Function], name: str, types: Sequence[SqlType]) 
     single = next((type_.element or type_ for type_ in own), None)
     if single is None:
         return known
+    single = reduce(widened_row, (type_.element or type_ for type_ in types), single)
     return (*known, *(each for each in (*functions_for(single), *populating(single)) if each.name == name))
 
 
