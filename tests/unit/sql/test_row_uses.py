@@ -1,5 +1,7 @@
 """A change of a table or type does not break a view that reaches its columns through a row value."""
 
+from contextlib import nullcontext
+
 import pytest
 
 from mynode.base.sql_errors import DependentObjectsError, InvalidColumnReferenceError, SqlError
@@ -127,8 +129,8 @@ def test_tables_with_compared_rows_change_one_at_a_time(run, condition, changes)
     for change in changes[:-1]:
         run(f"ALTER TABLE {change}")
         assert run("SELECT pg_get_viewdef('w')")
-        with pytest.raises(SqlError):
-            run("TABLE w")
+        with pytest.raises(SqlError) if "DROP" in change else nullcontext():
+            assert run("TABLE w") == [(1,)]
     run(f"ALTER TABLE {changes[-1]}")
     assert run("TABLE w") == [(1,)]
 

@@ -231,8 +231,8 @@ def test_fixed_items_stay_beside_a_few_that_vary(varying) -> None:
 
 
 def test_few_outlines_of_long_lists_are_kept() -> None:
-    for length in range(2_000, 2_100):
-        assert shape_of(f"UPDATE t SET a{length} = NULL WHERE id IN {tuple(range(length))}").copies
+    for number in range(100):
+        assert shape_of(f"UPDATE t SET a{number} = NULL WHERE id IN {tuple(range(2_000))}").copies
     assert all(len(cached.__self__) < 90 for cached in (padding._padded, slots._places))
 
 

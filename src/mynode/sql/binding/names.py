@@ -93,6 +93,7 @@ class TableNames:
 
     Attributes:
         may_name_ctid: if so, scans also return the keys of their rows.
+        hides_new_columns: in a view, whole rows have only the columns from the time of its creation.
         only_defines: the plan only tells what a stored query means. It never runs, so it needs no policies.
         reader: in a view, the id of the role whose privileges and policies count; None for the current role.
         in_policies: the tables whose policies are being bound.
@@ -110,6 +111,7 @@ class TableNames:
     __slots__ = (
         "_bound",
         "catalog",
+        "hides_new_columns",
         "in_policies",
         "locked",
         "may_name_ctid",
@@ -128,7 +130,7 @@ class TableNames:
         self.catalog = catalog
         self.only_defines = only_defines
         use_types(catalog)
-        self.may_name_ctid = False
+        self.may_name_ctid = self.hides_new_columns = False
         self.path = catalog.visible(search_path())
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}
@@ -151,6 +153,11 @@ class TableNames:
         inner.in_policies, inner.skipping = self.in_policies, self.skipping
         inner._bound = {use.written: use for use in view.uses}
         return inner
+
+    def has_new_columns(self, view: View) -> bool:
+        """Whether a table or view in this view's query has become wider since it was created."""
+        used = ((use, self.catalog.tables.get(use.table) or self.catalog.views.get(use.table)) for use in view.uses)
+        return any(now is not None and len(now.columns) > len(use.columns) for use, now in used)
 
     @property
     def may_have_policies(self) -> bool:

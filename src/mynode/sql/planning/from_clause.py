@@ -265,7 +265,7 @@ class FromPlanner:
         full_name = qualified(table.schema, table.name) if reference.alias is None else None
         if bound is not None and full_name is not None and reference.table.schema is not None:
             full_name = qualified(reference.table.schema, reference.table.name)  # The table may have been renamed.
-        row = () if bound is None else _current_row(scan.table_columns, columns, reference)
+        row = () if bound is None else self._row_in_view(scan.table_columns, columns, reference)
         source = Source(name, columns, key, FIRST_ID + table.id, row_key, full_name, marker=marker, row=row)
         node = named_rows(scan, reference.table)
         if self._tables.may_have_policies:
@@ -284,8 +284,14 @@ class FromPlanner:
             return _called(query, name, reference, full_name)
         known = [replace(query.columns[ordinal], name=written) for written, ordinal in bound.columns]
         columns = called(known, name, reference.columns)
-        row = _current_row(query.columns, columns, reference)
+        row = self._row_in_view(query.columns, columns, reference)
         return Rows(query, Scope((Source(name, columns, qualified=full_name, row=row),)))
+
+    def _row_in_view(
+        self, current: Sequence[PlanColumn], known: Sequence[PlanColumn], reference: ast.NamedTable
+    ) -> tuple[PlanColumn, ...]:
+        row = _current_row(current, known, reference)
+        return tuple(each for each in row if each in known) if self._tables.hides_new_columns else row
 
     def _sequence(self, sequence: relation.Sequence, name: str, reference: ast.NamedTable) -> Rows:
         """The only row of a sequence: its last number, and whether that number was used."""

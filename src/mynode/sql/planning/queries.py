@@ -21,10 +21,12 @@ from typing import TYPE_CHECKING
 
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
+    DatatypeMismatchError,
     DuplicateAliasError,
     InvalidColumnReferenceError,
     SqlError,
     SqlSyntaxError,
+    UndefinedFunctionError,
 )
 from mynode.relation.roles import SELECT, UPDATE
 from mynode.relation.schema import View
@@ -236,10 +238,9 @@ class QueryPlanner:
     def view(self, view: View, name: ast.TableName, locking: Sequence[ast.Locking] = ()) -> plan.QueryNode:
         """The plan of a view's query. `name` is where it is used."""
         self._uses.count(name.position)
-        inner = QueryPlanner(self._tables.in_view(view), ParameterTypes({}), self._ids, uses=self._uses)
         try:
             with as_stored():
-                node = inner.query(with_clauses(parse_stored_query(view.query), locking))
+                node = self._query_of(view, with_clauses(parse_stored_query(view.query), locking))
         except SqlError as error:
             error.position = None
             raise
@@ -251,6 +252,17 @@ class QueryPlanner:
             column.called(known.name, view.name) for column, known in zip(node.columns, view.columns, strict=True)
         )
         return plan.Project(plan.Barrier(node) if view.is_barrier else node, tuple(map(ColumnValue, columns)), columns)
+
+    def _query_of(self, view: View, query: ast.Query) -> plan.QueryNode:
+        """A migration widens one table at a time. Meanwhile, `t = u` compares the columns that the view knows."""
+        tables = self._tables.in_view(view)
+        try:
+            return QueryPlanner(tables, ParameterTypes({}), self._ids, uses=self._uses).query(query)
+        except (UndefinedFunctionError, DatatypeMismatchError) as error:
+            if error.position is None or not tables.has_new_columns(view):  # Errors of inner views have no position.
+                raise
+        tables.hides_new_columns = True
+        return QueryPlanner(tables, ParameterTypes({}), self._ids, uses=self._uses).query(query)
 
     # --- SELECT -------------------------------------------------------------------------------------------------------
 
