@@ -124,7 +124,7 @@ def _report(name: str, database: Database, ours: Callable[[], list[Any]], theirs
 
 def _first_seconds(database: Database, run: Callable[[], object]) -> float:
     for leaf, _, _ in database.view.tree.leaves(b"", None):
-        leaf.decoded = None
+        leaf.decoded = 0
     return _seconds(run)
 
 
