@@ -69,9 +69,11 @@ class Decoder:
                 count, low = end - first, leaf.keys[first]
                 kept = self.cache.rows_of(leaf, low[:TABLE_BYTES], cost * (count if count < wanted else wanted))
                 keys, items = kept or _live(leaf.keys[first:end], leaf.records[first:end])
-                if kept and count < len(leaf.keys):  # They lack the deleted ones, so the leaf's slots do not apply.
-                    part = slice(bisect_left(keys, low), bisect_right(keys, leaf.keys[end - 1]))
-                    keys, items = keys[part], items[part]
+                if kept and count < len(leaf.keys):
+                    start, stop = first, end
+                    if len(keys) < len(leaf.keys):  # The leaf also has deleted rows, or those of other tables.
+                        start, stop = bisect_left(keys, low), bisect_right(keys, leaf.keys[end - 1])
+                    keys, items = keys[start:stop], items[start:stop]
                 wanted += len(keys)
                 yield (keys[::-1], items[::-1], kept is not None) if reverse else (keys, items, kept is not None)
 

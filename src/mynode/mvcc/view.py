@@ -81,18 +81,16 @@ class ReadView:
         self, decoder: Decoder, low: bytes, high: bytes | None, first: int, *, reverse: bool
     ) -> Iterator[Part]:
         """Like `scan_leaves`, but with the rows that are kept in place of their values; see `Decoder.parts`."""
-        leaves = self.tree.leaves(*self._past_gap(low, high, reverse), reverse=reverse)
-        parts, empty = decoder.parts(leaves, first, reverse=reverse), 0
-        keys: Sequence[bytes] = ()
-        for part in parts:
-            if keys := part[0]:
-                parts = chain((part,), parts)
-                break
+        start, end = self._past_gap(low, high, reverse)
+        parts, empty = decoder.parts(self.tree.leaves(start, end, reverse=reverse), first, reverse=reverse), 0
+        while (part := next(parts, None)) and not part[0]:
             empty += 1
             pause_if_due()
         if empty * FAN_OUT >= WORTH_NOTING:
-            self._note_gap(low, high, keys, reverse)
-        yield from parts
+            self._note_gap(low, high, part[0] if part else (), reverse)
+        if part:
+            yield part
+            yield from parts
 
     def _past_gap(self, low: bytes, high: bytes | None, reverse: bool) -> tuple[bytes, bytes | None]:
         if not reverse:
