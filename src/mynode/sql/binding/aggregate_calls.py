@@ -48,6 +48,14 @@ def finished(aggregate: Aggregate, result: Expression) -> Expression:
     return result if aggregate.then is None else Call(aggregate.then, (result,))
 
 
+def sort_keys(node: ast.FunctionCall, values: Sequence[Expression]) -> tuple[SortKey, ...]:
+    """The keys of the call's ORDER BY, given its bound expressions."""
+    return tuple(
+        SortKey(value, item.descending, item.descending if item.nulls_first is None else item.nulls_first)
+        for value, item in zip(values, node.order_by, strict=True)
+    )
+
+
 def aggregate_call(
     calls: TypedCalls,
     node: ast.FunctionCall,
@@ -59,10 +67,7 @@ def aggregate_call(
 
     Raises `UndefinedFunctionError`, `DatatypeMismatchError` or `InvalidColumnReferenceError`.
     """
-    keys = tuple(
-        SortKey(value, item.descending, item.descending if item.nulls_first is None else item.nulls_first)
-        for value, item in zip(order, node.order_by, strict=True)
-    )
+    keys = sort_keys(node, order)
     if _may_be_own(node) and (own := routines.bind_aggregate(node, arguments, calls)):
         row = Call(row_function(record_of(tuple(("", value.type) for value in own[1]))), tuple(own[1]))
         call = AggregateCall(own[0], row, node.distinct, filter_, None, keys)

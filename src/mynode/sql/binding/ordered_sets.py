@@ -17,6 +17,7 @@ from mynode.base.sql_errors import (
     UndefinedFunctionError,
     WrongObjectTypeError,
 )
+from mynode.sql.binding.aggregate_calls import sort_keys
 from mynode.sql.binding.predicates import is_distinct
 from mynode.sql.binding.row_values import row_value
 from mynode.sql.binding.typed_calls import TypedCalls
@@ -57,11 +58,7 @@ def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Ex
     with binder.inside_aggregate() as mark:
         filter_ = None if node.filter is None else binder.condition(node.filter, "FILTER")
         with binder.behind_filter(node):
-            values = [binder.value(item.expression) for item in node.order_by]
-        order = tuple(
-            SortKey(value, item.descending, item.descending if item.nulls_first is None else item.nulls_first)
-            for value, item in zip(values, node.order_by, strict=True)
-        )
+            order = sort_keys(node, [binder.value(item.expression) for item in node.order_by])
         given = [binder.bind(argument) for argument in node.arguments]
     outside = [binder.value(argument) for argument in node.arguments]
     fixed = tuple(argument for argument in outside if columns_in(argument))
