@@ -201,7 +201,7 @@ def float_to_integer(value: float, target: SqlType) -> int:
     return integer_check(target)(round(value))
 
 
-def numeric_to_integer(target: SqlType, value: Decimal) -> int:
+def numeric_to_integer(value: Decimal, target: SqlType) -> int:
     """The nearest integer, with ties rounded away from zero: 2.5 becomes 3. Raises `NumericOutOfRangeError`."""
     if not value.is_finite():
         raise FeatureNotSupportedError(f"cannot convert {'NaN' if value != value else 'infinity'} to {target}")
@@ -269,7 +269,7 @@ def _with_integers() -> Iterator[Cast]:
         yield Cast(type_, FLOAT, CastLevel.IMPLICIT, float)
         yield Cast(type_, OID, CastLevel.IMPLICIT, check_oid)
         yield Cast(type_, BOOLEAN, CastLevel.EXPLICIT, bool)
-        yield Cast(NUMERIC, type_, CastLevel.ASSIGNMENT, partial(numeric_to_integer, type_))
+        yield Cast(NUMERIC, type_, CastLevel.ASSIGNMENT, partial(numeric_to_integer, target=type_))
         yield Cast(REAL, type_, CastLevel.ASSIGNMENT, partial(_real_to_integer, target=type_))
         yield Cast(FLOAT, type_, CastLevel.ASSIGNMENT, partial(float_to_integer, target=type_))
         yield Cast(BOOLEAN, type_, CastLevel.EXPLICIT, int)
@@ -296,7 +296,7 @@ def _of_documents() -> Iterator[Cast]:
     yield Cast(JSONB, BOOLEAN, CastLevel.EXPLICIT, partial(_from_document, target=BOOLEAN, convert=_same))
     yield Cast(JSONB, NUMERIC, CastLevel.EXPLICIT, partial(_from_document, target=NUMERIC, convert=_same))
     to_integers: Iterable[tuple[SqlType, Converter]] = (
-        (type_, partial(numeric_to_integer, type_)) for type_ in INTEGERS
+        (type_, partial(numeric_to_integer, target=type_)) for type_ in INTEGERS
     )
     for type_, convert in (*to_integers, (REAL, _numeric_to_real), (FLOAT, numeric_to_float)):
         yield Cast(JSONB, type_, CastLevel.EXPLICIT, partial(_from_document, target=type_, convert=convert))
