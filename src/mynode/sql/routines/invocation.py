@@ -17,7 +17,7 @@ from mynode.relation.roles import EXECUTE, FIRST_IDENTITY, identity, role_with
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.privileges import current_role, denied, has_privilege
-from mynode.sql.execution.context import RECALLED, ExecutionContext
+from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Activation, running_in, too_deep
 from mynode.sql.routines.data_types import TRIGGER, DataType, WrittenType, written_type
@@ -115,7 +115,7 @@ class Instance:
             raise
         finally:
             activation.frames.pop()
-            if activation.effects != effects and RECALLED in context.kept:
+            if activation.effects != effects:
                 context.drop_recalled()
             if routine.returns_set:
                 activation.memory.held_bytes = held_bytes
