@@ -15,6 +15,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing
 from itertools import compress, islice
+from operator import call
 from typing import Any, Final, TypeAlias
 
 from mynode.base import intake
@@ -293,6 +294,8 @@ def grouped(
         keys: several if the rows are grouped in several ways. Their groups must have different keys.
         always: the keys of groups that exist even without rows.
     """
+    if not keys and not any(step.order or step.distinct for step in steps):
+        return _totals(source, steps)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         groups = _Groups(keys, steps, context)
@@ -304,6 +307,27 @@ def grouped(
             yield from groups.results()
         finally:
             groups.close()
+
+    return run
+
+
+def _totals(source: Batches, steps: Sequence[AggregateStep]) -> Batches:
+    """The one group of plain aggregates. It starts quickly, because a sub-query needs it for each outer row."""
+    initial: list[Any] = [step.aggregate.initial for step in steps]
+    finish = [step.aggregate.finish for step in steps]
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        states, held_bytes = initial.copy(), 0
+        try:
+            for rows in source(context):
+                for ordinal, step in enumerate(steps):
+                    values = _EVERY_ROW * len(rows) if step.values is None else step.values(rows, context)
+                    if step.aggregate.keeps_values:
+                        held_bytes += context.memory.keep(list(zip(values)))
+                    states[ordinal] = step.aggregate.bound_to(context).step(states[ordinal], values)
+            yield [tuple(map(call, finish, states))]
+        finally:
+            context.memory.release(held_bytes)
 
     return run
 
