@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from mynode.base.limits import TIME_SAMPLE_MS
 from mynode.machine.commands import RetainCommand, TransactionCommand, encode_command
 from mynode.machine.machine import Machine
+from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.mvcc.history import historic_view, horizon, version_at
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
@@ -41,7 +42,7 @@ def check(view: ReadView, version: int, state: State) -> None:
     assert list(seen.scan(b"\x02", b"\x02c")) == [item for item in expected if b"\x02" <= item[0] < b"\x02c"]
     for key in KEYS:
         assert seen.get(key) == (state[key][1] if key in state else None)
-        assert seen.short_values([key]) in (None, [seen.get(key)])
+        assert seen.rows_at(Decoder(RowCache(list, len), list), [key]) in (None, [seen.get(key)])
 
 
 @given(schedules)

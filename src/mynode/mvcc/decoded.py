@@ -1,10 +1,10 @@
-"""Keeps the decoded rows of leaves that are scanned repeatedly, because decoding is most of a scan's work.
+"""Keeps the decoded rows of leaves that are read repeatedly, because decoding is most of a scan's work.
 
 The rows are attached to their leaf. A leaf of a committed tree never changes, so they cannot become stale: a write
 makes a new leaf without rows. They are freed with their leaf, when no view needs it any more or the page cache evicts
 it.
 
-A leaf gets them once scans have spent about as much on decoding its rows as keeping all would cost. So an export
+A leaf gets them once readers have spent about as much on decoding its rows as keeping all would cost. So an export
 uses no memory here, and a leaf that changes all the time, or of which only one row is wanted, wastes little work.
 """
 
@@ -21,8 +21,8 @@ from weakref import ref
 from mynode.base.limits import DECODED_ROWS_BYTES
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import TABLE_BYTES
-from mynode.storage.nodes import MAX_PART_BYTES, Leaf, Record
-from mynode.storage.tree import MIN_FILL
+from mynode.storage.nodes import LONG_VALUE_BYTES, MAX_PART_BYTES, Leaf, Record
+from mynode.storage.tree import FAN_OUT, MIN_FILL, Tree
 
 Decode: TypeAlias = Callable[[Sequence[bytes]], list[Any]]
 Run: TypeAlias = tuple[list[bytes], list[Any]]
@@ -32,16 +32,22 @@ Part: TypeAlias = tuple[list[bytes], list[Any], bool]
 
 _FULL_COST: Final = 3
 """The cost of decoding all columns, relative to decoding only the used ones."""
+_MANY_LOOKUPS: Final = _FULL_COST * FAN_OUT
 _REFUSALS_PER_EVICTION: Final = 8
 """A full cache changes slowly. Otherwise, scans of a larger table would evict all rows before using them again."""
 
 
 @dataclass(frozen=True, slots=True)
 class Decoder:
-    """How one scan gets rows: from the cache, or else from `decode_used`, which may skip unused columns."""
+    """How one scan gets rows: from the cache, or else from `decode_used`, which may skip unused columns.
+
+    Attributes:
+        is_slow: decoding a row takes about as long as finding it, or longer. Only then do look-ups fill the cache.
+    """
 
     cache: RowCache
     decode_used: Decode
+    is_slow: bool = True
 
     def decode(self, values: Sequence[bytes]) -> list[Any]:
         """The rows for values of any length."""
@@ -49,13 +55,39 @@ class Decoder:
             return [row for value in values for row in self.decode_used((value,))]
         return self.decode_used(values)
 
-    def decode_remaining(self, run: Run) -> Run:
-        """The rows for a mixture of rows and values."""
-        keys, items = run
+    def decode_remaining(self, items: list[Any]) -> list[Any]:
+        """The items, with each value replaced by its row."""
         if (count := countOf(map(type, items), bytes)) in (0, len(items)):
-            return keys, self.decode(items) if count else items
+            return self.decode(items) if count else items
         rows = iter(self.decode([item for item in items if type(item) is bytes]))
-        return keys, [next(rows) if type(item) is bytes else item for item in items]
+        return [next(rows) if type(item) is bytes else item for item in items]
+
+    def rows_at(self, tree: Tree, keys: Sequence[bytes]) -> list[Any] | None:
+        """The row for each of these keys of one table, or None for a key without one. None if any value is long."""
+        items: list[Any] = []
+        table, cost, encoded = keys[0][:TABLE_BYTES], 1 if self.is_slow else 0, 0
+        for key, leaf in zip(keys, tree.leaves_at(keys), strict=True):
+            if leaf is None:
+                record = tree.get(key, False)
+            else:
+                known = leaf.decoded
+                if type(known) is int and known < _MANY_LOOKUPS:
+                    leaf.decoded = known + cost
+                elif kept := (type(known) is dict and known.get(table)) or self.cache.after_lookups(leaf, table):
+                    near, rows = kept
+                    slot = bisect_right(near, key) - 1
+                    items.append(rows[slot] if near and near[slot] == key else None)
+                    continue
+                slot = bisect_right(near := leaf.keys, key) - 1
+                record = leaf.records[slot] if near and near[slot] == key else None
+            if (value := record and record[1]) is not None:
+                if not 0 < len(value) <= LONG_VALUE_BYTES:
+                    return None
+                encoded += 1
+            items.append(value)
+        if encoded == len(items):
+            return self.decode_used(items)
+        return self.decode_remaining(items) if encoded else items
 
     def parts(self, leaves: Iterator[tuple[Leaf, int, int]], wanted: int, *, reverse: bool) -> Iterator[Part]:
         """The rows or values in `Tree.leaves` of one table. `wanted` is the size of the first run."""
@@ -136,6 +168,13 @@ class RowCache:
             return self._admit(leaf, table, {})
         leaf.decoded = known + cost
         return None
+
+    def after_lookups(self, leaf: Leaf, table: bytes) -> Run | None:
+        """Like `rows_of`, for a leaf that look-ups have paid for. If it is refused, they must pay again."""
+        if not isinstance(known := leaf.decoded, int):
+            return self._admit(leaf, table, known) if self.kept_bytes < self.limit_bytes else None
+        leaf.decoded = 0
+        return None if leaf.long else self._admit(leaf, table, {})
 
     def _admit(self, leaf: Leaf, table: bytes, others: dict[bytes, Run]) -> Run | None:
         if self.kept_bytes >= self.limit_bytes:

@@ -159,7 +159,7 @@ class HistoricView(ReadView):
     def few_items(self, low: bytes, high: bytes, most: int) -> None:
         """At an old version, nothing can be found quickly."""
 
-    def short_values(self, keys: Sequence[bytes]) -> None:
+    def rows_at(self, decoder: Decoder, keys: Sequence[bytes]) -> None:
         """At an old version, each key needs its own search."""
 
     def scan_parts(

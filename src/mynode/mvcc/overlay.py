@@ -254,9 +254,9 @@ class OverlaidTree(Tree):
         """See `Tree.few_items`."""
         return self._plain.few_items(low, high, most) if self.is_plain(low, high) else None
 
-    def short_values(self, keys: Sequence[bytes]) -> list[bytes] | None:
-        """See `Tree.short_values`."""
-        return self._plain.short_values(keys) if self.is_plain(min(keys), max(keys) + b"\0") else None
+    def leaves_at(self, keys: Sequence[bytes]) -> Iterator[Leaf | None]:
+        """See `Tree.leaves_at`."""
+        return self._plain.leaves_at(keys) if self.is_plain(min(keys), max(keys) + b"\0") else repeat(None, len(keys))
 
     def leaves(
         self, low: bytes, high: bytes | None, *, reverse: bool = False, with_tombstones: bool = False

@@ -183,15 +183,17 @@ class Transaction:
             self._reads.add_key(key)
         return self.view.get(key)
 
-    def get_all(self, keys: Sequence[bytes]) -> list[bytes] | None:
-        """Like `get` for each of these keys of one table, but faster.
+    def get_rows(self, keys: Sequence[bytes], decoder: Decoder) -> list[Any] | None:
+        """Like `get` and decoding for each of these keys of one table, but faster.
 
-        Returns None, and reads nothing, if the transaction has written one, or if the view lacks a short value.
+        Returns None, and reads nothing, if the transaction has written one, or if `ReadView.rows_at` gives up.
         """
-        values = None if self.writes.has_any(keys) else self.view.short_values(keys)
-        if values and self.record_reads:
+        if not keys:
+            return []
+        rows = None if self.writes.has_any(keys) else self.view.rows_at(decoder, keys)
+        if rows and self.record_reads:
             self._reads.add_keys(keys, are_scattered=True)
-        return values
+        return rows
 
     def are_new(self, keys: Sequence[bytes]) -> bool:
         """Like `get` for each of these keys of one table, but faster: whether they all differ, and none has a value.
@@ -276,12 +278,16 @@ class Transaction:
 
     def items_in(self, low: bytes, high: bytes, *, reverse: bool, ahead: int) -> Iterable[Item]:
         """The items of `scan`. A range with at most `ahead` of them may be read at once, which is much faster."""
-        items = None if self.has_written_in(low, high) else self.view.few_items(low, high, ahead)
-        if items is None:
+        if (items := self.few_items(low, high, ahead)) is None:
             return self.scan(low, high, reverse=reverse)
-        if self.record_reads:
-            self._reads.add_range(low, high)
         return items[::-1] if reverse else items
+
+    def few_items(self, low: bytes, high: bytes, most: int) -> list[Item] | None:
+        """The items of `scan`, if they are at most so many and can be found quickly. Otherwise it reads nothing."""
+        items = None if self.has_written_in(low, high) else self.view.few_items(low, high, most)
+        if items is not None and self.record_reads:
+            self._reads.add_range(low, high)
+        return items
 
     def for_search_in(self, low: bytes, high: bytes, matters: Callable[[bytes, bytes | None], bool]) -> Transaction:
         """`for_search` in a range. Below SERIALIZABLE, only the changes that `matters` accepts conflict with it."""
@@ -320,7 +326,8 @@ class Transaction:
             runs = decoder.runs(parts, first, longest, all_keys=all_keys)
         else:
             leaves = (part[:2] for part in self.view.scan_parts(decoder, low, high, first, reverse=reverse))
-            runs = map(decoder.decode_remaining, _resized(_with_own(leaves, own, reverse=reverse), first, longest))
+            mixed = _resized(_with_own(leaves, own, reverse=reverse), first, longest)
+            runs = ((keys, decoder.decode_remaining(items)) for keys, items in mixed)
         runs = runs if sift is None else sift(runs)
         return self._recorded(runs, walk) if self.record_reads else runs
 

@@ -42,9 +42,9 @@ class ReadView:
         """The items of `scan`, if they are at most so many and can be found quickly; otherwise None."""
         return self.tree.few_items(low, high, most)
 
-    def short_values(self, keys: Sequence[bytes]) -> list[bytes] | None:
-        """The values of one or more keys, if all have short ones that can be found quickly; otherwise None."""
-        return self.tree.short_values(keys)
+    def rows_at(self, decoder: Decoder, keys: Sequence[bytes]) -> list[Any] | None:
+        """`Decoder.rows_at` for one or more keys, if they can be found quickly; otherwise None."""
+        return decoder.rows_at(self.tree, keys)
 
     def records(self, low: bytes, high: bytes) -> dict[bytes, bytes]:
         """All that `scan` returns, at once."""

@@ -26,14 +26,15 @@ from typing import Any, Final, TypeAlias
 import msgpack
 import msgspec
 from msgspec.msgpack import Ext
-from msgspec.structs import astuple
+from msgspec.structs import astuple, replace
 
 from mynode.base.limits import LONG_BYTES, MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
-from mynode.mvcc.decoded import Decoder, RowCache
+from mynode.mvcc.decoded import Decode, Decoder, RowCache
 from mynode.relation.composites import converting, packed, unpacked
 from mynode.relation.schema import Table
+from mynode.storage.nodes import LONG_VALUE_BYTES
 from mynode.values.packing import pack, pack_long, pack_rows, unpack_stored
 from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.types import (
@@ -60,6 +61,7 @@ _ARRAY: Final = Struct(">BI")
 _SLOW_TYPES: Final = frozenset(
     (NUMERIC, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID, JSON, JSONB, INET, *RANGES)
 )
+_FEW_ROWS: Final = 4
 _MOST_PADDING_BYTES: Final = 32_768
 _SKIPPED: Final = Ext | None
 _PLAIN_ARRAY: Final = tuple[str | int | None, ...] | None
@@ -122,6 +124,7 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
     encoded. msgspec can do this for single columns.
     """
     slots: list[object] = [Any] * table.slots
+    is_slow = any(column.type.base in _SLOW_TYPES for at, column in enumerate(table.columns) if at not in unused)
     for ordinal, column in enumerate(table.columns):
         if ordinal in unused:
             slots[column.slot] = _SKIPPED if column.type.base in _SLOW_TYPES else Any
@@ -129,18 +132,18 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
             slots[column.slot] = _PLAIN_ARRAY
     padding = () if table.shortest_record >= table.slots else _padding(table)
     if _SKIPPED not in slots or (padding and estimated_bytes([padding]) > _MOST_PADDING_BYTES):
-        return Decoder(ROW_CACHE, decode_records)
+        return Decoder(ROW_CACHE, decode_records, is_slow)
     typed = _typed_decoder(tuple(slots), pack(padding) if padding else None)
 
     def decode(records: Sequence[bytes]) -> list[Row]:
-        if len(records) == 1:  # It may be long.
+        if len(records) == 1 and len(records[0]) > LONG_VALUE_BYTES:
             return decode_records(records)
         try:
             return typed(_joined(records))
         except msgspec.ValidationError:  # An array is not plain.
             return decode_records(records)
 
-    return Decoder(ROW_CACHE, decode)
+    return Decoder(ROW_CACHE, decode, is_slow)
 
 
 @lru_cache(256)
@@ -171,14 +174,31 @@ def encode_record(values: Row) -> bytes:
     return record
 
 
-def record_decoder(table: Table) -> RecordDecoder:
-    """A function from a record to its row, which has one value for each column."""
-    arrange = arranger(table)
-    return decode_record if arrange is None else lambda record: arrange(decode_record(record))
+def record_decoder(table: Table, used: Decode = decode_records) -> RecordDecoder:
+    """A function from a record to its row, which has one value for each column. It skips what `used` skips."""
+    arrange = _row_arranger(table)
+    decode: RecordDecoder = decode_record if used is decode_records else lambda record: used((record,))[0]
+    return decode if arrange is None else lambda record: arrange(decode(record))
 
 
-def arranger(table: Table) -> Callable[[Row], Row] | None:
-    """A function from the values by slot to the row; None if they are the same."""
+def arranger(table: Table) -> Callable[[list[Row]], list[Row]] | None:
+    """A function from the values by slot to the rows; None if they are the same."""
+    if (arrange := _row_arranger(table)) is None:
+        return None
+    complete = _row_arranger(replace(table, shortest_record=table.slots))
+    padding = _padding(table)
+
+    def arrange_all(batch: list[Row]) -> list[Row]:
+        if len(batch) < _FEW_ROWS or len(lengths := set(map(len, batch))) > 1:
+            return list(map(arrange, batch))
+        if tail := padding[lengths.pop() :]:
+            batch = [values + tail for values in batch]
+        return batch if complete is None else list(map(complete, batch))
+
+    return arrange_all
+
+
+def _row_arranger(table: Table) -> Callable[[Row], Row] | None:
     arrange, unpack = _by_ordinal(table), converting(table, unpacked)
     if arrange is None or unpack is None:
         return arrange or unpack

@@ -205,7 +205,7 @@ class Reference:
         runs = search.scan_runs(rows.low, rows.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH, decoder=decoder)
         for keys, batch in runs:
             pause_if_due()
-            arranged = batch if rows.arrange is None else map(rows.arrange, batch)
+            arranged = batch if rows.arrange is None else rows.arrange(batch)
             for key in compress(keys, map(wanted.__contains__, map(values_of, arranged))):
                 yield key, rows.read_again(transaction, key)
 

@@ -188,7 +188,7 @@ class TableRows:
     def decoder(self, unused: Set[int]) -> Callable[[Sequence[bytes]], list[Row]]:
         """A function from records to their rows. Values of the `unused` columns, except NULL, may be left encoded."""
         decode, arrange = scan_decoder(self.table, unused).decode, self.arrange
-        return decode if arrange is None else lambda records: list(map(arrange, decode(records)))
+        return decode if arrange is None else lambda records: arrange(decode(records))
 
     def keyed_columns(self) -> set[int]:
         """The ordinals of the columns on which the keys of a row and of its index entries may depend."""

@@ -160,7 +160,7 @@ class Leaf:
         owner: the number of the edit that may change the node in place.
         location: where the node is in the page file; None while it is dirty.
         long: the long values by key, None if there never were any. Their records have an empty value instead.
-        decoded: belongs to `mvcc.decoded`: what scans have spent on it so far, or its rows by table.
+        decoded: belongs to `mvcc.decoded`: what readers have spent on it so far, or its rows by table.
         packed: unless this is None, `keys` and `records` are missing. A root is never packed.
     """
 

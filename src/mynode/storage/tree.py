@@ -338,12 +338,21 @@ class Tree(TreeReader):
                 yield keys, records
 
     def few_items(self, low: bytes, high: bytes, most: int) -> list[tuple[bytes, bytes]] | None:
-        """The keys with values, in a third of the time of `scan`. None if they are many, long, or not in one leaf."""
+        """The keys with values, in a third of the time of `scan`. None if they are many, long, or in three leaves."""
+        if not isinstance(found := self._few_in_leaf(low, high, most), bytes):
+            return found
+        if not isinstance(left := self._few_in_leaf(low, found, most), list):
+            return None
+        right = self._few_in_leaf(found, high, most - len(left))
+        return left + right if isinstance(right, list) else None
+
+    def _few_in_leaf(self, low: bytes, high: bytes, most: int) -> list[tuple[bytes, bytes]] | bytes | None:
+        """Like `few_items`. If the range is not within one leaf, returns a separator inside it."""
         node = self.root
         while isinstance(node, Inner):
             slot = bisect_right(separators := node.separators, low)
             if slot < len(separators) and separators[slot] < high:
-                return None
+                return separators[slot]
             child = node.children[slot]
             node = self._nodes[child] if isinstance(child, int) else child
         node.unpack()
@@ -353,24 +362,18 @@ class Tree(TreeReader):
             return None
         return [(keys[slot], value) for slot in range(first, end) if (value := records[slot][1]) is not None]
 
-    def short_values(self, keys: Sequence[bytes]) -> list[bytes] | None:
-        """The values of the keys; None if one is missing, empty or long. Neighbours in a leaf share their search."""
-        values: list[bytes] = []
+    def leaves_at(self, keys: Sequence[bytes]) -> Iterator[Leaf | None]:
+        """The leaf for each key, or None if only `get` can tell its record. Neighbours in a leaf share their search."""
         near: list[bytes] = []
-        records: list[Record] = []
+        leaf = None
         for key in keys:
             if not (near and near[0] <= key <= near[-1]):
                 node: Node | None = self.root
                 while type(node) is Inner:
                     child = node.children[bisect_right(node.separators, key)]
                     node = self._nodes.get(child) if isinstance(child, int) else child
-                near, records = (node.keys, node.records) if type(node) is Leaf and node.packed is None else ([], [])
-            slot = bisect_left(near, key)
-            record = records[slot] if slot < len(near) and near[slot] == key else self.get(key, False)
-            if record is None or not record[1]:
-                return None
-            values.append(record[1])
-        return values
+                leaf, near = (node, node.keys) if type(node) is Leaf and node.packed is None else (None, [])
+            yield leaf
 
     def twigs(self, low: bytes, high: bytes, count: int) -> Iterator[tuple[bytes, bytes, tuple[Node, ...]]]:
         """The range in parts, each with the parents of its leaves, at most `count`; or with a root that has none."""

@@ -147,6 +147,8 @@ def encode_value(value: Value) -> bytes:
             return _encode_float(value)
         case str():
             return _TEXT + value.encode().replace(b"\0", b"\0\xff") + b"\0"
+        case uuid.UUID():
+            return _UUID + value.bytes
         case Decimal():
             return _NUMERIC + encode_numeric(value)
         case bytes():
@@ -167,8 +169,6 @@ def encode_value(value: Value) -> bytes:
         case Interval():
             of_day = value.seconds * MICROSECONDS_PER_SECOND + value.microseconds
             return _TAGGED_INTERVAL.pack(INTERVAL_TAG, value.days + _OFFSET_32, of_day)
-        case uuid.UUID():
-            return _UUID + value.bytes
         case Inet(size, network, bits, address):
             return bytes((INET_TAG, size, *network, bits, *address))
         case Citext():

@@ -58,6 +58,12 @@ def test_runs_and_read_sets_are_the_same_with_kept_rows(seed):
             at = 0 if all_keys else -1
             assert [(keys[at:], rows) for keys, rows in found] == [(keys[at:], decode(each)) for keys, each in expected]
             assert own.reads.ranges == plain.reads.ranges
+            wanted = [key(table, random.randrange(SIZES[table] + 9)) for _ in range(8)]
+            if (rows := own.get_rows(wanted, Decoder(cache, decode))) is None:
+                assert own.writes.has_any(wanted)
+            else:
+                assert rows == [value and decode([value])[0] for value in map(plain.get, wanted)]
+            assert own.reads.keys == plain.reads.keys
     assert len(gaps) > 0
     assert cache.kept_bytes > 0
 
@@ -78,3 +84,11 @@ def test_a_few_reads_of_one_row_decode_no_other():
     for _ in range(10):
         next(Transaction(view).scan_runs(key(1, 300), key(1, 999), first=1, longest=256, decoder=decoder))
     assert [call.args for call in counted.call_args_list] == [([b"300"],)] * 10
+
+
+@pytest.mark.parametrize("is_slow", [False, True])
+def test_only_many_lookups_of_slow_rows_fill_the_cache(is_slow):
+    view, decoder = ReadView(1, filled().commit()), Decoder(RowCache(decode, len), decode, is_slow)
+    for count, is_kept in ((100, False), (100, is_slow)):
+        assert view.rows_at(decoder, [key(1, 300)] * count) == [(300,)] * count
+        assert (decoder.cache.kept_bytes > 0) == is_kept

@@ -6,6 +6,7 @@ from random import Random
 import pytest
 
 from mynode.base.errors import InvariantViolation
+from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.storage.nodes import LONG_VALUE_BYTES, Inner, Leaf, Node, Ref
 from mynode.storage.tree import FAN_OUT, MERGE_FILL, Tree
 
@@ -251,12 +252,22 @@ def test_a_merge_has_the_result_of_single_puts(seed, monkeypatch) -> None:
 
 
 @pytest.mark.parametrize("order", [sorted, reversed, lambda numbers: Random(1).sample(numbers, len(numbers))])
-def test_short_values_are_all_there_or_none(order) -> None:
+def test_many_keys_are_found_at_once_unless_a_value_is_long(order) -> None:
     editor = tree_of(list(range(0, 1000, 2))).edit()
     editor.put(key(500), 2000, None)
     editor.put(key(600), 2000, bytes(LONG_VALUE_BYTES + 1))
     tree, numbers = editor.commit(), list(order([each for each in range(0, 1000, 2) if each not in (500, 600)]))
     keys = list(map(key, numbers))
-    assert tree.short_values(keys) == [b"v%d" % each for each in numbers]
+    decoder, values = Decoder(RowCache(list, len), list, is_slow=False), [b"v%d" % each for each in numbers]
+    assert decoder.rows_at(tree, keys) == values
     for other in (401, 500, 600, 1000):
-        assert tree.short_values([*keys, key(other - other % 100 - 2), key(other)]) is None
+        near = other - other % 100 - 2
+        expected = None if other == 600 else [*values, b"v%d" % near, None]
+        assert decoder.rows_at(tree, [*keys, key(near), key(other)]) == expected
+
+
+def test_few_items_are_found_across_the_end_of_a_leaf() -> None:
+    tree = tree_of(list(range(4000)))
+    for low in range(0, 3990, 3):
+        expected = [(key(each), b"v%d" % each) for each in range(low, low + 5)]
+        assert [tree.few_items(key(low), key(low + 5), most) for most in (4, 5)] == [None, expected]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import compress
 from operator import length_hint
 from typing import Final, TypeAlias
 
@@ -18,6 +19,7 @@ from mynode.mvcc.transaction import Item, Transaction, runs_of
 from mynode.relation.covering import FromEntries
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits, records_at
+from mynode.relation.records import record_decoder
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
 from mynode.values.types import Row, Value
@@ -94,10 +96,11 @@ def rows_between(
     """The result of `scan` for these keys. For `first`, see `FirstRows`."""
     transaction = context.transaction.for_scan(is_locked=give.is_locked)
     is_exact, sieve = give.reads_exactly(transaction), give.sieve
-    if give.fetches and is_exact and sieve:
-        sift = partial(_sifted_entries, rows, give.decoder, sieve, context)
-        entries = transaction.scan_runs(low, high, reverse=give.reverse, first=1, longest=ROWS_PER_BATCH, sift=sift)
-        return _batches(rows, _fetched(transaction, entries), give, transaction, give.decoder)
+    if give.fetches and (give.is_read_whole or (is_exact and sieve)):
+        sift = partial(_sifted_entries, rows, give.decoder, sieve, context) if is_exact and sieve else None
+        first = 1 if is_exact else first or _MANY_LOOKUPS
+        entries = transaction.scan_runs(low, high, reverse=give.reverse, first=first, longest=ROWS_PER_BATCH, sift=sift)
+        return _batches(rows, _fetched(transaction, entries, give.decoder), give, transaction)
     if give.fetches or (is_exact and sieve is None):
         return rows_of(rows, transaction.scan(low, high, reverse=give.reverse), give, transaction, first)
     runs = transaction.scan_runs(
@@ -139,8 +142,8 @@ def _sifted_entries(
     transaction = context.transaction
     for entries, keys in runs:
         found: Sequence[int] = range(len(keys))
-        if len(keys) >= FIRST_LOOKUPS and (records := transaction.unrecorded().get_all(keys)):
-            found = _passing(rows, sieve, context, (keys, decoder.decode(records)), is_exact=True)
+        if len(keys) >= FIRST_LOOKUPS and (values := transaction.unrecorded().get_rows(keys, decoder)) and all(values):
+            found = _passing(rows, sieve, context, (keys, values), is_exact=True)
         start = 0
         for at in found:
             transaction.rely_on(keys[start:at])
@@ -152,7 +155,7 @@ def _sifted_entries(
 def _passing(rows: TableRows, sieve: Sieve, context: ExecutionContext, run: Run, *, is_exact: bool) -> Sequence[int]:
     pause_if_due()
     (keys, values), notes = run, context.transaction.notes
-    batch = list(map(rows.arrange, values)) if rows.arrange else values
+    batch = rows.arrange(values) if rows.arrange else values
     found: Sequence[int] = range(len(keys))
     with suppress(SqlError):  # The filter raises it again, if the statement gets as far as that row.
         if is_exact or not sieve(batch[:1], context):  # Where most rows pass, testing them twice does not pay.
@@ -173,19 +176,22 @@ def rows_of(
     later = later or give.first_lookups
     sizes = (1, 1, 1) if give.reads_exactly(transaction) else (first or later, later, ROWS_PER_BATCH)
     runs = runs_of(found, *sizes)
-    return _batches(rows, _fetched(transaction, runs) if give.fetches else runs, give, transaction, give.decoder)
+    if give.fetches:
+        return _batches(rows, _fetched(transaction, runs, give.decoder), give, transaction)
+    return _batches(rows, runs, give, transaction, give.decoder)
 
 
-def _fetched(transaction: Transaction, entries: Iterator[Run]) -> Iterator[Run]:
+def _fetched(transaction: Transaction, entries: Iterable[Run], decoder: Decoder) -> Iterator[Run]:
     for _, keys in entries:
-        if len(keys) >= FIRST_LOOKUPS and (records := transaction.get_all(keys)):
-            yield keys, records
-        else:
-            yield from runs_of(records_at(transaction, keys), len(keys), len(keys), len(keys))
+        if (values := transaction.get_rows(keys, decoder)) and all(values):
+            yield keys, values
+            continue
+        for found, records in runs_of(records_at(transaction, keys), len(keys), len(keys), len(keys)):
+            yield found, decoder.decode(records)
 
 
 def _batches(
-    rows: TableRows, runs: Iterator[Run], give: Given, transaction: Transaction, decoder: Decoder | None = None
+    rows: TableRows, runs: Iterable[Run], give: Given, transaction: Transaction, decoder: Decoder | None = None
 ) -> Iterator[list[Row]]:
     arrange, from_entries = rows.arrange, give.from_entries
     for keys, values in runs:
@@ -194,7 +200,7 @@ def _batches(
             yield from_entries(keys, values)
             continue
         batch = decoder.decode(values) if decoder else values
-        batch = list(map(arrange, batch)) if arrange else batch
+        batch = arrange(batch) if arrange else batch
         if give.with_key:
             batch = [(*row, key) for row, key in zip(batch, keys, strict=True)]
         yield rechecked(batch, transaction) if give.is_locked else batch
@@ -282,18 +288,26 @@ def key_points(
     """
     wanted = _wanted(rows, path, keys, width, null_ordinals, give)
     if path.is_unique and width == len(path.columns) and not null_ordinals:
-        return _single_rows(_finder(rows, path, give), wanted)
+        return _single_rows(rows, path, wanted, give)
     ahead = give.first_lookups
     by_entries = not path.is_primary and give.from_entries is not without_columns
+    tries_few = give.is_read_whole and (give.fetches or give.from_entries is not None)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         transaction, first = context.transaction.for_scan(is_locked=give.is_locked), give.first_rows(context)
-        if by_entries and not give.reads_exactly(transaction):
-            items = _entries_with(transaction, wanted(context), reverse=give.reverse, ahead=ahead)
+        prefixes = wanted(context)
+        if by_entries and not (tries_few and len(prefixes) == 1) and not give.reads_exactly(transaction):
+            items = _entries_with(transaction, prefixes, reverse=give.reverse, ahead=ahead)
             yield from rows_of(rows, items, give, transaction, first)
             return
-        for prefix in wanted(context):
-            yield from rows_between(rows, prefix, prefix + ABOVE, give, context, first)
+        for low in prefixes:
+            pause_if_due()
+            if not tries_few or (few := transaction.few_items(low, low + ABOVE, ahead)) is None:
+                yield from rows_between(rows, low, low + ABOVE, give, context, first or (ahead if by_entries else 0))
+            elif few:
+                found, values = map(list, zip(*(few[::-1] if give.reverse else few), strict=True))
+                runs = _fetched(transaction, [(found, values)], give.decoder) if give.fetches else [(found, values)]
+                yield from _batches(rows, runs, give, transaction)
 
     return run
 
@@ -346,7 +360,7 @@ def _key_at(rows: TableRows, address: Sequence[Value]) -> bytes:
 
 def _finder(rows: TableRows, path: AccessPath, give: Given) -> Callable[[Transaction, Iterable[bytes]], list[Row]]:
     """A function that returns the existing rows for full keys of a unique path."""
-    decode, with_key, is_locked = rows.decode, give.with_key, give.is_locked
+    decode, with_key, is_locked = record_decoder(rows.table, give.decoder.decode_used), give.with_key, give.is_locked
     if from_entries := give.from_entries:
         return partial(_entries_at, from_entries)
 
@@ -376,12 +390,29 @@ def _entries_at(from_entries: FromEntries, transaction: Transaction, keys: Itera
 
 
 def _single_rows(
-    find: Callable[[Transaction, Iterable[bytes]], list[Row]], wanted: Callable[[ExecutionContext], list[bytes]]
+    rows: TableRows, path: AccessPath, wanted: Callable[[ExecutionContext], list[bytes]], give: Given
 ) -> Batches:
-    def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        keys = iter(wanted(context))
-        while left := length_hint(keys):
+    find, by_row_keys = _finder(rows, path, give), path.is_primary and not give.from_entries
+
+    def at_once(transaction: Transaction, keys: list[bytes]) -> Iterator[list[Row]] | None:
+        search = transaction.for_scan(is_locked=give.is_locked)
+        if len(keys) < FIRST_LOOKUPS or not by_row_keys or (values := search.get_rows(keys, give.decoder)) is None:
+            return None
+        exist = [row is not None for row in values]
+        return _batches(rows, [(list(compress(keys, exist)), list(compress(values, exist)))], give, search)
+
+    def one_by_one(context: ExecutionContext, keys: Iterator[bytes]) -> Iterator[list[Row]]:
+        while length_hint(keys):
             pause_if_due()
-            yield find(context.transaction, keys if left == 1 else intake.one_batch(keys))
+            yield find(context.transaction, intake.one_batch(keys))
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        if len(keys := wanted(context)) == 1:
+            pause_if_due()
+            yield find(context.transaction, keys)
+            return
+        for start in range(0, len(keys), ROWS_PER_BATCH):
+            part = keys[start : start + ROWS_PER_BATCH]
+            yield from at_once(context.transaction, part) or one_by_one(context, iter(part))
 
     return run

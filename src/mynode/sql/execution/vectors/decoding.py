@@ -131,7 +131,7 @@ def decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int])
     offsets = offsets_of(buffer, records, max(column.slot for column in columns) + 1)
     if offsets is None or any(has_rows(column.type) for column in columns):
         rows = decode_records(records)
-        rows = rows if table.arrange is None else list(map(table.arrange, rows))
+        rows = rows if table.arrange is None else table.arrange(rows)
         return [_kept(Objects.of([row[at] for row in rows]), kind_of(table.table.columns[at].type)) for at in ordinals]
     return [_vector(buffer, offsets[each.slot], offsets[each.slot + 1], kind_of(each.type)) for each in columns]
 
