@@ -52,7 +52,8 @@ _OWN: Final = """
     sql.execution.analyze sql.execution.numbered_rows sql.syntax.parser.windows session.cursor_control
     sql.optimizer.uncorrelate sql.optimizer.with_queries sql.optimizer.join_graph sql.execution.cascade
     sql.schema.renaming sql.syntax.parser.tables sql.syntax.parser.plain_rows sql.planning.plain_rows
-    sql.binding.signatures sql.schema.sequences sql.syntax.padding sql.schema.indexes sql.schema.tables"""
+    sql.binding.signatures sql.schema.sequences sql.syntax.padding sql.schema.indexes sql.schema.tables
+    sql.execution.batched_lookups sql.execution.schema_changes"""
 POSTPONED_FIRST: Final = ("msgspec.inspect", "msgspec.toml", "msgspec.yaml")
 """These come with `mynode.base.errors`, before the command line is read."""
 POSTPONED: Final = (*_OF_LIBRARIES.split(), *(f"mynode.{name}" for name in _OWN.split()))

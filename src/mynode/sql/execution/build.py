@@ -33,6 +33,7 @@ from mynode.sql.execution import (
     access_changes,
     alter_table,
     analyze,
+    batched_lookups,
     changes,
     frames,
     function_rows,
@@ -63,7 +64,7 @@ from mynode.sql.execution.context import (
     typed_if_deep,
 )
 from mynode.sql.execution.foreign_keys import CascadedTable, ForeignKeys
-from mynode.sql.execution.joins import JoinSide, hash_joined, inner_joined, lookup_joined
+from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, lookup_joined, tested_match
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
 from mynode.sql.execution.read_ahead import first_rows_below
 from mynode.sql.execution.row_checks import RowCheck, row_check
@@ -722,6 +723,8 @@ class Builder:
         left = left if node.stake is None else staked(left, node.stake, knowledge_in(node))
         bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
         by_rows = lookup_joined(self.query(node.right), bindings, len(node.right.columns), node.kind)
+        if not (self._measures or self._calls_writers):
+            by_rows = batched_lookups.batched(node, self.tables, by_rows)
         by_vectors = cache(lambda: vectors.joining_rows(node, self._fresh()))
         may_change = id(node) in self._read_whole and not self.uses_routines
         return until_many(node, left, by_rows, by_vectors if may_change else None)
@@ -732,7 +735,8 @@ class Builder:
         left, right = self._sides(node)
         pairs = (*node.left.columns, *node.right.columns) if node.kind in plan.ONE_SIDED else node.columns
         test = None if node.condition is None else Compiler(pairs).rows(node.condition, None)
-        return hash_joined(left, right, node.kind, test)
+        only_keys = test is None and node.kind in plan.ONE_SIDED
+        return hash_joined(left, right, node.kind, tested_match(node.kind, right.width, test), only_keys=only_keys)
 
     def _inner_join(
         self, node: plan.Join, condition: Expression | None, values: Sequence[Expression] | None
@@ -741,7 +745,7 @@ class Builder:
         conditions = [part for part in (node.condition, condition) if part is not None]
         compiler = Compiler(node.left.columns, node.right.columns)
         make = compiler.pairs(conjunction(tuple(conditions)), values, short_keys=_has_short_keys(node))
-        return inner_joined(*self._sides(node), make)
+        return hash_joined(*self._sides(node), node.kind, inner_match(make))
 
     def _sides(self, node: plan.Join) -> tuple[JoinSide, JoinSide]:
         left, right = (

@@ -208,7 +208,7 @@ Match: TypeAlias = Callable[[Iterable[tuple[Row, Any]], _Table, ExecutionContext
 """Computes the result of a join for a batch of its left side, of which each row comes with its `Partners`."""
 
 
-def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, only_keys: bool = False) -> Batches:
+def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, only_keys: bool = False) -> Batches:
     """A join that calls `match` for each batch of the left side, with the hash table of the right side.
 
     The table is built in each run, unless its rows are always the same. While the left side computes its next batch,
@@ -251,13 +251,13 @@ def _joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, on
     return run
 
 
-def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, test: RowsFunction | None) -> Batches:
-    """An outer, semi or anti join by equal keys.
+def tested_match(kind: JoinKind, right_width: int, test: RowsFunction | None) -> Match:
+    """For an outer, semi or anti join.
 
     Args:
         test: a filter for the pairs of rows with equal keys.
     """
-    nulls = (None,) * right.width
+    nulls = (None,) * right_width
 
     def outer(found: Iterable[tuple[Row, Partners]], table: _Table, context: ExecutionContext) -> Iterator[list[Row]]:
         if test is None and kind is JoinKind.LEFT and table.most <= _FEW_PARTNERS:
@@ -289,9 +289,7 @@ def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, test: RowsFunct
             return ([row for row, partners in found if (partners is not None) is wanted],)
         return ([row for row, partners in found if any(_matches(row, partners or (), test, context)) is wanted],)
 
-    if kind in ONE_SIDED:
-        return _joined(left, right, kind, one_sided, only_keys=test is None)
-    return _joined(left, right, kind, outer)
+    return one_sided if kind in ONE_SIDED else outer
 
 
 def _unmatched(numbered: Spool[Row], matched: bytearray, left_width: int) -> Iterator[list[Row]]:
@@ -317,13 +315,13 @@ def _matches(
         yield test(pairs, context) if test else pairs
 
 
-def inner_joined(left: JoinSide, right: JoinSide, make: PairsFunction) -> Batches:
-    """An inner join by equal keys. `make` filters the pairs and computes the rows of the result."""
+def inner_match(make: PairsFunction) -> Match:
+    """For an inner join. `make` filters the pairs and computes the rows of the result."""
 
     def match(found: Iterable[tuple[Row, Any]], table: _Table, context: ExecutionContext) -> Iterable[list[Row]]:
         return _many(found, make, context) if table.most > _FEW_PARTNERS else (make(found, context),)
 
-    return _joined(left, right, JoinKind.INNER, match)
+    return match
 
 
 def _many(found: Iterable[tuple[Row, Partners]], make: PairsFunction, context: ExecutionContext) -> Iterator[list[Row]]:
@@ -385,6 +383,15 @@ def lookup_joined(right: Batches, bindings: Sequence[tuple[int, int]], right_wid
             yield joined
 
     return run
+
+
+def with_partners(
+    match: Match, rows: list[Row], partners: list[list[Row]], context: ExecutionContext
+) -> Iterable[list[Row]]:
+    """The result of a join, other than a full one, for left rows whose partners are known."""
+    table = _Table(context.memory)
+    table.most = max(map(len, partners))
+    return match(zip(rows, [each or None for each in partners], strict=True), table, context)
 
 
 def _ordinal(value: object) -> int:

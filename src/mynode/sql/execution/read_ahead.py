@@ -14,6 +14,7 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.scan import FIRST_LOOKUPS, FirstRows
 from mynode.sql.execution.sort import rows_wanted
+from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.optional_conditions import is_of_parameters
 from mynode.sql.plan.expressions import Constant, Expression
 from mynode.values.types import BIGINT
@@ -33,8 +34,10 @@ def first_rows_below(node: plan.QueryNode) -> Iterator[tuple[int, FirstRows]]:
             return
     most, is_filtered = ROWS_PER_BATCH, False
     while isinstance(below, plan.Project | plan.Filter | plan.Apply | plan.Barrier | plan.LookupJoin):
-        if isinstance(below, plan.LookupJoin):  # One of its left rows may be enough.
-            below, most = below.left, FIRST_LOOKUPS
+        if isinstance(below, plan.LookupJoin):
+            if below.kind not in plan.ONE_SIDED and estimated_rows(below.right) > 1:
+                most = FIRST_LOOKUPS  # One of its left rows may be enough.
+            below = below.left
         else:
             below, is_filtered = below.input, is_filtered or isinstance(below, plan.Filter)
     if not isinstance(below, plan.Scan) or (is_filtered and (below.path is None or below.path.is_primary)):

@@ -47,6 +47,7 @@ from mynode.sql.plan.expressions import (
     IsNull,
     Not,
     PlanColumn,
+    as_inner,
     children,
     columns_in,
     conjunction,
@@ -192,7 +193,7 @@ def _joined(node: plan.Apply, value: Expression, source: plan.Aggregation) -> pl
         tuple(replace(call, arguments=(of_outer, ColumnValue(columns[inner]))) for of_outer, inner, call in equalities)
     )
     joined = plan.Join(plan.JoinKind.LEFT, node.input, groups, condition)
-    result = _value_or_empty(uncorrelate.as_inner(value, outer), source, replace(key_columns[0], nullable=True))
+    result = _value_or_empty(as_inner(value, outer), source, replace(key_columns[0], nullable=True))
     passed = node.input.columns
     return plan.Project(joined, (*map(ColumnValue, passed), result), (*passed, node.column))
 

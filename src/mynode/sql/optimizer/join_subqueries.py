@@ -42,6 +42,7 @@ from mynode.sql.plan.expressions import (
     Expression,
     Not,
     PlanColumn,
+    as_inner,
     columns_of,
     conjunction,
     conjuncts,
@@ -80,10 +81,10 @@ def _lateral_as_join(node: plan.LookupJoin) -> plan.QueryNode | None:
     calls = (part for part in walk(condition) if isinstance(part, Call))
     if not isinstance(scan, plan.Scan) or not all(call.function.name in COMPARISONS for call in calls):
         return None
-    condition, own = uncorrelate.as_inner(condition, outer), frozenset(scan.columns)
+    condition, own = as_inner(condition, outer), frozenset(scan.columns)
     if not any(equated_sides(part, outer, own) for part in conjuncts(condition)):
         return None  # A join would not look up an open range.
-    values = (*map(ColumnValue, node.left.columns), *(uncorrelate.as_inner(value, outer) for value in right.values))
+    values = (*map(ColumnValue, node.left.columns), *(as_inner(value, outer) for value in right.values))
     return plan.Project(plan.Join(node.kind, node.left, scan, condition), values, node.columns)
 
 
@@ -123,7 +124,7 @@ def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
         if is_correlated and isinstance(source, plan.Distinct):
             source = source.input
         if isinstance(source, plan.Project):
-            values, source = tuple(uncorrelate.as_inner(value, outer) for value in source.values), source.input
+            values, source = tuple(as_inner(value, outer) for value in source.values), source.input
         equalities = _equalities(node.question, values, negated=negated)
         if equalities is None or (is_correlated and not all(map(is_plain, values))):
             return None  # A join computes the values for all rows, and an unrelated one could fail.

@@ -27,10 +27,10 @@ from mynode.sql.plan.expressions import (
     Expression,
     OuterValue,
     PlanColumn,
+    as_inner,
     columns_of,
     conjunction,
     conjuncts,
-    substitute,
     walk,
 )
 from mynode.sql.plan.parts import outer_columns
@@ -42,15 +42,6 @@ Uncorrelated: TypeAlias = tuple[plan.QueryNode, list[Expression]]
 def uses(expression: Expression, outer: Set[PlanColumn]) -> bool:
     """Whether the expression uses one of these columns of the outer row."""
     return any(isinstance(node, OuterValue) and node.column in outer for node in walk(expression))
-
-
-def as_inner(expression: Expression, outer: Set[PlanColumn]) -> Expression:
-    """The expression for use in a join with the outer rows, where outer columns are ordinary columns."""
-
-    def change(node: Expression) -> Expression | None:
-        return ColumnValue(node.column) if isinstance(node, OuterValue) and node.column in outer else None
-
-    return substitute(expression, change)
 
 
 def uncorrelated(node: plan.QueryNode, outer: Set[PlanColumn], *, only_existence: bool) -> Uncorrelated | None:

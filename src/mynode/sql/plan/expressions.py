@@ -449,6 +449,15 @@ def without_operand(case: Case) -> Case:
     return replace(case, operand=None, branches=tuple((rewrite(test, change), then) for test, then in case.branches))
 
 
+def as_inner(expression: Expression, outer: Set[PlanColumn]) -> Expression:
+    """The expression for use in a join with the outer rows, where outer columns are ordinary columns."""
+
+    def change(node: Expression) -> Expression | None:
+        return ColumnValue(node.column) if isinstance(node, OuterValue) and node.column in outer else None
+
+    return substitute(expression, change)
+
+
 def as_outer(expression: Expression, columns: Set[PlanColumn]) -> Expression:
     """The expression with these columns turned into references to the outer row."""
 

@@ -50,11 +50,10 @@ from mynode.sql.optimizer.use_index import without_index
 from mynode.sql.plan.expressions import (
     ColumnValue,
     Expression,
-    OuterValue,
     PlanColumn,
+    as_inner,
     columns_of,
     conjunction,
-    substitute,
 )
 from mynode.sql.plan.parts import expressions, nodes, outer_columns
 from mynode.values.sizes import estimated_bytes
@@ -320,15 +319,8 @@ class _Builder:
     ) -> tuple[Callable[[Iterable[Batch], ExecutionContext], Iterator[Batch]], set[PlanColumn]]:
         """The join, and the columns that it needs from the left side."""
         lookup, own = lookup_of(node) or unreachable("the join has a vector form"), set(node.left.columns)
-
-        def of_pairs(expression: Expression) -> Expression:
-            def change(part: Expression) -> Expression | None:
-                return ColumnValue(part.column) if isinstance(part, OuterValue) and part.column in own else None
-
-            return substitute(expression, change)
-
-        keys = [(of_pairs(value), column) for value, column in lookup.keys]
-        condition = conjunction(tuple(map(of_pairs, lookup.conditions)))
+        keys = [(as_inner(value, own), column) for value, column in lookup.keys]
+        condition = conjunction(tuple(as_inner(each, own) for each in lookup.conditions))
         join, needed = _hash_join(node, keys, condition, lookup.scan.table_columns, wanted)
         columns = [column for column in node.left.columns if column in needed | outer_columns(node.right)]
         right, bindings = self._rows.query(node.right), [(column.id, at) for at, column in enumerate(columns)]

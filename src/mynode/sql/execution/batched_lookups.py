@@ -1,0 +1,135 @@
+"""A join by look-ups that finds the partners of many left rows at once.
+
+Starting the operators of the right side takes longer than finding a few rows. So if that side only finds and filters
+rows, this join fetches and decodes them together, and pairs them as a hash join does.
+
+Invariant: the result, its order and the read set are those of `joins.lookup_joined`. That join takes over the rest of a
+batch at the first row whose partners are many, long, or written by the transaction itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import cache
+from itertools import compress, islice
+from typing import Final, TypeAlias
+
+from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.mvcc.transaction import Item, Transaction
+from mynode.relation.covering import from_entries
+from mynode.relation.keys import ABOVE
+from mynode.relation.names import RelationKey
+from mynode.relation.paths import AccessPath
+from mynode.relation.records import scan_decoder
+from mynode.relation.rows import TableRows
+from mynode.sql import plan
+from mynode.sql.execution.compiler import Compiler
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.joins import Joining, inner_match, tested_match, with_partners
+from mynode.sql.execution.vectors.choice import lookup_of
+from mynode.sql.plan.expressions import as_inner
+from mynode.sql.plan.parts import is_volatile_plan
+from mynode.values.types import Row
+
+_FEWEST_ROWS: Final = 4
+_MOST_PARTNERS: Final = 64
+
+_Find: TypeAlias = Callable[[Transaction, list[bytes | None]], list[list[Row]]]
+"""The partners for the first of these keys, as far as they can be found quickly. The key None has no partners."""
+
+
+def batched(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_rows: Joining) -> Joining:
+    """A faster form of the join `by_rows`. It is compiled when the first batch needs it."""
+    at_once = cache(lambda: _at_once(node, tables, by_rows))
+
+    def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
+        for batch in left:
+            yield from (by_rows if len(batch) < _FEWEST_ROWS else at_once())((batch,), context)
+
+    return run
+
+
+def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_rows: Joining) -> Joining:
+    lookup = lookup_of(node)
+    if lookup is None or (path := lookup.scan.path) is None or is_volatile_plan(node.right):
+        return by_rows
+    scan, own = lookup.scan, set(node.left.columns)
+    is_unique = path.is_unique and len(lookup.keys) == len(path.columns)
+    stops_early = node.kind in plan.ONE_SIDED and not is_unique
+    if stops_early or scan.stake is not None or node.right.columns != scan.table_columns or lookup.conditions[1:]:
+        return by_rows
+    rows = tables[scan.table.key]
+    encode = rows.encode_key if path.is_primary else path.encoder()
+    find = _by_primary_key(rows, scan) if is_unique and path.is_primary else _by_items(rows, scan, path, is_unique)
+    values_of = Compiler(node.left.columns).rows(None, [as_inner(value, own) for value, _ in lookup.keys])
+    condition = as_inner(lookup.conditions[0], own) if lookup.conditions else None
+    if node.kind is plan.JoinKind.INNER:
+        match = inner_match(Compiler(node.left.columns, scan.columns).pairs(condition, None, short_keys=True))
+    else:
+        test = None if condition is None else Compiler((*node.left.columns, *scan.columns)).rows(condition, None)
+        match = tested_match(node.kind, len(scan.columns), test)
+
+    def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
+        for batch in left:
+            keys = [None if None in values else encode(values) for values in with_pauses(values_of(batch, context))]
+            done = 0
+            while done < len(batch):
+                if not (partners := find(context.transaction.for_scan(), keys[done : done + ROWS_PER_BATCH])):
+                    yield from by_rows((batch[done:],), context)
+                    break
+                pause_if_due()
+                yield from with_partners(match, batch[done : (done := done + len(partners))], partners, context)
+
+    return run
+
+
+def _by_primary_key(rows: TableRows, scan: plan.Scan) -> _Find:
+    decoder, arrange = scan_decoder(scan.table, scan.unused), rows.arrange
+
+    def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
+        wanted = list(filter(None, dict.fromkeys(keys)))
+        if (found := transaction.get_rows(wanted, decoder)) is None:
+            return []
+        existing = list(filter(None, found))
+        pairs = zip(compress(wanted, found), arrange(existing) if arrange else existing, strict=True)
+        by_key: dict[bytes | None, list[Row]] = {key: [row] for key, row in pairs}
+        return [by_key.get(key) or [] for key in keys]
+
+    return find
+
+
+def _by_items(rows: TableRows, scan: plan.Scan, path: AccessPath, is_unique: bool) -> _Find:
+    """Through an index, or by the first columns of the primary key."""
+    decoder, arrange = scan_decoder(scan.table, scan.unused), rows.arrange
+    covered = from_entries(scan.table, path, scan.used) if scan.is_index_only else None
+
+    def items_with(transaction: Transaction, key: bytes) -> list[Item] | None:
+        if is_unique:
+            return [] if (value := transaction.get(key)) is None else [(key, value)]
+        return transaction.few_items(key, key + ABOVE, _MOST_PARTNERS)
+
+    def rows_of(transaction: Transaction, items: list[Item]) -> list[Row] | None:
+        keys, values = zip(*items, strict=True)
+        if covered:
+            return covered(keys, values)
+        if path.is_primary:  # The read set has their ranges.
+            found = transaction.unrecorded().get_rows(keys, decoder)
+        else:
+            found = transaction.get_rows(values, decoder)
+        return arrange(found) if found and arrange else found
+
+    def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
+        items: list[Item] = []
+        counts: list[int] = []
+        for key in with_pauses(keys):
+            if len(items) >= ROWS_PER_BATCH or (more := items_with(transaction, key) if key else []) is None:
+                break
+            items += more
+            counts.append(len(more))
+        if (found := rows_of(transaction, items) if items else []) is None:
+            return []
+        rest = iter(found)
+        return [list(islice(rest, count)) for count in counts]
+
+    return find

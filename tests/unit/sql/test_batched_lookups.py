@@ -1,0 +1,64 @@
+"""Joins that look up a batch at once, against those that look up each row."""
+
+from copy import copy
+from unittest.mock import Mock
+
+import pytest
+
+from mynode.mvcc.transaction import Transaction
+from mynode.sql.execution import batched_lookups
+from tests.support.sql_database import SqlDatabase
+
+SCHEMA = """
+CREATE TABLE l (id int PRIMARY KEY, x int);
+INSERT INTO l SELECT g, nullif(g * 7 % 20 - 2, 5) FROM generate_series(1, 24) g;
+CREATE TABLE r (id int PRIMARY KEY, gone int, u int UNIQUE, k int, price numeric, note text);
+INSERT INTO r SELECT g, 0, 1000 - g, CASE WHEN g < 900 THEN g % 300 ELSE 11 END, g * 1.5 FROM generate_series(1, 999) g;
+CREATE INDEX ON r (k);
+ALTER TABLE r DROP gone, ADD day date DEFAULT '2027-01-01';
+CREATE TABLE link (a int, b int, PRIMARY KEY (a, b));
+INSERT INTO link SELECT g / 3, g FROM generate_series(1, 999) g
+"""
+
+
+@pytest.fixture(scope="module")
+def database():
+    database = SqlDatabase()
+    for statement in SCHEMA.split(";"):
+        database.execute(statement)
+    return database
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT * FROM l JOIN r ON r.id = x",
+        "SELECT l.id, day FROM l LEFT JOIN r ON r.id = x + 1 AND price > l.id",
+        "SELECT l.id, price FROM l LEFT JOIN r ON u = x",
+        "SELECT l.id, r.id FROM l JOIN r ON k = x",
+        "SELECT * FROM l LEFT JOIN r ON k = x AND price > 400",
+        "SELECT * FROM l JOIN link ON a = x",
+        "SELECT * FROM l WHERE EXISTS (SELECT FROM r WHERE r.id = x AND price > l.id)",
+        "SELECT * FROM l WHERE NOT EXISTS (SELECT FROM r WHERE r.id = x AND price > l.id)",
+    ],
+)
+def test_rows_and_read_sets_are_those_of_single_lookups(database, monkeypatch, query):
+    monkeypatch.setattr(batched_lookups, "with_partners", spy := Mock(wraps=batched_lookups.with_partners))
+
+    def outcome(change, fewest):
+        monkeypatch.setattr(batched_lookups, "_FEWEST_ROWS", fewest)
+        database.run(transaction := Transaction(database.view), change)
+        return database.run(transaction, query).rows, set(transaction.reads.keys), set(transaction.reads.ranges)
+
+    for change in ("SELECT", "UPDATE r SET price = 0 WHERE id IN (6, 994)", "DELETE FROM r WHERE id IN (13, 987)"):
+        assert outcome(change, 1) == outcome(change, 999)
+    assert spy.called
+
+
+def test_a_page_looks_up_only_its_own_partners(database):
+    database = copy(database)
+    database.execute("ANALYZE")
+    transaction = Transaction(database.view)
+    query = "SELECT b, price FROM link JOIN r ON r.id = b ORDER BY a, b LIMIT 9"
+    assert len(database.run(transaction, query).rows) == 9
+    assert 9 <= len(transaction.reads.keys) < 15
