@@ -31,8 +31,9 @@ from mynode.base.errors import MyNodeError
 from mynode.session.api import TransactionStatus
 from mynode.shell.catalog import Names, load_names
 from mynode.shell.completion import SqlCompleter
-from mynode.shell.script import ScriptCutter, can_run, ends_with_command
+from mynode.shell.script import ScriptCutter, ends_with_command
 from mynode.shell.shell import Shell
+from mynode.sql.syntax.tokens import is_complete
 
 _PROMPTS = {
     TransactionStatus.IDLE: "mynode> ",
@@ -136,7 +137,7 @@ def _key_bindings() -> KeyBindings:
     @Condition
     def is_ready() -> bool:
         text = get_app().current_buffer.text
-        return ends_with_command(text) or can_run(text)
+        return ends_with_command(text) or is_complete(text)
 
     @bindings.add("enter", filter=is_ready)
     def _(event: KeyPressEvent) -> None:

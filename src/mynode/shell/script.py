@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from mynode.base.sql_errors import CharacterNotInRepertoireError
 from mynode.shell.copying import CopyData, awaits_data
 from mynode.shell.shell import Shell
-from mynode.sql.syntax.tokens import is_complete, split_statements
+from mynode.sql.syntax.tokens import ends_with_semicolon, is_complete
 
 
 async def run_script(shell: Shell, read: Callable[[], Awaitable[str]], *, keeps_going: bool = False) -> bool:
@@ -34,15 +34,10 @@ async def run_script(shell: Shell, read: Callable[[], Awaitable[str]], *, keeps_
     return went_well
 
 
-def can_run(text: str) -> bool:
-    """Whether `text` is complete, and does not end inside BEGIN ATOMIC, which would take in the next statement."""
-    return is_complete(text) and ("atomic" not in text.lower() or split_statements(f"{text}\nnext")[-1] == "next")
-
-
 def ends_with_command(text: str) -> bool:
     """Whether the last line of `text` is a backslash command, and not inside quotes or a comment."""
     before, _, last = text.rpartition("\n")
-    return last.lstrip().startswith("\\") and is_complete(f"{before};")
+    return last.lstrip().startswith("\\") and ends_with_semicolon(f"{before};")
 
 
 class ScriptCutter:
@@ -83,7 +78,7 @@ class ScriptCutter:
                 yield line + "\n"
                 continue
             self.unfinished += line + "\n"
-            if ";" in line and can_run(self.unfinished):
+            if ";" in line and is_complete(self.unfinished):
                 yield self.unfinished
                 if awaits_data(self.unfinished):
                     self._copy = self.unfinished

@@ -17,7 +17,7 @@ from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.shell.main import is_interrupted
 from mynode.shell.printer import Printer
-from mynode.shell.script import ScriptCutter, can_run, run_script
+from mynode.shell.script import ScriptCutter, run_script
 from mynode.shell.shell import Shell
 from mynode.shell.text_reader import TextReader
 from tests.support.fake_nodes import FakeCluster
@@ -64,7 +64,7 @@ async def test_all_statements_run_and_it_ends(run: Run) -> None:
 
 def test_an_atomic_body_is_cut_at_its_end() -> None:
     head = "CREATE PROCEDURE p() BEGIN ATOMIC\nSELECT 1;\n"
-    assert (can_run(head), can_run(head + "END;"), can_run("SELECT 'begin atomic';")) == (False, True, True)
+    assert list(ScriptCutter().feed(f"{head}\\timing\nEND;\n")) == ["\\timing\n", f"{head}END;\n"]
 
 
 async def test_nothing_is_fine(run: Run) -> None:

@@ -169,6 +169,9 @@ def test_split_statements(script: str, expected: list[str]) -> None:
         ("SELECT 1; SELECT", False),
         ("SELECT !;", True),
         ("SELECT @", False),
+        ("CREATE PROCEDURE p() BEGIN ATOMIC\nSELECT 1;\n", False),
+        ("CREATE PROCEDURE p() BEGIN ATOMIC\nSELECT 1;\nEND;", True),
+        ("SELECT 'begin atomic';", True),
     ],
 )
 def test_is_complete(text: str, complete: bool) -> None:

@@ -545,7 +545,14 @@ def _has_atomic(statement: str) -> bool:
 
 
 def is_complete(text: str) -> bool:
-    """Whether a shell can send `text`: it is empty, or ends with a semicolon that is not in quotes or a comment."""
+    """Whether a shell can send `text`. An open BEGIN ATOMIC is incomplete: it would take in the next statement."""
+    if not ends_with_semicolon(text):
+        return False
+    return "atomic" not in text.lower() or split_statements(f"{text}\nnext")[-1] == "next"
+
+
+def ends_with_semicolon(text: str) -> bool:
+    """Whether `text` is empty, or ends with a semicolon that is not in quotes or a comment."""
     symbol = ";"
     try:
         for token in tokenize(text):
