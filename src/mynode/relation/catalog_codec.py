@@ -43,7 +43,6 @@ These fields are written only once all nodes know them (`base.versions`).
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import lru_cache
 from typing import Any, Final, TypeAlias
 from zlib import crc32
 
@@ -51,6 +50,8 @@ import msgpack
 from msgspec.structs import astuple
 
 from mynode.base.invariant import invariant, unreachable
+from mynode.base.limits import MIB
+from mynode.base.text_cache import text_cache
 from mynode.mvcc.keyspace import DatabaseId
 from mynode.relation.extensions import decode_additions, encode_additions
 from mynode.relation.names import PUBLIC, RelationKey, name_of, relation_key, schema_of
@@ -109,7 +110,7 @@ from mynode.values.types import (
     uncollated,
 )
 
-_USUAL_BYTES: Final = 4_096
+_KEPT_BYTES: Final = 4 * MIB
 _KEPT_RELATIONS: Final = 2_048
 _FORMAT: Final = 3
 
@@ -228,24 +229,15 @@ def encode_sequence(sequence: Sequence) -> bytes:
     return encoded
 
 
+@text_cache(_KEPT_RELATIONS, _KEPT_BYTES)
 def decode_relation(record: bytes) -> Table | View | Sequence:
-    """The table, view or sequence of a record.
-
-    A change of the schema reads the same records several times, so those of ordinary size are cached.
-    """
-    return _decode_usual(record) if len(record) <= _USUAL_BYTES else _decode(record)
-
-
-def _decode(record: bytes) -> Table | View | Sequence:
+    """The table, view or sequence of a record. A change of the schema reads the same records several times."""
     fields: _Fields = msgpack.unpackb(record, use_list=False)
     format_number = fields["format"]
     invariant(format_number == _FORMAT, f"catalog records of format {format_number} are not known")
     if "sequence" in fields:
         return _decode_sequence(fields["sequence"])
     return _decode_view(fields) if "query" in fields else _decode_table(fields)
-
-
-_decode_usual: Final = lru_cache(_KEPT_RELATIONS)(_decode)
 
 
 def _decode_table(fields: _Fields) -> Table:

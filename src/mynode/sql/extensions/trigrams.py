@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from functools import lru_cache, partial
+from functools import partial
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.text_cache import text_cache
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.extensions.available import members_of
 from mynode.sql.functions.function import Function
@@ -24,30 +25,23 @@ from mynode.values.types import BOOLEAN, REAL, TEXT, TEXT_ARRAY
 WORD: Final = re.compile(r"[^\W_]++")
 _THRESHOLDS: Final = {"": 0.3, "word_": 0.6, "strict_word_": 0.5}
 _PAIR: Final = (TEXT, TEXT)
-_KEPT_TEXTS: Final = 64
-_LONGEST_KEPT: Final = 200
+_SHORT_CHARS: Final = 200
 
 
 def of_padded(word: str) -> Iterator[str]:
     """Each run of three characters."""
     starts = range(len(word) - 2)
-    return (word[start : start + 3] for start in (with_pauses(starts) if len(word) > _LONGEST_KEPT else starts))
+    return (word[start : start + 3] for start in (with_pauses(starts) if len(word) > _SHORT_CHARS else starts))
 
 
 def _words(text: str) -> Iterator[str]:
     return (f"  {found[0]} " for found in with_pauses(WORD.finditer(lower(text))))
 
 
-def _trigrams(text: str) -> frozenset[str]:
-    return frozenset(trigram for word in _words(text) for trigram in of_padded(word))
-
-
-_kept: Final = lru_cache(_KEPT_TEXTS)(_trigrams)
-
-
+@text_cache(entries=64, chars=12_800)
 def trigrams(text: str) -> frozenset[str]:
-    """The trigrams of a text. Those of a short one are kept, because one side is often the same for all rows."""
-    return _kept(text) if len(text) <= _LONGEST_KEPT else _trigrams(text)
+    """The trigrams of a text. They are kept, because one side is often the same for all rows."""
+    return frozenset(trigram for word in _words(text) for trigram in of_padded(word))
 
 
 def _similarity(left: str, right: str) -> float:

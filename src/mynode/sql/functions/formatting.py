@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from functools import lru_cache
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidParameterValueError, NullValueNotAllowedError, ProgramLimitExceededError
+from mynode.base.text_cache import text_cache
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.strings import concatenate, pad_left, pad_right, replace
 from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY, RESERVED, words
@@ -36,7 +36,6 @@ _SPECIFIER: Final = re.compile(
 )
 _BACKSLASH: Final = "\\"
 _MOST_SPECIFIERS: Final = 100_000
-_MOST_KEPT_CHARS: Final = 256
 
 
 def shown(value: Value) -> str:
@@ -82,10 +81,7 @@ def formatted(template: str | None, *values: Value) -> str | None:
     `%2$s` is the second value. `%10s` is padded to 10 characters on the left, `%-10s` on the right, and `%*s` to a
     width that is the next value.
     """
-    if template is None:
-        return None
-    pieces = _kept_pieces(template) if len(template) <= _MOST_KEPT_CHARS else _pieces(template)
-    return joined(_formatted(pieces, values), "")
+    return None if template is None else joined(_formatted(_kept_pieces(template), values), "")
 
 
 def _pieces(template: str) -> Iterator[str | tuple[str, ...]]:
@@ -101,7 +97,7 @@ def _pieces(template: str) -> Iterator[str | tuple[str, ...]]:
     yield template[end:]
 
 
-@lru_cache(256)
+@text_cache(entries=256, chars=65_536)
 def _kept_pieces(template: str) -> Iterable[str | tuple[str, ...]]:
     return [piece for piece in _pieces(template) if piece]
 

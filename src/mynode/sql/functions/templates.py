@@ -10,18 +10,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from functools import lru_cache
 from typing import Final, TypeVar
 
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import ProgramLimitExceededError
+from mynode.base.text_cache import text_cache
 
 T = TypeVar("T")
 
 _MOST_CHARS: Final = 4_096
-_KEPT: Final = 256
-_MOST_KEPT_CHARS: Final = 128
-"""Longer templates are not cached, so that the cache takes little memory."""
 
 
 class Item(Frozen):
@@ -72,13 +69,13 @@ def template_reader(
             elif found["quote"] or found["character"]:
                 yield Item(found["quote"] or found["character"])
 
+    @text_cache(entries=256, chars=8 * _MOST_CHARS)
     def read(template: str) -> T:
         if len(template) > _MOST_CHARS:
             raise ProgramLimitExceededError(f"a template has at most {_MOST_CHARS} characters")
         return build(tuple(items(template)))
 
-    kept = lru_cache(_KEPT)(read)
-    return lambda template: (kept if len(template) <= _MOST_KEPT_CHARS else read)(template)
+    return read
 
 
 def ordinal_suffix(digits: str, suffix: str) -> str:

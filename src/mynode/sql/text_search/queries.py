@@ -5,10 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from functools import lru_cache, partial
+from functools import partial
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.text_cache import text_cache
 from mynode.relation.extensions import Configuration
 from mynode.sql.text_search.documents import lexemes_of
 from mynode.values.late import tsquery
@@ -16,18 +17,12 @@ from mynode.values.late.tsquery import AND, NOT, OR, PHRASE, Operation, Part, Qu
 from mynode.values.late.tsvector import check_length, checked
 
 _NOTHING: Final = Part(None)
-_KEPT_QUERIES: Final = 256
-_LONGEST_KEPT: Final = 1_000
 _WEB_OPERAND: Final = re.compile(r'([-\s!&|()<]*+)(?:"([^"]*+)"?|(.[^\s!&|()<":]*+)|\Z)', re.DOTALL)
 _WEB_OR: Final = re.compile(r"[\s!&|()<]*+or(?![-\w]).(?=\s*+\S)", re.IGNORECASE | re.DOTALL)
 _WEB_END: Final = re.compile(r"[\s!&|()<]*+\Z")
 
-_kept: Final = lru_cache(_KEPT_QUERIES)(tsquery.parse)
-
-
-def parsed(text: str) -> Query | None:
-    """The tree of a value, which the caller must not change. A statement asks for it again for each row."""
-    return _kept(text) if len(text) <= _LONGEST_KEPT else tsquery.parse(text)
+parsed: Final = text_cache(entries=256, chars=256_000)(tsquery.parse)
+"""The tree of a value, which the caller must not change. A statement asks for it again for each row."""
 
 
 def _lexemes(configuration: Configuration, operator: str, word: Word) -> Part:
