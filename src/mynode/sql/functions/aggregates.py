@@ -187,13 +187,24 @@ def _merging(step: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
     return lambda left, right: left if right is None else step(left, (right,))
 
 
-_least: Final = partial(min, key=order_key)
-_greatest: Final = partial(max, key=order_key)
+def _among_numbers(choose: Callable[..., Value], values: Sequence[Value]) -> Value:
+    """`min` or `max`. Python's order is right unless there is a NaN."""
+    return choose(values, key=order_key if any(map(operator.ne, values, values)) else None)
+
+
+def _extreme(name: str, type_: SqlType) -> Aggregate:
+    choose: Callable[..., Any] = min if name == "min" else max
+    low, high = ("{v}", "{s}") if name == "min" else ("{s}", "{v}")
+    is_better = f"{low} < {high}"
+    if type_ in WITH_NAN:
+        choose, is_better = partial(_among_numbers, choose), f"{low} == {low} and ({high} != {high} or {is_better})"
+    step, inline = partial(_best, choose=choose), f"if {{s}} is None or {is_better}: {{s}} = {{v}}"
+    return Aggregate(name, type_, type_, None, step, _same, nullable=True, inline=inline, merge=_merging(step))
 
 
 @lru_cache(1_024)
 def extreme_of(name: str, type_: SqlType) -> Aggregate:
-    """`min` or `max` for an enumerated type, or for an array that `AGGREGATES` lacks."""
+    """`min` or `max` for an enumerated type or an array."""
     key: Callable[[Any], Any] = type_.labels.index if type_.labels else order_key_for(type_)
     step = partial(_best, choose=partial(min if name == "min" else max, key=key))
     return Aggregate(name, type_, type_, None, step, _same, nullable=True, merge=_merging(step))
@@ -248,18 +259,10 @@ AGGREGATES: Final = (
     Aggregate("avg", REAL, FLOAT, (0.0, 0), _add_reals_to_mean, _finish_mean, nullable=True),
     Aggregate("avg", FLOAT, FLOAT, (0.0, 0), _add_to_mean, _finish_mean, nullable=True),
     *(
-        Aggregate(name, type_, type_, None, step, _same, nullable=True, inline=inline, merge=_merging(step))
-        for name, sign, python_choose, sql_choose in (("min", "<", min, _least), ("max", ">", max, _greatest))
+        extreme_of(name, type_) if type_ in ARRAYS else _extreme(name, type_)
+        for name in ("min", "max")
         for type_ in (*STORED_TYPES, *ARRAYS)
         if type_ not in (*SAME_AS_TEXT, *_UNORDERED)
-        for choose, inline in (
-            (
-                (sql_choose, None)
-                if type_ in WITH_NAN or type_ in ARRAYS
-                else (python_choose, f"if {{s}} is None or {{v}} {sign} {{s}}: {{s}} = {{v}}")
-            ),
-        )
-        for step in (partial(_best, choose=choose),)
     ),
     *(
         Aggregate(name, BOOLEAN, BOOLEAN, None, step, _same, nullable=True, merge=_merging(step))
