@@ -89,6 +89,14 @@ def of_microseconds(count: int) -> Interval:
     return Interval(0, *carried(0, count, MICROSECONDS_PER_DAY))
 
 
+def elapsed(span: timedelta) -> Interval:
+    """`of_microseconds` for the difference of two timestamps, which needs no check of its range."""
+    days, rest = span.days, span.seconds * MICROSECONDS_PER_SECOND + span.microseconds
+    interval = timedelta.__new__(Interval, days, 0, rest)
+    interval.parts = (0, days + 1, rest - MICROSECONDS_PER_DAY) if days < 0 < rest else (0, days, rest)
+    return interval
+
+
 def carried(larger: int, smaller: int, size: int) -> tuple[int, int]:
     """Carry each full `size` of the smaller unit into the larger unit, and give both numbers the same sign."""
     total = larger * size + smaller

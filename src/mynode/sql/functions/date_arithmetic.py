@@ -26,8 +26,8 @@ from mynode.values.intervals import (
     MICROSECONDS_PER_SECOND,
     MONTHS_PER_YEAR,
     Interval,
+    elapsed,
     multiple,
-    of_microseconds,
 )
 from mynode.values.time_zones import session_zone, to_local, to_moment
 from mynode.values.types import DATE, INTERVAL, TIMESTAMP, TIMESTAMPTZ
@@ -78,7 +78,7 @@ def _days_in(year: int, month: int) -> int:
 
 def difference(left: datetime, right: datetime) -> Interval:
     """`left - right` in days and a time."""
-    return of_microseconds((left - right) // MICROSECOND)
+    return elapsed(left - right)
 
 
 def age(left: datetime, right: datetime) -> Interval:
