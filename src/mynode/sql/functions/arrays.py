@@ -38,7 +38,7 @@ from mynode.values.arrays import (
     within_limits,
 )
 from mynode.values.compare import has_labels, order_key, order_key_for
-from mynode.values.portions import joined, split
+from mynode.values.portions import join, joined, split
 from mynode.values.text import format_text
 from mynode.values.types import (
     ANY_ARRAY,
@@ -99,6 +99,8 @@ def concatenate(left: Array | None, right: Array | None) -> Array | None:
 
 def remove(array: Array, value: Value) -> Array:
     _check_one_dimension(array)
+    if value is None or type(value) in (int, str, UUID):
+        return tuple([element for element in with_pauses(array) if element != value])
     key = order_key(value)
     return tuple([element for element in with_pauses(array) if order_key(element) != key])
 
@@ -256,6 +258,10 @@ def trimmed(array: Array, count: int) -> Array:
 def to_text(array: Array | None, separator: str | None, null: str | None = None) -> str | None:
     if array is None or separator is None:
         return None
+    if len(array) <= _SEARCHED_AT_ONCE and (kinds := set(map(type, array))) <= {str, int}:
+        pause_if_due()
+        parts: Sequence[str] = list(map(str, array)) if int in kinds else array
+        return join(parts, separator)
     texts = (null if element is None else _text(element) for element in elements(array))
     return joined((text for text in texts if text is not None), separator)
 
@@ -481,7 +487,8 @@ def boxing(element: SqlType) -> Function:
 # --- aggregates ------------------------------------------------------------------------------------------------------
 
 
-def _gather(values: list[Value] | None, boxes: Sequence[tuple[Value]]) -> list[Value] | None:
+def gather(values: list[Value] | None, boxes: Sequence[tuple[Value]]) -> list[Value] | None:
+    """The step of an aggregate that keeps its values, including NULLs."""
     if not boxes:
         return values
     collected = [] if values is None else values
@@ -497,7 +504,7 @@ def _array_agg(
         parameter,
         array,
         None,
-        _gather,
+        gather,
         lambda found: None if found is None else make(tuple(found)),
         nullable=True,
         keeps_values=True,
