@@ -43,6 +43,8 @@ def is_valid(text: str) -> bool:
 
 def members(text: str) -> dict[str, Raw] | None:
     """The members of an object. If a key occurs several times, the last one counts."""
+    if len(text) <= MAX_JSON_DEPTH and "\\" not in text:
+        return _attempted(_MEMBERS, text)
     found = _decoded(_MEMBERS, text)
     return None if found and "\0" in "".join(found) else found
 

@@ -24,6 +24,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.json_reading import INDEX, SCALARS, all_members, member
+from mynode.values import short_json
 from mynode.values.arrays import Array, dimensions
 from mynode.values.documents import Json, Jsonb, without_last_zeros
 from mynode.values.json_texts import (
@@ -53,12 +54,19 @@ def contains(outer: Jsonb, inner: Jsonb) -> bool:
         for text in _texts_in(inner.text):
             if text not in outer.text:
                 return False
+        if (wanted := _members_in(inner.text)) and (known := short_json.members(outer.text)):
+            return wanted.items() <= known.items() or all(
+                key in known and _contains(str(known[key], "utf-8"), str(wanted[key], "utf-8")) for key in wanted
+            )
     if kind_of(outer.text) == "array" and kind_of(inner.text) in SCALARS:
         return _comparable(inner.text) in set(map(_comparable, elements(outer.text)))
     try:
         return _contains(outer.text, inner.text)
     except RecursionError:
         raise StatementTooComplexError("stack depth limit exceeded") from None
+
+
+_members_in: Final = lru_cache(64)(short_json.members)
 
 
 @lru_cache(64)

@@ -135,15 +135,15 @@ def path_of(document: Json, path: Array) -> str | None:
 
 
 def _as_document(find: Callable[..., str | None]) -> Callable[..., Json | None]:
-    def run(document: Json, *arguments: Any) -> Json | None:
-        part = find(document, *arguments)
+    def run(document: Json, step: Any) -> Json | None:
+        part = find(document, step)
         return None if part is None else type(document)(part)
 
     return run
 
 
 def _as_text(find: Callable[..., str | None]) -> Callable[..., str | None]:
-    return lambda *arguments: as_text(find(*arguments))
+    return lambda document, step: as_text(find(document, step))
 
 
 def _operators(type_: SqlType) -> Iterator[Function]:
