@@ -234,7 +234,8 @@ def unquoted(string: str) -> str:
     return text
 
 
-def _canonical_scalar(token: str) -> str:
+def canonical_scalar(token: str) -> str:
+    """A string, number or word in the form of JSONB."""
     if token[0] == '"':
         return quoted(unquoted(token)) if "\\" in token else token
     if token[0] in "tfn" or _PLAIN_NUMBER.fullmatch(token):
@@ -254,7 +255,7 @@ def canonical(text: str) -> str:
     if (value := short_json.value_of(text)) is not None:
         with suppress(RecursionError, _LongNumberError):
             return short_json.text_of(_in_order([value])[0])
-    return fold(text, _canonical_scalar, written_array, lambda found: written_object(map(_with_plain_key, found)))
+    return fold(text, canonical_scalar, written_array, lambda found: written_object(map(_with_plain_key, found)))
 
 
 class _LongNumberError(Exception):
@@ -267,8 +268,8 @@ def _in_order(value: Any) -> Any:
     if type(value) is list:
         return [_in_order(part) if type(part) in _TO_ORDER else part for part in value]
     if type(value) is dict:
-        return {key: _in_order(part) if type(part := value[key]) in _TO_ORDER else part for key in _sorted(value)}
-    if len(number := _canonical_scalar(str(value, "ascii"))) > _LONG_NUMBER:
+        return {key: _in_order(part) if type(part := value[key]) in _TO_ORDER else part for key in sorted_keys(value)}
+    if len(number := canonical_scalar(str(value, "ascii"))) > _LONG_NUMBER:
         raise _LongNumberError
     return Raw(number)
 
@@ -285,10 +286,11 @@ def written_array(parts: Iterable[str]) -> str:
 def written_object(found: Iterable[tuple[str, str]]) -> str:
     """The object with these members in JSONB order. For duplicate keys, the last member wins."""
     last = dict(with_pauses(found))
-    return f"{{{joined((f'{quoted(key)}: {last[key]}' for key in with_pauses(_sorted(last))), ', ')}}}"
+    return f"{{{joined((f'{quoted(key)}: {last[key]}' for key in with_pauses(sorted_keys(last))), ', ')}}}"
 
 
-def _sorted(keys: Collection[str]) -> list[str]:
+def sorted_keys(keys: Collection[str]) -> list[str]:
+    """The keys of an object in JSONB order."""
     if len(keys) <= _FEW_KEYS and all(map(str.isascii, keys)):
         return sorted(sorted(keys), key=len)
     return sorted(with_pauses(keys), key=key_order)

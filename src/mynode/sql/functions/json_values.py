@@ -1,6 +1,6 @@
 """JSON from SQL values: `to_json`, `json_build_object`, `json_agg` and the like, and the same for JSONB.
 
-The functions for JSONB make the same text, and then bring it into the canonical form.
+Rows, arrays and objects become JSONB directly, because parsing their JSON text would take as long as writing it.
 """
 
 from __future__ import annotations
@@ -10,26 +10,34 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 from decimal import Decimal
 from functools import cache, lru_cache, partial
-from itertools import starmap
-from operator import add, attrgetter
+from itertools import filterfalse
+from operator import attrgetter
 from types import NoneType, UnionType
 from typing import Any, Final, TypeAlias
 
+from mynode.base.limits import MAX_JSON_DEPTH, MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, NullValueNotAllowedError
+from mynode.sql.functions.arrays import gather
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.values.arrays import Array, dimensions
+from mynode.values.datetimes import format_datetime
 from mynode.values.documents import Json, Jsonb
-from mynode.values.json_texts import canonical, quoted, written_array
-from mynode.values.portions import joined
+from mynode.values.json_texts import canonical, canonical_scalar, check, quoted, sorted_keys, written_array
+from mynode.values.numeric import format_numeric
+from mynode.values.portions import joined, too_long
 from mynode.values.records import Record
-from mynode.values.text import format_text
+from mynode.values.text import format_float, format_text
 from mynode.values.types import ANY, ANY_ARRAY, BOOLEAN, JSON, JSONB, RECORD, TEXT_ARRAY, Row, SqlType, Value
 
 _Make: TypeAlias = Callable[[str], Json]
 """Turns a text into a value: `Json` or, for JSONB, `Jsonb.parse`."""
 _BOTH: Final[tuple[tuple[str, SqlType, _Make], ...]] = (("json", JSON, Json), ("jsonb", JSONB, Jsonb.parse))
 """For each type: the beginning of its functions' names, the type, and how a text becomes a value."""
+_Labels: TypeAlias = dict[int, str]
+"""For each member of an object, in the order of its text: the ordinal of the value, and the key with its colon."""
+_MOST_KEPT_KEYS: Final = 100
+_MOST_KEPT_CHARS: Final = 2_000
 
 
 def written(value: Value) -> str:
@@ -48,7 +56,8 @@ def _writer(kind: type) -> Callable[[Any], str]:
         (tuple, lambda array: f"[{joined(map(written, array), ',')}]"),
         (Record, _row),
         (int, format_text),
-        (float | Decimal, lambda number: format_text(number) if math.isfinite(number) else quoted(format_text(number))),
+        (float, lambda number: format_float(number) if math.isfinite(number) else f'"{format_float(number)}"'),
+        (Decimal, lambda number: format_numeric(number) if math.isfinite(number) else f'"{format_numeric(number)}"'),
         (datetime, _timestamp),
         (object, lambda value: quoted(format_text(value))),
     ]
@@ -57,18 +66,72 @@ def _writer(kind: type) -> Callable[[Any], str]:
 
 def _timestamp(value: datetime) -> str:
     """JSON adds the minutes to a zone offset in whole hours."""
-    text = format_text(value).replace(" ", "T", 1)
+    text = format_datetime(value).replace(" ", "T", 1)
     return f'"{text}:00"' if text[-3] in "+-" else f'"{text}"'
 
 
+def _canonical(value: Value) -> str:
+    """The same as `canonical(written(value))`, except that the depth is not checked."""
+    pause_if_due()
+    kind: type = type(value)
+    return _canonical_writer(kind)(value)
+
+
+@cache
+def _canonical_writer(kind: type) -> Callable[[Any], str]:
+    write = _writer(kind)
+    writers: list[tuple[type | UnionType, Callable[[Any], str]]] = [
+        (Jsonb, write),
+        (Json, lambda document: canonical(document.text)),
+        (tuple, lambda array: written_array(map(_canonical, array))),
+        (Record, lambda row: _canonical_object(row.names, row.values)),
+        (float | Decimal, lambda number: canonical_scalar(write(number))),
+    ]
+    return next((each for kinds, each in writers if issubclass(kind, kinds)), write)
+
+
+def _jsonb(text: str) -> Jsonb:
+    """The value for a canonical text. Raises `StatementTooComplexError` if it is nested too deeply."""
+    if len(text) > MAX_JSON_DEPTH:
+        check(text)
+    return Jsonb(text)
+
+
+@lru_cache(256)
+def _labels(names: tuple[str, ...], colon: str) -> _Labels:
+    return dict(enumerate([quoted(name) + colon for name in names]))
+
+
+@lru_cache(256)
+def _canonical_labels(names: tuple[str, ...]) -> _Labels:
+    last = {name: ordinal for ordinal, name in enumerate(names)}
+    return {last[name]: f"{quoted(name)}: " for name in sorted_keys(last)}
+
+
+def _in_braces(labels: _Labels, values: Row, comma: str, writer: Callable[[type], Callable[[Any], str]]) -> str:
+    members, size = [], 0
+    pause_if_due()
+    for ordinal, label in labels.items():
+        value = values[ordinal]
+        members.append(member := label + writer(type(value))(value))
+        size += len(member)
+        if size > PORTION:
+            pause_if_due()
+            if size > MAX_ROW_BYTES:
+                too_long()
+    return f"{{{joined(members, comma) if size > PORTION else comma.join(members)}}}"
+
+
+def _canonical_object(names: tuple[str, ...], values: Row) -> str:
+    labels = _canonical_labels(names)
+    if len(labels) < len(values):
+        for ordinal in filterfalse(labels.__contains__, range(len(values))):
+            _canonical(values[ordinal])  # A value must be valid even if a duplicate key replaces it.
+    return _in_braces(labels, values, ", ", _canonical_writer)
+
+
 def _row(row: Record, in_lines: bool = False) -> str:
-    members = starmap(add, zip(_labels(row.names), map(written, row.values), strict=True))
-    return f"{{{joined(members, f',{chr(10)} ' if in_lines else ',')}}}"
-
-
-@lru_cache(64)
-def _labels(names: tuple[str, ...]) -> list[str]:
-    return [f"{quoted(name)}:" for name in names]
+    return _in_braces(_labels(row.names, ":"), row.values, ",\n " if in_lines else ",", _writer)
 
 
 def _key(value: Value) -> str:
@@ -77,12 +140,19 @@ def _key(value: Value) -> str:
     return quoted(format_text(value))
 
 
-def _object(make: _Make, name: str, *arguments: Value) -> Json:
+def _object(make: _Make, name: str, *arguments: Any) -> Json:
     if len(arguments) % 2:
         raise InvalidParameterValueError(
             "argument list must have even number of elements",
             hint=f"The arguments of {name}() must consist of alternating keys and values.",
         )
+    # A single key often differs from row to row, so its label is not worth keeping.
+    if 2 < len(arguments) <= 2 * _MOST_KEPT_KEYS:
+        keys, values = arguments[::2], arguments[1::2]
+        if set(map(type, keys)) == {str} and sum(map(len, keys)) <= _MOST_KEPT_CHARS:
+            if make is Json:
+                return Json(_in_braces(_labels(keys, " : "), values, ", ", _writer))
+            return _jsonb(_canonical_object(keys, values))
     pairs = []
     for ordinal in range(0, len(arguments), 2):
         key, value = arguments[ordinal : ordinal + 2]
@@ -96,8 +166,12 @@ def _object(make: _Make, name: str, *arguments: Value) -> Json:
     return make(f"{{{joined(pairs, ', ')}}}")
 
 
-def _array(make: _Make, *arguments: Value) -> Json:
-    return make(f"[{joined(map(written, arguments), ', ')}]")
+def _array(type_: SqlType, *arguments: Value) -> Json:
+    return Json(written_array(map(written, arguments))) if type_ is JSON else _to_jsonb(arguments)
+
+
+def _to_jsonb(value: Value) -> Jsonb:
+    return _jsonb(_canonical(value))
 
 
 def _of_texts(make: _Make, texts: Array) -> Json:
@@ -139,17 +213,18 @@ def _lines(array: Array, in_lines: bool = False) -> Json:
 
 def _functions() -> Iterator[Function]:
     for prefix, type_, make in _BOTH:
-        yield Function(f"to_{prefix}", (ANY,), type_, lambda value, make=make: make(written(value)))
         yield Function(f"{prefix}_object", (TEXT_ARRAY,), type_, partial(_of_texts, make))
         yield Function(f"{prefix}_object", (TEXT_ARRAY, TEXT_ARRAY), type_, partial(_of_keys_and_values, make))
         name = f"{prefix}_build_object"
-        for part, run in ((name, partial(_object, make, name)), (f"{prefix}_build_array", partial(_array, make))):
+        for part, run in ((name, partial(_object, make, name)), (f"{prefix}_build_array", partial(_array, type_))):
             yield Function(part, (), type_, run)
             yield Function(part, (ANY,), type_, run, strict=False, variadic=True)
 
 
 JSON_VALUES: Final = (
     *_functions(),
+    Function("to_json", (ANY,), JSON, lambda value: Json(written(value))),
+    Function("to_jsonb", (ANY,), JSONB, _to_jsonb),
     Function("array_to_json", (ANY_ARRAY,), JSON, _lines),
     Function("array_to_json", (ANY_ARRAY, BOOLEAN), JSON, _lines),
     Function("row_to_json", (RECORD,), JSON, lambda row: Json(_row(row))),
@@ -186,17 +261,16 @@ def _finish(texts: list[str] | None, make: _Make, around: tuple[str, str]) -> Js
     return None if texts is None else make(f"{around[0]}{joined(texts, ', ')}{around[1]}")
 
 
-def _finish_jsonb(texts: list[str] | None) -> Jsonb | None:
-    """The elements become canonical one by one, because short documents are much faster."""
-    return None if texts is None else Jsonb(written_array(map(canonical, texts)))
+def _finish_jsonb(values: list[Value] | None) -> Jsonb | None:
+    return None if values is None else Jsonb(written_array(_to_jsonb(value).text for value in values))
 
 
 def _aggregates() -> Iterator[Aggregate]:
     with_nulls = partial(Aggregate, nullable=True, keeps_values=True, takes_nulls=True)
+    yield with_nulls("json_agg", None, JSON, None, _gather, partial(_finish, make=Json, around=("[", "]")))
+    yield with_nulls("jsonb_agg", None, JSONB, None, gather, _finish_jsonb)
     for prefix, type_, make in _BOTH:
-        in_brackets = _finish_jsonb if type_ is JSONB else partial(_finish, make=make, around=("[", "]"))
         in_braces = partial(_finish, make=make, around=("{ ", " }"))
-        yield with_nulls(f"{prefix}_agg", None, type_, None, _gather, in_brackets)
         yield with_nulls(f"{prefix}_object_agg", ANY, type_, None, _gather_pairs, in_braces, second=ANY)
 
 
