@@ -19,15 +19,17 @@ def text_cache(entries: int, chars: int) -> Callable[[Callable[[Text], Result]],
 class _Results(dict[Text, Result]):
     """A hit runs no Python code, so entries leave in the order in which they came."""
 
-    __slots__ = ("_compute", "_entries", "_lock", "_order", "_room")
+    __slots__ = ("_chars", "_compute", "_entries", "_lock", "_order", "_room")
 
     def __init__(self, compute: Callable[[Text], Result], entries: int, chars: int) -> None:
         self._compute: Callable[[Text], Result] = compute
         self._order: deque[Text] = deque()
-        self._entries, self._room, self._lock = entries, chars, Lock()
+        self._entries, self._chars, self._room, self._lock = entries, chars, chars, Lock()
 
     def __missing__(self, text: Text) -> Result:
         result = self._compute(text)  # It can pause, so it must not hold the lock.
+        if len(text) > self._chars:
+            return result
         with self._lock:
             self[text] = result
             self._order.append(text)

@@ -10,6 +10,7 @@ from mynode.base.text_cache import text_cache
         ("a b c d b a", "a b c d a"),
         ("a b seven77 b seven77 a", "a b seven77 a"),
         ("too-long-to-keep too-long-to-keep a a", "too-long-to-keep too-long-to-keep a"),
+        ("a too-long-to-keep a", "a too-long-to-keep"),
     ],
 )
 def test_number_and_length_are_bounded(asked, computed):
