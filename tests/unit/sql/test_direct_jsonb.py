@@ -21,3 +21,8 @@ def test_it_has_the_same_errors() -> None:
         database.rows("""SELECT jsonb_build_object('a', '"\\u0000"'::json, 'a', 1)""")
     with pytest.raises(StatementTooComplexError):
         database.rows(f"SELECT jsonb_build_array('{'[' * MAX_JSON_DEPTH}{']' * MAX_JSON_DEPTH}'::jsonb)")
+
+
+def test_a_numeric_beyond_all_floats_is_a_number() -> None:
+    query = "SELECT json_typeof(to_json(1e400)), jsonb_typeof(to_jsonb(1e400))"
+    assert SqlDatabase().rows(query) == [("number", "number")]

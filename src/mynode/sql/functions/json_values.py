@@ -57,7 +57,7 @@ def _writer(kind: type) -> Callable[[Any], str]:
         (Record, _row),
         (int, format_text),
         (float, lambda number: format_float(number) if math.isfinite(number) else f'"{format_float(number)}"'),
-        (Decimal, lambda number: format_numeric(number) if math.isfinite(number) else f'"{format_numeric(number)}"'),
+        (Decimal, lambda number: format_numeric(number) if number.is_finite() else f'"{format_numeric(number)}"'),
         (datetime, _timestamp),
         (object, lambda value: quoted(format_text(value))),
     ]
