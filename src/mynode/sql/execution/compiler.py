@@ -38,6 +38,7 @@ from mynode.values.types import (
     BIGINT,
     INTEGERS,
     SHORT_TYPES,
+    UUID,
     TEXT,
     UUID,
     VARCHAR,
@@ -207,12 +208,9 @@ class Compiler:
         return self._source.function(source) if len(source) < MAX_COMPILED_CHARS else None
 
     def join_keys(self, values: Sequence[Expression]) -> KeysFunction:
-        """Like `keys`, but the key is None if a value is NULL, and a single value is its own key."""
+        """Like `keys`, but the key is None if a value is NULL, and a single value needs no tuple."""
         codes = [self._source.value(value) for value in values]
-        parts = [
-            f"canonical({code.text})" if holds_nan(value.type) else code.text
-            for value, code in zip(values, codes, strict=True)
-        ]
+        parts = [self._join_key(value, code.text) for value, code in zip(values, codes, strict=True)]
         row = parts[0] if len(parts) == 1 else f"({self._source.listed(parts)})"
         if len(parts) > 1 and any(code.nullable for code in codes):
             key = self._source.temporary()
@@ -220,6 +218,12 @@ class Compiler:
         return self._source.function(
             f"def f(rows, c):\n p = c.parameters\n return [{row} for r in {self._source.batch(row)}]"
         )
+
+    def _join_key(self, value: Expression, text: str) -> str:
+        if value.type == UUID:  # Its class hashes and compares in Python.
+            name = self._source.temporary()
+            return f"(({name} := {text}) and {name}.int)"
+        return f"canonical({text})" if holds_nan(value.type) else text
 
     def pairs(
         self, condition: Expression | None, values: Sequence[Expression] | None, *, short_keys: bool
