@@ -4,7 +4,7 @@ The constants are rough measurements of this engine. Only their ratios matter, b
 other. Row counts come from `estimate`. For example, to join 10,000 rows with 10,000 others, both read from tables:
 
     hash join                 10,000 * PROBED + 10,000 * HASHED                3,000
-    a look-up for each row    10,000 * (RUN + 1 * READ)                      202,000
+    a look-up for each row    10,000 * (_BATCHED + 1 * READ)                  82,000
     every row with every row  10,000 * 10,000 * PAIRED                    10,000,000
 """
 
@@ -44,6 +44,8 @@ VECTOR_GAIN: Final = 4
 UNEVEN: Final = 2
 """The rows that pass a filter are seldom spread evenly, so the first ones take this much longer to find."""
 
+_BATCHED: Final = 8.0
+"""In place of `RUN`, if a join finds the partners of many rows at once."""
 _SEEK: Final = 3.0
 """Searching for each further key of a list, also if there is no such row."""
 _FREE_SEEKS: Final = 16
@@ -106,7 +108,13 @@ def cost_of(node: plan.QueryNode) -> float:
 
 def cost_of_lookup(kind: plan.JoinKind, right: plan.QueryNode) -> float:
     """The cost of one run of a join's right side. A semi or anti join stops at the first row."""
-    return max(RUN, _cost_of_part(right, UNEVEN)) if kind in plan.ONE_SIDED else cost_of(right)
+    if kind in plan.ONE_SIDED:
+        return max(RUN, _cost_of_part(right, UNEVEN))
+    match below_filter(right):
+        case plan.Scan(access=plan.KeyPoints((_,), ()), key=None) as scan if scan.table.partitioning is None:
+            if has_statistics(scan):  # Otherwise `_READ_BLINDLY` favours look-ups enough.
+                return cost_of(right) - RUN + _BATCHED
+    return cost_of(right)
 
 
 def _cost_of_part(node: plan.QueryNode, rows: float) -> float:
