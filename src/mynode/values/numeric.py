@@ -47,6 +47,10 @@ def with_digits(precision: int, rounding: str = ROUND_DOWN) -> Context:
     return Context(prec=max(precision, 1), Emax=999_999_999, Emin=-999_999_999, rounding=rounding, traps=[Overflow])
 
 
+partial_sum: Final = with_digits(2 * MAX_TEXT_LENGTH).add
+"""Adds exactly, even if the sum is too large for a NUMERIC."""
+
+
 def scale_of(value: Decimal) -> int:
     """The number of digits after the point; 0 for NaN and infinities."""
     return -_multiply(value, _ZERO).adjusted()  # The zero keeps the exponent. `as_tuple` would copy every digit.

@@ -38,7 +38,6 @@ from mynode.values.types import (
     BIGINT,
     INTEGERS,
     SHORT_TYPES,
-    UUID,
     TEXT,
     UUID,
     VARCHAR,

@@ -39,6 +39,8 @@ _GROUPED_AT_ONCE: Final = 4_096
 """The number of rows processed without a pause, which takes a few milliseconds. Each group then gets more at a time."""
 _SMALL_GROUP: Final = 32
 """If groups have fewer rows in a batch, adding rows one by one is faster than grouping the batch first."""
+_FIRST_ROWS: Final = 128
+"""These are added one by one, which shows whether the groups of the first batch are small."""
 _DEEPEST: Final = 8
 """How often rows are spread again. Groups that still share a partition have equal hashes."""
 _PART_BYTES: Final = 200
@@ -153,11 +155,16 @@ class _Groups:
             self._add(_ONLY_GROUP, batch)
         for key in self._keys:
             pause_if_due()
-            known = len(self.by_key)
-            if key.accumulate is not None and known * _SMALL_GROUP > len(batch) and self._spread is None:
-                key.accumulate(batch, self._context, self.by_key.get, self.new)
+            known, rows = len(self.by_key), batch
+            accumulate = key.accumulate if self._spread is None else None
+            are_small = known * _SMALL_GROUP > len(batch)
+            if accumulate and not known:
+                accumulate(batch[:_FIRST_ROWS], self._context, self.by_key.get, self.new)
+                rows, are_small = batch[_FIRST_ROWS:], len(self.by_key) >= _FIRST_ROWS // 4
+            if accumulate and are_small:
+                accumulate(rows, self._context, self.by_key.get, self.new)
             else:
-                self._take_parts(key.part(batch, self._context).items(), key)
+                self._take_parts(key.part(rows, self._context).items(), key)
             self._hold_new(known)
 
     def _take_partition(self, parts: Spool[_Part]) -> None:

@@ -76,6 +76,7 @@ from mynode.sql.plan.expressions import (
 from mynode.values.arrays import elements
 from mynode.values.compare import LongKey
 from mynode.values.nans import canonical, has_nan
+from mynode.values.numeric import partial_sum
 from mynode.values.types import BOOLEAN, BYTEA, TEXTS, Value, holds_nan
 
 _LONGEST_LITERAL: Final = 100
@@ -152,6 +153,7 @@ class PythonSource:
             "out_of_range": out_of_range,
             "LongKey": LongKey,
             "defaultdict": defaultdict,
+            "partial_sum": partial_sum,
             "pause_if_due": pause_if_due,
             "with_pauses": with_pauses,
             "no_branch": NO_BRANCH,

@@ -18,7 +18,7 @@ from mynode.sql.functions.regression import REGRESSION
 from mynode.sql.functions.statistics import STATISTICS, merged_sums
 from mynode.values.casts import check_bigint
 from mynode.values.compare import order_key, order_key_for
-from mynode.values.numeric import MAX_TEXT_LENGTH, checked, with_digits
+from mynode.values.numeric import checked, partial_sum
 from mynode.values.portions import too_long
 from mynode.values.reals import exact, to_real
 from mynode.values.types import (
@@ -47,8 +47,6 @@ _Mean: TypeAlias = tuple[float, int]
 _ExactMean: TypeAlias = tuple[Decimal, int]
 """The sum and the number of values."""
 
-_UNLIMITED: Final = with_digits(2 * MAX_TEXT_LENGTH)
-"""Keeps a partial sum exact even if it is too large for a NUMERIC."""
 
 _Scalar = TypeVar("_Scalar", bound=Value)
 _Choose: TypeAlias = Callable[[Iterable[_Scalar]], _Scalar]
@@ -91,11 +89,15 @@ def _finish_wide_integers(total: int | None) -> Decimal | None:
 
 
 def _total(values: Sequence[Decimal]) -> Decimal:
-    return checked(reduce(_UNLIMITED.add, with_pauses(values)))
+    return checked(reduce(partial_sum, with_pauses(values)))
 
 
 def _sum_numerics(total: Decimal | None, values: Sequence[Decimal]) -> Decimal | None:
     return _total(values if total is None else (total, *values)) if values else total
+
+
+def _finish_numerics(total: Decimal | None) -> Decimal | None:
+    return None if total is None else checked(total)
 
 
 def _add_to_mean(mean: _Mean, values: Sequence[float]) -> _Mean:
@@ -233,7 +235,17 @@ AGGREGATES: Final = (
             (BIGINT, NUMERIC, _finish_wide_integers),
         )
     ),
-    Aggregate("sum", NUMERIC, NUMERIC, None, _sum_numerics, _same, nullable=True, merge=_merging(_sum_numerics)),
+    Aggregate(
+        "sum",
+        NUMERIC,
+        NUMERIC,
+        None,
+        _sum_numerics,
+        _finish_numerics,
+        nullable=True,
+        inline="{s} = {v} if {s} is None else partial_sum({s}, {v})",
+        merge=_merging(_sum_numerics),
+    ),
     # For views from the time when the sum of BIGINTs was a BIGINT (`mynode.upgrade.wide_numbers`).
     Aggregate("same_type_sum", BIGINT, BIGINT, None, _sum_integers, _finish_integers, nullable=True),
     Aggregate("same_type_sum", NUMERIC, NUMERIC, None, _sum_numerics, _same, nullable=True),
@@ -242,7 +254,15 @@ AGGREGATES: Final = (
     Aggregate("sum", FLOAT, FLOAT, None, _sum_floats, _same, nullable=True),
     *(
         Aggregate(
-            "avg", type_, NUMERIC, (0, 0), _add_integers_to_mean, _finish_exact_mean, nullable=True, merge=merged_sums
+            "avg",
+            type_,
+            NUMERIC,
+            (0, 0),
+            _add_integers_to_mean,
+            _finish_exact_mean,
+            nullable=True,
+            inline="{s} = {s}[0] + {v}, {s}[1] + 1",
+            merge=merged_sums,
         )
         for type_ in INTEGERS
     ),
@@ -254,6 +274,7 @@ AGGREGATES: Final = (
         _add_to_exact_mean,
         _finish_exact_mean,
         nullable=True,
+        inline="{s} = partial_sum({s}[0], {v}), {s}[1] + 1",
         merge=merged_sums,
     ),
     Aggregate("avg", REAL, FLOAT, (0.0, 0), _add_reals_to_mean, _finish_mean, nullable=True),
