@@ -40,6 +40,10 @@ def database():
         "SELECT * FROM l JOIN link ON a = x",
         "SELECT * FROM l WHERE EXISTS (SELECT FROM r WHERE r.id = x AND price > l.id)",
         "SELECT * FROM l WHERE NOT EXISTS (SELECT FROM r WHERE r.id = x AND price > l.id)",
+        "SELECT count(*) FROM l JOIN r ON r.id = x",
+        "SELECT l.id FROM l LEFT JOIN r ON k = x",
+        "SELECT * FROM l WHERE EXISTS (SELECT FROM r WHERE k = x)",
+        "SELECT * FROM l WHERE NOT EXISTS (SELECT FROM link WHERE a = x)",
     ],
 )
 def test_rows_and_read_sets_are_those_of_single_lookups(database, monkeypatch, query):
@@ -48,7 +52,8 @@ def test_rows_and_read_sets_are_those_of_single_lookups(database, monkeypatch, q
     def outcome(change, fewest):
         monkeypatch.setattr(batched_lookups, "_FEWEST_ROWS", fewest)
         database.run(transaction := Transaction(database.view), change)
-        return database.run(transaction, query).rows, set(transaction.reads.keys), set(transaction.reads.ranges)
+        results = [database.run(each, query).rows for each in (transaction, transaction.unrecorded())]
+        return results, set(transaction.reads.keys), set(transaction.reads.ranges)
 
     for change in ("SELECT", "UPDATE r SET price = 0 WHERE id IN (6, 994)", "DELETE FROM r WHERE id IN (13, 987)"):
         assert outcome(change, 1) == outcome(change, 999)

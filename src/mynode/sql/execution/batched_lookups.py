@@ -17,7 +17,6 @@ from typing import Final, TypeAlias
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Item, Transaction
-from mynode.relation.covering import from_entries
 from mynode.relation.keys import ABOVE
 from mynode.relation.names import RelationKey
 from mynode.relation.paths import AccessPath
@@ -27,6 +26,7 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.joins import Joining, inner_match, tested_match, with_partners
+from mynode.sql.execution.scan import without_records
 from mynode.sql.execution.vectors.choice import lookup_of
 from mynode.sql.plan.expressions import as_inner
 from mynode.sql.plan.parts import is_volatile_plan
@@ -57,7 +57,8 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
     scan, own = lookup.scan, set(node.left.columns)
     is_unique = path.is_unique and len(lookup.keys) == len(path.columns)
     stops_early = node.kind in plan.ONE_SIDED and not is_unique
-    if stops_early or scan.stake is not None or node.right.columns != scan.table_columns or lookup.conditions[1:]:
+    is_plain = scan.stake is None and node.right.columns == scan.columns and len(lookup.conditions) <= 1
+    if not is_plain or (stops_early and not scan.bare):
         return by_rows
     rows = tables[scan.table.key]
     encode = rows.encode_key if path.is_primary else path.encoder()
@@ -72,6 +73,9 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
 
     def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
         for batch in left:
+            if stops_early and context.transaction.for_scan().record_reads:  # The read set ends at the first partner.
+                yield from by_rows((batch,), context)
+                continue
             keys = [None if None in values else encode(values) for values in with_pauses(values_of(batch, context))]
             done = 0
             while done < len(batch):
@@ -85,7 +89,8 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
 
 
 def _by_primary_key(rows: TableRows, scan: plan.Scan) -> _Find:
-    decoder, arrange = scan_decoder(scan.table, scan.unused), rows.arrange
+    decoder = scan_decoder(scan.table, scan.unused)
+    arrange = (lambda found: [()] * len(found)) if scan.bare else rows.arrange
 
     def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
         wanted = list(filter(None, dict.fromkeys(keys)))
@@ -102,7 +107,7 @@ def _by_primary_key(rows: TableRows, scan: plan.Scan) -> _Find:
 def _by_items(rows: TableRows, scan: plan.Scan, path: AccessPath, is_unique: bool) -> _Find:
     """Through an index, or by the first columns of the primary key."""
     decoder, arrange = scan_decoder(scan.table, scan.unused), rows.arrange
-    covered = from_entries(scan.table, path, scan.used) if scan.is_index_only else None
+    covered = without_records(scan)
 
     def items_with(transaction: Transaction, key: bytes) -> list[Item] | None:
         if is_unique:

@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Final, TypeGuard, assert_never
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LargeLateModule, LateModule
 from mynode.relation.catalog import Catalog, relation_keys
-from mynode.relation.covering import FromEntries, from_entries
 from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, search_path
 from mynode.relation.paths import AccessPath
 from mynode.relation.records import scan_decoder
@@ -81,7 +80,7 @@ from mynode.sql.execution.scan import (
     scan,
     united,
     whole,
-    without_columns,
+    without_records,
 )
 from mynode.sql.execution.sort import limits_of, sort_passes, sorted_rows
 from mynode.sql.execution.variants import staked
@@ -925,7 +924,7 @@ def _given(node: plan.Scan, *, is_read_whole: bool = False) -> Given:
         with_key=with_key,
         is_locked=with_key and node.is_locked,
         fetches=node.fetches,
-        from_entries=_from_entries(node),
+        from_entries=without_records(node),
         decoder=decoder,
         is_read_whole=is_read_whole,
         first_rows=lambda _: 0,
@@ -941,12 +940,6 @@ def _sieve(node: plan.Scan, condition: Expression) -> Sieve | None:
 
     early = None if is_volatile(condition) else conjunction(tuple(filter(fits, conjuncts(condition))))
     return None if early is None else Compiler(node.table_columns).positions(early)
-
-
-def _from_entries(node: plan.Scan) -> FromEntries | None:
-    if node.bare:
-        return without_columns
-    return from_entries(node.table, node.path, node.used) if node.path and node.is_index_only else None
 
 
 def _computed(node: plan.Filter | plan.Project) -> RowsFunction:

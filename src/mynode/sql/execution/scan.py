@@ -16,11 +16,13 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.transaction import Item, Transaction, runs_of
+from mynode.relation import covering
 from mynode.relation.covering import FromEntries
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits, records_at
 from mynode.relation.records import record_decoder
 from mynode.relation.rows import TableRows
+from mynode.sql import plan
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
 from mynode.values.types import Row, Value
 
@@ -77,6 +79,13 @@ class Given(Frozen):
 def without_columns(keys: Sequence[bytes], _: Sequence[bytes]) -> list[Row]:
     """The `FromEntries` of a scan whose rows are only counted. It suits any path."""
     return [()] * len(keys)
+
+
+def without_records(node: plan.Scan) -> FromEntries | None:
+    """How the scan makes rows, if it need not decode their records."""
+    if node.bare:
+        return without_columns
+    return covering.from_entries(node.table, node.path, node.used) if node.path and node.is_index_only else None
 
 
 def scan(rows: TableRows, limits: Limits, give: Given) -> Batches:
