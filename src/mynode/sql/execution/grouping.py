@@ -39,8 +39,8 @@ _GROUPED_AT_ONCE: Final = 4_096
 """The number of rows processed without a pause, which takes a few milliseconds. Each group then gets more at a time."""
 _SMALL_GROUP: Final = 32
 """If groups have fewer rows in a batch, adding rows one by one is faster than grouping the batch first."""
-_FIRST_ROWS: Final = 128
-"""These are added one by one, which shows whether the groups of the first batch are small."""
+_SAMPLE: Final = 64
+"""The groups of the first batch count as small if a second sample of so many rows still adds many groups."""
 _DEEPEST: Final = 8
 """How often rows are spread again. Groups that still share a partition have equal hashes."""
 _PART_BYTES: Final = 200
@@ -159,11 +159,13 @@ class _Groups:
             accumulate = key.accumulate if self._spread is None else None
             are_small = known * _SMALL_GROUP > len(batch)
             if accumulate and not known:
-                accumulate(batch[:_FIRST_ROWS], self._context, self.by_key.get, self.new)
-                rows, are_small = batch[_FIRST_ROWS:], len(self.by_key) >= _FIRST_ROWS // 4
+                for _ in range(2):
+                    count = len(self.by_key)
+                    accumulate(rows[:_SAMPLE], self._context, self.by_key.get, self.new)
+                    rows, are_small = rows[_SAMPLE:], len(self.by_key) - count >= _SAMPLE // 4
             if accumulate and are_small:
                 accumulate(rows, self._context, self.by_key.get, self.new)
-            else:
+            elif rows:
                 self._take_parts(key.part(rows, self._context).items(), key)
             self._hold_new(known)
 
