@@ -134,9 +134,10 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
     if _SKIPPED not in slots or (padding and estimated_bytes([padding]) > _MOST_PADDING_BYTES):
         return Decoder(ROW_CACHE, decode_records, is_slow)
     typed = _typed_decoder(tuple(slots), pack(padding) if padding else None)
+    may_fail = _PLAIN_ARRAY in slots
 
     def decode(records: Sequence[bytes]) -> list[Row]:
-        if len(records) == 1 and len(records[0]) > LONG_VALUE_BYTES:
+        if len(records) == 1 and (may_fail or len(records[0]) > LONG_VALUE_BYTES):
             return decode_records(records)
         try:
             return typed(_joined(records))

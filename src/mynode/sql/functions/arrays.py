@@ -258,7 +258,8 @@ def trimmed(array: Array, count: int) -> Array:
 def to_text(array: Array | None, separator: str | None, null: str | None = None) -> str | None:
     if array is None or separator is None:
         return None
-    if len(array) <= _SEARCHED_AT_ONCE and (kinds := set(map(type, array))) <= {str, int}:
+    may_be_plain = 0 < len(array) <= _SEARCHED_AT_ONCE and type(array[0]) in (str, int)
+    if may_be_plain and (kinds := set(map(type, array))) <= {str, int}:
         pause_if_due()
         parts: Sequence[str] = list(map(str, array)) if int in kinds else array
         return join(parts, separator)
