@@ -42,7 +42,7 @@ def check(view: ReadView, version: int, state: State) -> None:
     assert list(seen.scan(b"\x02", b"\x02c")) == [item for item in expected if b"\x02" <= item[0] < b"\x02c"]
     for key in KEYS:
         assert seen.get(key) == (state[key][1] if key in state else None)
-        assert seen.rows_at(Decoder(RowCache(list, len), list), [key]) in (None, [seen.get(key)])
+        assert seen.rows_at(Decoder(RowCache(list, len), list), [key]) == [seen.get(key)]
 
 
 @given(schedules)

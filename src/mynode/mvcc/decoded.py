@@ -21,7 +21,7 @@ from weakref import ref
 from mynode.base.limits import DECODED_ROWS_BYTES
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import TABLE_BYTES
-from mynode.storage.nodes import LONG_VALUE_BYTES, MAX_PART_BYTES, Leaf, Record
+from mynode.storage.nodes import MAX_PART_BYTES, Leaf, Record
 from mynode.storage.tree import FAN_OUT, MIN_FILL, Tree
 
 Decode: TypeAlias = Callable[[Sequence[bytes]], list[Any]]
@@ -62,13 +62,24 @@ class Decoder:
         rows = iter(self.decode([item for item in items if type(item) is bytes]))
         return [next(rows) if type(item) is bytes else item for item in items]
 
-    def rows_at(self, tree: Tree, keys: Sequence[bytes]) -> list[Any] | None:
-        """The row for each of these keys of one table, or None for a key without one. None if any value is long."""
+    def rows_by(self, get: Callable[[bytes], bytes | None], keys: Sequence[bytes]) -> list[Any]:
+        """The row of each key, or None for a key without one. It stops after the row that exceeds `MAX_PART_BYTES`."""
+        values: list[bytes | None] = []
+        size_bytes = 0
+        for key in keys:
+            values.append(value := get(key))
+            if value and (size_bytes := size_bytes + len(value)) > MAX_PART_BYTES:
+                break
+        return self.decode_remaining(values)
+
+    def rows_at(self, tree: Tree, keys: Sequence[bytes]) -> list[Any]:
+        """Like `rows_by` with the tree's `get`, but faster. The keys belong to one table."""
         items: list[Any] = []
-        table, cost, encoded = keys[0][:TABLE_BYTES], 1 if self.is_slow else 0, 0
+        table, cost = keys[0][:TABLE_BYTES], 1 if self.is_slow else 0
+        encoded = size_bytes = 0
         for key, leaf in zip(keys, tree.leaves_at(keys), strict=True):
-            if leaf is None:
-                record = tree.get(key, False)
+            if leaf is None or (leaf.long and key in leaf.long):
+                record = tree.get(key)
             else:
                 known = leaf.decoded
                 if type(known) is int and known < _MANY_LOOKUPS:
@@ -80,11 +91,11 @@ class Decoder:
                     continue
                 slot = bisect_right(near := leaf.keys, key) - 1
                 record = leaf.records[slot] if near and near[slot] == key else None
-            if (value := record and record[1]) is not None:
-                if not 0 < len(value) <= LONG_VALUE_BYTES:
-                    return None
+            items.append(value := record and record[1])
+            if value is not None:
                 encoded += 1
-            items.append(value)
+                if (size_bytes := size_bytes + len(value)) > MAX_PART_BYTES:
+                    return self.decode_remaining(items)
         if encoded == len(items):
             return self.decode_used(items)
         return self.decode_remaining(items) if encoded else items

@@ -45,7 +45,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Any, Final
 
 from mynode.base.ids import Version
 from mynode.base.limits import APPLY_STEP_WRITES, TIME_SAMPLE_MS
@@ -159,8 +159,9 @@ class HistoricView(ReadView):
     def few_items(self, low: bytes, high: bytes, most: int) -> None:
         """At an old version, nothing can be found quickly."""
 
-    def rows_at(self, decoder: Decoder, keys: Sequence[bytes]) -> None:
+    def rows_at(self, decoder: Decoder, keys: Sequence[bytes]) -> list[Any]:
         """At an old version, each key needs its own search."""
+        return decoder.rows_by(self.get, keys)
 
     def scan_parts(
         self, decoder: Decoder, low: bytes, high: bytes | None, first: int, *, reverse: bool

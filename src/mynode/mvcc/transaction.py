@@ -183,16 +183,13 @@ class Transaction:
             self._reads.add_key(key)
         return self.view.get(key)
 
-    def get_rows(self, keys: Sequence[bytes], decoder: Decoder) -> list[Any] | None:
-        """Like `get` and decoding for each of these keys of one table, but faster.
-
-        Returns None, and reads nothing, if the transaction has written one, or if `ReadView.rows_at` gives up.
-        """
-        if not keys:
-            return []
-        rows = None if self.writes.has_any(keys) else self.view.rows_at(decoder, keys)
-        if rows and self.record_reads:
-            self._reads.add_keys(keys, are_scattered=True)
+    def get_rows(self, keys: Sequence[bytes], decoder: Decoder) -> list[Any]:
+        """Like `get` and decoding for each of these keys of one table, but faster. Long values end the list early."""
+        if not keys or self.writes.has_any(keys):
+            return decoder.rows_by(self.get, keys)
+        rows = self.view.rows_at(decoder, keys)
+        if self.record_reads:
+            self._reads.add_keys(keys[: len(rows)], are_scattered=True)
         return rows
 
     def are_new(self, keys: Sequence[bytes]) -> bool:

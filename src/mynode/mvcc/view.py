@@ -42,8 +42,8 @@ class ReadView:
         """The items of `scan`, if they are at most so many and can be found quickly; otherwise None."""
         return self.tree.few_items(low, high, most)
 
-    def rows_at(self, decoder: Decoder, keys: Sequence[bytes]) -> list[Any] | None:
-        """`Decoder.rows_at` for one or more keys, if they can be found quickly; otherwise None."""
+    def rows_at(self, decoder: Decoder, keys: Sequence[bytes]) -> list[Any]:
+        """`Decoder.rows_at` for one or more keys."""
         return decoder.rows_at(self.tree, keys)
 
     def records(self, low: bytes, high: bytes) -> dict[bytes, bytes]:

@@ -19,7 +19,7 @@ _SAMPLED: Final = 16
 _ROW_BYTES: Final = 72
 _VALUE_BYTES: Final = 40
 _RANGE_BYTES: Final = 250
-_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Citext, Json, Jsonb, Record, Multirange, tuple, Ext))
+_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Citext, Json, Jsonb, Record, Multirange, tuple, list, Ext))
 
 
 def estimated_bytes(rows: Sequence[Row]) -> int:
@@ -50,7 +50,7 @@ def value_bytes(value: Any) -> int:
         return estimated_bytes((value.values,))
     if isinstance(value, Multirange):
         return len(value.parts) * _RANGE_BYTES
-    if isinstance(value, tuple) and value:
+    if isinstance(value, (tuple, list)) and value:  # A scan leaves an unused array as a list.
         ends = (value[0], value[-1])[: len(value)]
         return len(value) * (8 + sum(map(value_bytes, ends)) // len(ends))
     if isinstance(value, Ext):  # a value that a scan left encoded

@@ -118,7 +118,7 @@ def test_reads_validation_and_history_agree_with_a_transaction_in_one_entry(seed
         assert [own.get(key) for key in (low, high)] == [other.get(key) for key in (low, high)]
         assert own.few_items(low, low + b"\0", 9) in (None, list(other.scan(low, low + b"\0")))
         if items := dict(other.scan(low, high)):
-            assert own.rows_at(Decoder(RowCache(list, len), list), list(items)) in (None, list(items.values()))
+            assert own.rows_at(Decoder(RowCache(list, len), list), list(items)) == list(items.values())
         then = random.randint(1, own.version)
         assert list(historic_view(own, then).scan(low, high)) == list(historic_view(other, then).scan(low, high))
     assert overlaid_steps > 10

@@ -59,10 +59,8 @@ def test_runs_and_read_sets_are_the_same_with_kept_rows(seed):
             assert [(keys[at:], rows) for keys, rows in found] == [(keys[at:], decode(each)) for keys, each in expected]
             assert own.reads.ranges == plain.reads.ranges
             wanted = [key(table, random.randrange(SIZES[table] + 9)) for _ in range(8)]
-            if (rows := own.get_rows(wanted, Decoder(cache, decode))) is None:
-                assert own.writes.has_any(wanted)
-            else:
-                assert rows == [value and decode([value])[0] for value in map(plain.get, wanted)]
+            rows = [value and decode([value])[0] for value in map(plain.get, wanted)]
+            assert own.get_rows(wanted, Decoder(cache, decode)) == rows
             assert own.reads.keys == plain.reads.keys
     assert len(gaps) > 0
     assert cache.kept_bytes > 0

@@ -1,5 +1,6 @@
 """Joins that look up a batch at once, against those that look up each row."""
 
+import tracemalloc
 from copy import copy
 from unittest.mock import Mock
 
@@ -7,6 +8,7 @@ import pytest
 
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.execution import batched_lookups
+from mynode.values.sizes import estimated_bytes
 from tests.support.sql_database import SqlDatabase
 
 SCHEMA = """
@@ -16,6 +18,7 @@ CREATE TABLE r (id int PRIMARY KEY, gone int, u int UNIQUE, k int, price numeric
 INSERT INTO r SELECT g, 0, 1000 - g, CASE WHEN g < 900 THEN g % 300 ELSE 11 END, g * 1.5 FROM generate_series(1, 999) g;
 CREATE INDEX ON r (k);
 ALTER TABLE r DROP gone, ADD day date DEFAULT '2027-01-01';
+UPDATE r SET note = repeat('n', 600000) WHERE id IN (3, 6, 12, 306, 994, 997);
 CREATE TABLE link (a int, b int, PRIMARY KEY (a, b));
 INSERT INTO link SELECT g / 3, g FROM generate_series(1, 999) g
 """
@@ -67,3 +70,26 @@ def test_a_page_looks_up_only_its_own_partners(database):
     query = "SELECT b, price FROM link JOIN r ON r.id = b ORDER BY a, b LIMIT 9"
     assert len(database.run(transaction, query).rows) == 9
     assert 9 <= len(transaction.reads.keys) < 15
+
+
+@pytest.mark.parametrize("column", ["id", "k"])
+def test_a_list_of_keys_goes_on_after_long_rows(database, column):
+    query = f"SELECT id, length(note) FROM r WHERE {{}} IN {tuple(range(-1, 20))} ORDER BY id"
+    assert database.rows(query.format(column)) == database.rows(query.format(f"abs({column})"))
+
+
+def test_long_keys_are_not_held_together():
+    database = SqlDatabase(counts_rows=False)
+    database.execute("CREATE TABLE t (k text PRIMARY KEY)")
+    query = "SELECT count(k) FROM generate_series(1, 99) g LEFT JOIN t ON k = lpad('x', 100000 + g)"
+    assert database.rows(query) == [(0,)]
+    tracemalloc.start()
+    try:
+        database.rows(query)
+        assert tracemalloc.get_traced_memory()[1] < 3_000_000
+    finally:
+        tracemalloc.stop()
+
+
+def test_an_unused_array_counts_as_memory():
+    assert estimated_bytes([([1000] * 600,)]) == estimated_bytes([((1000,) * 600,)])

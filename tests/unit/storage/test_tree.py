@@ -252,7 +252,7 @@ def test_a_merge_has_the_result_of_single_puts(seed, monkeypatch) -> None:
 
 
 @pytest.mark.parametrize("order", [sorted, reversed, lambda numbers: Random(1).sample(numbers, len(numbers))])
-def test_many_keys_are_found_at_once_unless_a_value_is_long(order) -> None:
+def test_many_keys_are_found_at_once(order) -> None:
     editor = tree_of(list(range(0, 1000, 2))).edit()
     editor.put(key(500), 2000, None)
     editor.put(key(600), 2000, bytes(LONG_VALUE_BYTES + 1))
@@ -262,7 +262,7 @@ def test_many_keys_are_found_at_once_unless_a_value_is_long(order) -> None:
     assert decoder.rows_at(tree, keys) == values
     for other in (401, 500, 600, 1000):
         near = other - other % 100 - 2
-        expected = None if other == 600 else [*values, b"v%d" % near, None]
+        expected = [*values, b"v%d" % near, bytes(LONG_VALUE_BYTES + 1) if other == 600 else None]
         assert decoder.rows_at(tree, [*keys, key(near), key(other)]) == expected
 
 

@@ -3,18 +3,18 @@
 Starting the operators of the right side takes longer than finding a few rows. So if that side only finds and filters
 rows, this join fetches and decodes them together, and pairs them as a hash join does.
 
-Invariant: the result, its order and the read set are those of `joins.lookup_joined`. That join takes over the rest of a
-batch at the first row whose partners are many, long, or written by the transaction itself.
+Invariant: the result and its order are those of `joins.lookup_joined`, and so is the read set once all rows are read.
+That join takes over the rest of a batch at the first row whose partners cannot be found quickly.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cache
-from itertools import compress, islice
+from itertools import compress, pairwise, takewhile
 from typing import Final, TypeAlias
 
-from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.keys import ABOVE
@@ -30,10 +30,12 @@ from mynode.sql.execution.scan import without_records
 from mynode.sql.execution.vectors.choice import lookup_of
 from mynode.sql.plan.expressions import as_inner
 from mynode.sql.plan.parts import is_volatile_plan
-from mynode.values.types import Row
+from mynode.values.types import SHORT_TYPES, Row
 
 _FEWEST_ROWS: Final = 4
 _MOST_PARTNERS: Final = 64
+_MOST_SCANNED: Final = 16
+"""The limit for partners that a scan would take from a leaf all at once."""
 
 _Find: TypeAlias = Callable[[Transaction, list[bytes | None]], list[list[Row]]]
 """The partners for the first of these keys, as far as they can be found quickly. The key None has no partners."""
@@ -70,14 +72,22 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
     else:
         test = None if condition is None else Compiler((*node.left.columns, *scan.columns)).rows(condition, None)
         match = tested_match(node.kind, len(scan.columns), test)
+    are_short = all(value.type in SHORT_TYPES for value, _ in lookup.keys)
+
+    def keys_of(batch: list[Row], context: ExecutionContext) -> list[bytes | None]:
+        """The keys up to the first long one, because a batch of those could fill the memory."""
+        found = (
+            values_of(batch, context) if are_short else (values_of((row,), context)[0] for row in with_pauses(batch))
+        )
+        keys = (None if None in values else encode(values) for values in found)
+        return list(keys if are_short else takewhile(lambda key: not key or len(key) <= MAX_KEY_BYTES, keys))
 
     def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
         for batch in left:
             if stops_early and context.transaction.for_scan().record_reads:  # The read set ends at the first partner.
                 yield from by_rows((batch,), context)
                 continue
-            keys = [None if None in values else encode(values) for values in with_pauses(values_of(batch, context))]
-            done = 0
+            keys, done = keys_of(batch, context), 0
             while done < len(batch):
                 if not (partners := find(context.transaction.for_scan(), keys[done : done + ROWS_PER_BATCH])):
                     yield from by_rows((batch[done:],), context)
@@ -94,12 +104,12 @@ def _by_primary_key(rows: TableRows, scan: plan.Scan) -> _Find:
 
     def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
         wanted = list(filter(None, dict.fromkeys(keys)))
-        if (found := transaction.get_rows(wanted, decoder)) is None:
-            return []
+        found = transaction.get_rows(wanted, decoder)
+        answered = keys if len(found) == len(wanted) else keys[: keys.index(wanted[len(found)])]
         existing = list(filter(None, found))
         pairs = zip(compress(wanted, found), arrange(existing) if arrange else existing, strict=True)
         by_key: dict[bytes | None, list[Row]] = {key: [row] for key, row in pairs}
-        return [by_key.get(key) or [] for key in keys]
+        return [by_key.get(key) or [] for key in answered]
 
     return find
 
@@ -108,13 +118,14 @@ def _by_items(rows: TableRows, scan: plan.Scan, path: AccessPath, is_unique: boo
     """Through an index, or by the first columns of the primary key."""
     decoder, arrange = scan_decoder(scan.table, scan.unused), rows.arrange
     covered = without_records(scan)
+    most = _MOST_SCANNED if path.is_primary or scan.bare else _MOST_PARTNERS
 
     def items_with(transaction: Transaction, key: bytes) -> list[Item] | None:
         if is_unique:
             return [] if (value := transaction.get(key)) is None else [(key, value)]
-        return transaction.few_items(key, key + ABOVE, _MOST_PARTNERS)
+        return transaction.few_items(key, key + ABOVE, most)
 
-    def rows_of(transaction: Transaction, items: list[Item]) -> list[Row] | None:
+    def rows_of(transaction: Transaction, items: list[Item]) -> list[Row]:
         keys, values = zip(*items, strict=True)
         if covered:
             return covered(keys, values)
@@ -122,19 +133,17 @@ def _by_items(rows: TableRows, scan: plan.Scan, path: AccessPath, is_unique: boo
             found = transaction.unrecorded().get_rows(keys, decoder)
         else:
             found = transaction.get_rows(values, decoder)
-        return arrange(found) if found and arrange else found
+        return arrange(found) if arrange else found
 
     def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
         items: list[Item] = []
-        counts: list[int] = []
+        ends = [0]
         for key in with_pauses(keys):
             if len(items) >= ROWS_PER_BATCH or (more := items_with(transaction, key) if key else []) is None:
                 break
             items += more
-            counts.append(len(more))
-        if (found := rows_of(transaction, items) if items else []) is None:
-            return []
-        rest = iter(found)
-        return [list(islice(rest, count)) for count in counts]
+            ends.append(len(items))
+        found = rows_of(transaction, items) if items else []
+        return [found[start:end] for start, end in pairwise(ends) if end <= len(found)]
 
     return find

@@ -11,6 +11,7 @@ from typing import Final, TypeAlias
 
 from mynode.base import intake
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import invariant
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
@@ -19,7 +20,7 @@ from mynode.mvcc.transaction import Item, Transaction, runs_of
 from mynode.relation import covering
 from mynode.relation.covering import FromEntries
 from mynode.relation.keys import ABOVE
-from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits, records_at
+from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits
 from mynode.relation.records import record_decoder
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
@@ -151,7 +152,8 @@ def _sifted_entries(
     transaction = context.transaction
     for entries, keys in runs:
         found: Sequence[int] = range(len(keys))
-        if len(keys) >= FIRST_LOOKUPS and (values := transaction.unrecorded().get_rows(keys, decoder)) and all(values):
+        values = transaction.unrecorded().get_rows(keys, decoder) if len(keys) >= FIRST_LOOKUPS else []
+        if values and len(values) == len(keys) and None not in values:
             found = _passing(rows, sieve, context, (keys, values), is_exact=True)
         start = 0
         for at in found:
@@ -191,12 +193,22 @@ def rows_of(
 
 
 def _fetched(transaction: Transaction, entries: Iterable[Run], decoder: Decoder) -> Iterator[Run]:
-    for _, keys in entries:
-        if (values := transaction.get_rows(keys, decoder)) and all(values):
+    """Like `paths.records_at`, but decoded and in runs."""
+    for _, all_keys in entries:
+        rest = all_keys
+        while rest:
+            values = transaction.get_rows(rest, decoder)
+            keys, rest = rest[: len(values)], rest[len(values) :]
+            if None in values:
+                gone = (key for key, row in zip(keys, values, strict=True) if row is None)
+                invariant(all(map(transaction.writes.find, gone)), "an entry of an index refers to a row")
+                keys, values = _existing(keys, values)
             yield keys, values
-            continue
-        for found, records in runs_of(records_at(transaction, keys), len(keys), len(keys), len(keys)):
-            yield found, decoder.decode(records)
+
+
+def _existing(keys: list[bytes], found: list[Row | None]) -> Run:
+    exist = [row is not None for row in found]
+    return list(compress(keys, exist)), list(compress(found, exist))
 
 
 def _batches(
@@ -403,25 +415,15 @@ def _single_rows(
 ) -> Batches:
     find, by_row_keys = _finder(rows, path, give), path.is_primary and not give.from_entries
 
-    def at_once(transaction: Transaction, keys: list[bytes]) -> Iterator[list[Row]] | None:
-        search = transaction.for_scan(is_locked=give.is_locked)
-        if len(keys) < FIRST_LOOKUPS or not by_row_keys or (values := search.get_rows(keys, give.decoder)) is None:
-            return None
-        exist = [row is not None for row in values]
-        return _batches(rows, [(list(compress(keys, exist)), list(compress(values, exist)))], give, search)
-
-    def one_by_one(context: ExecutionContext, keys: Iterator[bytes]) -> Iterator[list[Row]]:
-        while length_hint(keys):
-            pause_if_due()
-            yield find(context.transaction, intake.one_batch(keys))
-
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        if len(keys := wanted(context)) == 1:
+        keys, done = wanted(context), 0
+        while by_row_keys and len(keys) - done >= FIRST_LOOKUPS:
+            search, part = context.transaction.for_scan(is_locked=give.is_locked), keys[done : done + ROWS_PER_BATCH]
+            done += len(found := search.get_rows(part, give.decoder))
+            yield from _batches(rows, [_existing(part, found)], give, search)
+        rest = iter(keys[done:])
+        while left := length_hint(rest):
             pause_if_due()
-            yield find(context.transaction, keys)
-            return
-        for start in range(0, len(keys), ROWS_PER_BATCH):
-            part = keys[start : start + ROWS_PER_BATCH]
-            yield from at_once(context.transaction, part) or one_by_one(context, iter(part))
+            yield find(context.transaction, rest if left == 1 else intake.one_batch(rest))
 
     return run
