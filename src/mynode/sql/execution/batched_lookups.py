@@ -26,16 +26,15 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.joins import Joining, inner_match, tested_match, with_partners
-from mynode.sql.execution.scan import without_records
+from mynode.sql.execution.scan import FEW_IN_LEAF, without_records
 from mynode.sql.execution.vectors.choice import lookup_of
+from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.plan.expressions import as_inner
 from mynode.sql.plan.parts import is_volatile_plan
 from mynode.values.types import SHORT_TYPES, Row
 
 _FEWEST_ROWS: Final = 4
 _MOST_PARTNERS: Final = 64
-_MOST_SCANNED: Final = 16
-"""The limit for partners that a scan would take from a leaf all at once."""
 
 _Find: TypeAlias = Callable[[Transaction, list[bytes | None]], list[list[Row]]]
 """The partners for the first of these keys, as far as they can be found quickly. The key None has no partners."""
@@ -60,7 +59,8 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
     is_unique = path.is_unique and len(lookup.keys) == len(path.columns)
     stops_early = node.kind in plan.ONE_SIDED and not is_unique
     is_plain = scan.stake is None and node.right.columns == scan.columns and len(lookup.conditions) <= 1
-    if not is_plain or (stops_early and not scan.bare):
+    has_many = has_statistics(scan) and estimated_rows(scan) > _most_partners(scan, path)
+    if not is_plain or has_many or (stops_early and not scan.bare):
         return by_rows
     rows = tables[scan.table.key]
     encode = rows.encode_key if path.is_primary else path.encoder()
@@ -98,6 +98,10 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
     return run
 
 
+def _most_partners(scan: plan.Scan, path: AccessPath) -> int:
+    return FEW_IN_LEAF if path.is_primary or scan.bare else _MOST_PARTNERS
+
+
 def _by_primary_key(rows: TableRows, scan: plan.Scan) -> _Find:
     decoder = scan_decoder(scan.table, scan.unused)
     arrange = (lambda found: [()] * len(found)) if scan.bare else rows.arrange
@@ -118,7 +122,7 @@ def _by_items(rows: TableRows, scan: plan.Scan, path: AccessPath, is_unique: boo
     """Through an index, or by the first columns of the primary key."""
     decoder, arrange = scan_decoder(scan.table, scan.unused), rows.arrange
     covered = without_records(scan)
-    most = _MOST_SCANNED if path.is_primary or scan.bare else _MOST_PARTNERS
+    most = _most_partners(scan, path)
 
     def items_with(transaction: Transaction, key: bytes) -> list[Item] | None:
         if is_unique:

@@ -68,6 +68,7 @@ from mynode.sql.execution.output import Returning, long_ordinals, select, select
 from mynode.sql.execution.read_ahead import first_rows_below
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.scan import (
+    FEW_IN_LEAF,
     FirstRows,
     Given,
     Limits,
@@ -684,7 +685,9 @@ class Builder:
             case plan.FullScan():
                 return scan(rows, whole(path.limits), give)
             case plan.KeyPoints(keys, null_ordinals):
-                return key_points(rows, path, Compiler().value_rows(keys), len(keys[0]), null_ordinals, give)
+                few = node.bare and estimated_rows(node) <= FEW_IN_LEAF * len(keys)
+                values = Compiler().value_rows(keys)
+                return key_points(rows, path, values, len(keys[0]), null_ordinals, give, counts_few=few)
             case plan.KeyRange():
                 return scan(rows, _limits(path, node.access), give)
             case plan.KeyRanges():

@@ -40,6 +40,8 @@ _FIRST_STEP: Final = 16
 """The size of the first batch. Each later batch doubles in size, so that a LIMIT reads few unused rows."""
 FIRST_LOOKUPS: Final = 7
 """Likewise for the rows of an index. Their batches grow more slowly, because each row costs as much as a batch."""
+FEW_IN_LEAF: Final = 16
+"""Taking up to so many rows from a leaf one by one is faster than starting a scan."""
 _MANY_LOOKUPS: Final = 48
 """If the plan reads all rows. A cursor or SELECT INTO can still stop early."""
 
@@ -302,17 +304,22 @@ def key_points(
     width: int,
     null_ordinals: Sequence[int],
     give: Given,
+    *,
+    counts_few: bool,
 ) -> Batches:
     """The rows with one of these combinations of values in the path's first `width` columns, in the order of the path.
 
     A key with a NULL finds no rows, except for a NULL in one of the `null_ordinals`, which finds rows with NULL.
+
+    Args:
+        counts_few: the rows are only counted, and a key probably has few.
     """
     wanted = _wanted(rows, path, keys, width, null_ordinals, give)
     if path.is_unique and width == len(path.columns) and not null_ordinals:
         return _single_rows(rows, path, wanted, give)
     ahead = give.first_lookups
     by_entries = not path.is_primary and give.from_entries is not without_columns
-    tries_few = give.is_read_whole and (give.fetches or give.from_entries is not None)
+    tries_few = give.is_read_whole and (by_entries or counts_few)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         transaction, first = context.transaction.for_scan(is_locked=give.is_locked), give.first_rows(context)
