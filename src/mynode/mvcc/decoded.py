@@ -73,18 +73,24 @@ class Decoder:
         return self.decode_remaining(values)
 
     def rows_at(self, tree: Tree, keys: Sequence[bytes]) -> list[Any]:
-        """Like `rows_by` with the tree's `get`, but faster. The keys belong to one table."""
+        """Like `rows_by` with the tree's `get`, but faster. The keys belong to one table.
+
+        It decodes at most one whole leaf. The leaves of a repeated query are all due at once, and it does not pause.
+        """
         items: list[Any] = []
         table, cost = keys[0][:TABLE_BYTES], 1 if self.is_slow else 0
-        encoded = size_bytes = 0
+        encoded, size_bytes, may_admit = 0, 0, True
         for key, leaf in zip(keys, tree.leaves_at(keys), strict=True):
             if leaf is None or (leaf.long and key in leaf.long):
                 record = tree.get(key)
             else:
                 known = leaf.decoded
+                kept = known.get(table) if type(known) is dict else None
                 if type(known) is int and known < _MANY_LOOKUPS:
                     leaf.decoded = known + cost
-                elif kept := (type(known) is dict and known.get(table)) or self.cache.after_lookups(leaf, table):
+                elif may_admit and not kept:
+                    kept, may_admit = self.cache.after_lookups(leaf, table), False
+                if kept:
                     near, rows = kept
                     slot = bisect_right(near, key) - 1
                     items.append(rows[slot] if near and near[slot] == key else None)

@@ -90,3 +90,12 @@ def test_only_many_lookups_of_slow_rows_fill_the_cache(is_slow):
     for count, is_kept in ((100, False), (100, is_slow)):
         assert view.rows_at(decoder, [key(1, 300)] * count) == [(300,)] * count
         assert (decoder.cache.kept_bytes > 0) == is_kept
+
+
+def test_a_repeated_lookup_keeps_one_more_leaf_at_a_time():
+    view, decoder = ReadView(1, filled().commit()), Decoder(RowCache(decode, lambda _: 1), decode)
+    counts = set()
+    for _ in range(200):
+        view.rows_at(decoder, [key(1, number) for number in (100, 300, 500)])
+        counts.add(decoder.cache.kept_bytes)
+    assert counts == {0, 1, 2, 3}
