@@ -93,3 +93,12 @@ def test_long_keys_are_not_held_together():
 
 def test_an_unused_array_counts_as_memory():
     assert estimated_bytes([([1000] * 600,)]) == estimated_bytes([((1000,) * 600,)])
+
+
+def test_a_row_from_before_the_first_column_is_a_partner():
+    database = SqlDatabase(counts_rows=False)
+    database.execute("CREATE TABLE t ()")
+    database.execute("INSERT INTO t DEFAULT VALUES")
+    database.execute("ALTER TABLE t ADD id int DEFAULT 1")
+    database.execute("ALTER TABLE t ADD PRIMARY KEY (id)")
+    assert database.rows("SELECT id FROM generate_series(1, 9) g JOIN t ON id = g") == [(1,)]

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cache
-from itertools import compress, pairwise, takewhile
+from itertools import pairwise, takewhile
 from typing import Final, TypeAlias
 
 from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH
@@ -26,7 +26,7 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.joins import Joining, inner_match, tested_match, with_partners
-from mynode.sql.execution.scan import FEW_IN_LEAF, without_records
+from mynode.sql.execution.scan import FEW_IN_LEAF, existing, without_records
 from mynode.sql.execution.vectors.choice import lookup_of
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.plan.expressions import as_inner
@@ -93,7 +93,8 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
                     yield from by_rows((batch[done:],), context)
                     break
                 pause_if_due()
-                yield from with_partners(match, batch[done : (done := done + len(partners))], partners, context)
+                yield from with_partners(match, batch[done : done + len(partners)], partners, context)
+                done += len(partners)
 
     return run
 
@@ -110,8 +111,8 @@ def _by_primary_key(rows: TableRows, scan: plan.Scan) -> _Find:
         wanted = list(filter(None, dict.fromkeys(keys)))
         found = transaction.get_rows(wanted, decoder)
         answered = keys if len(found) == len(wanted) else keys[: keys.index(wanted[len(found)])]
-        existing = list(filter(None, found))
-        pairs = zip(compress(wanted, found), arrange(existing) if arrange else existing, strict=True)
+        wanted, found = existing(wanted, found)
+        pairs = zip(wanted, arrange(found) if arrange else found, strict=True)
         by_key: dict[bytes | None, list[Row]] = {key: [row] for key, row in pairs}
         return [by_key.get(key) or [] for key in answered]
 

@@ -204,11 +204,12 @@ def _fetched(transaction: Transaction, entries: Iterable[Run], decoder: Decoder)
             if None in values:
                 gone = (key for key, row in zip(keys, values, strict=True) if row is None)
                 invariant(all(map(transaction.writes.find, gone)), "an entry of an index refers to a row")
-                keys, values = _existing(keys, values)
+                keys, values = existing(keys, values)
             yield keys, values
 
 
-def _existing(keys: list[bytes], found: list[Row | None]) -> Run:
+def existing(keys: list[bytes], found: list[Row | None]) -> Run:
+    """The keys for which `Transaction.get_rows` has found a row, and these rows."""
     exist = [row is not None for row in found]
     return list(compress(keys, exist)), list(compress(found, exist))
 
@@ -427,7 +428,7 @@ def _single_rows(
         while by_row_keys and len(keys) - done >= FIRST_LOOKUPS:
             search, part = context.transaction.for_scan(is_locked=give.is_locked), keys[done : done + ROWS_PER_BATCH]
             done += len(found := search.get_rows(part, give.decoder))
-            yield from _batches(rows, [_existing(part, found)], give, search)
+            yield from _batches(rows, [existing(part, found)], give, search)
         rest = iter(keys[done:])
         while left := length_hint(rest):
             pause_if_due()
