@@ -137,7 +137,7 @@ def _row(row: Record, in_lines: bool = False) -> str:
 def _key(value: Value) -> str:
     if isinstance(value, Json | Record | tuple):
         raise InvalidParameterValueError("key value must be scalar, not array, composite, or json")
-    return quoted(format_text(value))
+    return _timestamp(value) if isinstance(value, datetime) else quoted(format_text(value))
 
 
 def _object(make: _Make, name: str, *arguments: Any) -> Json:
