@@ -8,7 +8,7 @@ Each part of an expression takes the first of these ways that applies to it:
 | a member of a JSON document (see `documents`) | by msgspec, for many documents at once |
 | uses only one column, which has no numbers: `lower(name) LIKE 'a%'` | by Python, for each of the vector's `values` |
 | a function with a kernel (see `kernels`) | by numpy, unless the kernel declines |
-| a function of a time and of constants (see `times`) | by numpy, or once for each day or hour |
+| a function of a time, and of constants or an interval (see `times`) | by numpy, or once for each day or hour |
 | AND, OR, CASE and the like | from their operands, each for the rows that still need it |
 | anything else | by Python, from its operands, once for each different combination of their values |
 
@@ -270,6 +270,8 @@ def _operand(expression: Expression) -> Evaluate:
 
 def _call(call: Call) -> Evaluate:
     """A function of columns and constants."""
+    if times.is_sum(call):
+        return _sum_of_times(call)
     otherwise = _by_python(call) if (ordinal := times.time_argument(call)) is None else _of_times(call, ordinal)
     return otherwise if (kernel := kernel_of(call.function)) is None else _by_kernel(call, kernel, otherwise)
 
@@ -314,6 +316,18 @@ def _of_times(call: Call, ordinal: int) -> Evaluate:
             return by_row(batch.take(found[1]), context).take(found[0])
         computed = times.seconds(call.function, numbers, values) or times.moved(call.function, numbers, values)
         return computed or by_python(batch, context)
+
+    return run
+
+
+def _sum_of_times(call: Call) -> Evaluate:
+    (time, interval), by_python = map(_operand, call.arguments), _by_python(call)
+    kind, sign = kind_of(call.type) or unreachable("a time has a kind"), 1 if call.function.name == "+" else -1
+
+    def run(batch: Batch, context: ExecutionContext) -> Vector:
+        numbers = as_numbers(time(batch, context), kind)
+        found = numbers and times.sums(numbers, interval(batch, context), sign)
+        return found or by_python(batch, context)
 
     return run
 

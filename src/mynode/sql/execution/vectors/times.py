@@ -16,7 +16,7 @@ import numpy as np
 
 from mynode.base.pausing import with_pauses
 from mynode.sql.execution.vectors import floats
-from mynode.sql.execution.vectors.columns import EPOCH_DAY, Array, Numbers, Ordinals, may_be_infinite, nulls_of
+from mynode.sql.execution.vectors.columns import EPOCH_DAY, Array, Numbers, Ordinals, Vector, may_be_infinite, nulls_of
 from mynode.sql.execution.vectors.keys import grouped
 from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.functions.conversions import CAST_SYMBOL
@@ -45,10 +45,12 @@ _TEMPLATE: Final = re.compile(
 )
 """Templates of `to_char` that show no minutes."""
 _LEAST_ROWS_PER_DAY: Final = 4
+_FEW_MONTHS: Final = 12
+"""Each different number of months in the intervals takes a pass over the batch."""
 _TO_DATE: Final = f"{CAST_SYMBOL}{DATE}"
 _TO_TIMES: Final = (f"{CAST_SYMBOL}{TIMESTAMP}", f"{CAST_SYMBOL}{TIMESTAMPTZ}")
 _EXTRACTING: Final = ("extract", "date_part")
-_NAMES: Final = (*_EXTRACTING, "date_trunc", "date_bin", "to_char", "timezone", "+", "-", _TO_DATE, *_TO_TIMES)
+_NAMES: Final = (*_EXTRACTING, "date_trunc", "date_bin", "to_char", "timezone", _TO_DATE, *_TO_TIMES)
 
 
 def time_argument(call: Call) -> int | None:
@@ -169,25 +171,6 @@ def moved(function: Function, times: Numbers, others: Others) -> Numbers | None:
     return Numbers.of(Kind.TIMESTAMP if function.result is TIMESTAMP else Kind.TIMESTAMPTZ, data, times.nulls)
 
 
-def _plus(times: Numbers, interval: Any, sign: int = 1) -> Array | None:
-    """The steps of `date_arithmetic.plus`."""
-    months, days, microseconds = (sign * part for part in interval.parts)
-    if abs(days) + abs(microseconds) // _DAY >= 10**6:
-        return None
-    zone, data = UTC if times.kind is Kind.TIMESTAMP else session_zone(), times.wide
-    moves: list[tuple[int, Callable[[Array], Array | None]]] = [
-        (months, partial(_converted, convert=lambda time: plus(time, Interval(months)))),
-        (days, lambda local: local + days * _DAY),
-    ]
-    for count, move in moves:
-        for step in (partial(on_the_clock, zone=zone), move, partial(_moments, zone=zone)) if count else ():
-            if (found := step(data)) is None or not are_safe(found):
-                return None
-            data = found
-    later: Array = data + microseconds
-    return later
-
-
 def _to_bin(times: Numbers, stride: Any, origin: Any) -> Array | None:
     if stride.parts[0] or not timedelta() < stride < timedelta(10**6) or isinstance(origin, Infinite):
         return None
@@ -202,9 +185,50 @@ def _in_zone(times: Numbers, name: str | None = None) -> Array | None:
 
 
 _MOVES: Final[dict[object, Callable[..., Array | None]]] = {
-    ("+", (TIMESTAMP, INTERVAL)): _plus,
-    ("-", (TIMESTAMP, INTERVAL)): partial(_plus, sign=-1),
     ("date_bin", (INTERVAL, TIMESTAMP, TIMESTAMP)): _to_bin,
     ("timezone", (TEXT, TIMESTAMP)): _in_zone,
     **{(name, (TIMESTAMP,)): _in_zone for name in _TO_TIMES},
 }
+
+
+# --- sums of times and intervals --------------------------------------------------------------------------------------
+
+
+def is_sum(call: Call) -> bool:
+    """Whether it adds an interval to a time that varies, or subtracts one."""
+    function = call.function
+    has_types = function.parameters in ((TIMESTAMP, INTERVAL), (TIMESTAMPTZ, INTERVAL))
+    return function.name in ("+", "-") and has_types and not function.routine and bool(columns_in(call.arguments[0]))
+
+
+def sums(times: Numbers, intervals: Vector, sign: int) -> Numbers | None:
+    """The steps of `date_arithmetic.plus`, with an interval for each row or one for all. None if it cannot be sure."""
+    months, days, microseconds = (sign * part for part in _parts(intervals))
+    counts = set(months[months != 0].tolist())
+    if len(counts) > _FEW_MONTHS or (abs(days) + abs(microseconds) // _DAY).max() >= 10**6 or not are_safe(times.wide):
+        return None
+    zone, data = UTC if times.kind is Kind.TIMESTAMP else session_zone(), times.wide.copy()
+    moves: list[tuple[Array, Callable[[Array], Array | None]]] = [
+        *((months == count, partial(_converted, convert=partial(plus, interval=Interval(count)))) for count in counts),
+        (days != 0, lambda local: local + days[days != 0] * _DAY),
+    ]
+    for mask, move in moves:
+        rows = slice(None) if mask.all() else mask
+        for step in (partial(on_the_clock, zone=zone), move, partial(_moments, zone=zone)) if mask.any() else ():
+            if (found := step(data[rows])) is None or not are_safe(found):
+                return None
+            data[rows] = found
+    data += microseconds
+    return Numbers.of(times.kind, data, times.are_null() | intervals.are_null()) if are_safe(data) else None
+
+
+def _parts(intervals: Vector) -> list[Array]:
+    """The months, the days and the microseconds."""
+    if isinstance(intervals, Numbers):
+        rest = np.fmod(intervals.wide, _DAY)
+        return [np.zeros_like(rest), (intervals.wide - rest) // _DAY, rest]
+    return [intervals.mapped(partial(_part, ordinal), np.int64) for ordinal in range(3)]
+
+
+def _part(ordinal: int, intervals: list[Interval | None]) -> list[int]:
+    return [0 if each is None else each.parts[ordinal] for each in intervals]
