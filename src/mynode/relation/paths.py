@@ -115,9 +115,14 @@ def records_at(transaction: Transaction, keys: Iterable[bytes]) -> Iterator[Item
     for key in keys:
         record = transaction.get(key)
         if record is None:
-            invariant(transaction.writes.find(key) is not None, "an entry of an index refers to a row")
+            check_deleted(transaction, [key])
             continue
         yield key, record
+
+
+def check_deleted(transaction: Transaction, keys: Iterable[bytes]) -> None:
+    """For rows that an index has found, but that do not exist: only the transaction itself can have deleted them."""
+    invariant(all(map(transaction.writes.find, keys)), "an entry of an index refers to a row")
 
 
 def primary_path(table: Table) -> AccessPath | None:

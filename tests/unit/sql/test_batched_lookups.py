@@ -50,7 +50,7 @@ def database():
     ],
 )
 def test_rows_and_read_sets_are_those_of_single_lookups(database, monkeypatch, query):
-    monkeypatch.setattr(batched_lookups, "with_partners", spy := Mock(wraps=batched_lookups.with_partners))
+    monkeypatch.setattr(batched_lookups, "Probed", spy := Mock(wraps=batched_lookups.Probed))
 
     def outcome(change, fewest):
         monkeypatch.setattr(batched_lookups, "_FEWEST_ROWS", fewest)

@@ -25,7 +25,7 @@ from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.joins import Joining, inner_match, tested_match, with_partners
+from mynode.sql.execution.joins import Joining, Probed, inner_match, tested_match
 from mynode.sql.execution.scan import FEW_IN_LEAF, existing, without_records
 from mynode.sql.execution.vectors.choice import lookup_of
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
@@ -93,7 +93,8 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
                     yield from by_rows((batch[done:],), context)
                     break
                 pause_if_due()
-                yield from with_partners(match, batch[done : done + len(partners)], partners, context)
+                found = zip(batch[done : done + len(partners)], [each or None for each in partners], strict=True)
+                yield from match(Probed(found, max(map(len, partners))), context)
                 done += len(partners)
 
     return run

@@ -76,7 +76,7 @@ class _Table:
 
     Attributes:
         by_key: the rows whose key is not None, unless they are in `spilled`.
-        most: the greatest number of rows with the same key. After a spill, only among the keys of the current batch.
+        most: the greatest number of rows with the same key.
         numbered: for a full join, all rows. Each has its number as an additional last value, also in `by_key`.
         matched: for a full join, a byte for each row: whether it has a partner.
     """
@@ -88,7 +88,7 @@ class _Table:
         self.spilled: SpilledTable | None = None
         self.most = 0
         self.numbered: Spool[Row] | None = None
-        self.matched = bytearray()
+        self.matched: bytearray | None = None
         self._memory = memory
         self._held_bytes = 0
 
@@ -101,7 +101,6 @@ class _Table:
             if self.numbered is not None:
                 rows = [(*row, number) for number, row in enumerate(batch, len(self.numbered))]
                 self.numbered.add(rows)
-                self.matched += bytes(len(rows))
             if only_keys:
                 keys = [key for key in dict.fromkeys(keys) if key not in by_key]
                 rows, size_bytes = [_ALL] * len(keys), keys_bytes(keys)
@@ -123,6 +122,7 @@ class _Table:
             if memory.must_spill(self._held_bytes, is_reused=side.same):
                 self._spill()
         self.most = max(map(len, by_key.values()), default=0)
+        self.matched = None if self.numbered is None else bytearray(len(self.numbered))
 
     def _spill(self) -> None:
         self.spilled = SpilledTable(self._memory)
@@ -204,12 +204,26 @@ def _partners_bytes(answers: Sequence[Any]) -> int:
     return small_bytes(answers) + estimated_bytes([row for each in answers if type(each) is list for row in each])
 
 
-Match: TypeAlias = Callable[[Iterable[tuple[Row, Any]], _Table, ExecutionContext], Iterable[list[Row]]]
-"""Computes the result of a join for a batch of its left side, of which each row comes with its `Partners`."""
+class Probed(Frozen):
+    """A batch of a join's left side.
+
+    Attributes:
+        rows: each row with its `Partners`.
+        most: no row has more partners.
+        matched: for a full join, see `_Table`.
+    """
+
+    rows: Iterable[tuple[Row, Any]]
+    most: int
+    matched: bytearray | None = None
+
+
+Match: TypeAlias = Callable[[Probed, ExecutionContext], Iterable[list[Row]]]
+"""Computes the result of a join for such a batch."""
 
 
 def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *, only_keys: bool = False) -> Batches:
-    """A join that calls `match` for each batch of the left side, with the hash table of the right side.
+    """A join that calls `match` for each batch of the left side, with its partners from a hash table.
 
     The table is built in each run, unless its rows are always the same. While the left side computes its next batch,
     only this one function of the join is on the stack. So a chain of hundreds of joins does not exceed Python's limit.
@@ -235,14 +249,14 @@ def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *
                     context.held.append(table)
             if table.spilled is not None:
                 for batch, partners in _spilled_partners(table.spilled, left, batches or left.rows(context), context):
-                    table.most = max([len(each) for each in partners if each], default=0)
-                    yield from match(zip(batch, partners, strict=True), table, context)
+                    most = max([len(each) for each in partners if each], default=0)
+                    yield from match(Probed(zip(batch, partners, strict=True), most, table.matched), context)
             elif table.by_key or kind not in (JoinKind.INNER, JoinKind.SEMI):
                 for batch in batches or left.rows(context):
                     pause_if_due()
                     found = map(table.by_key.get, left.hashed(batch, context))
-                    yield from match(zip(batch, found, strict=True), table, context)
-            if table.numbered is not None:
+                    yield from match(Probed(zip(batch, found, strict=True), table.most, table.matched), context)
+            if table.numbered is not None and table.matched is not None:
                 yield from _unmatched(table.numbered, table.matched, left.width)
         finally:
             if kept is None:
@@ -259,19 +273,19 @@ def tested_match(kind: JoinKind, right_width: int, test: RowsFunction | None) ->
     """
     nulls = (None,) * right_width
 
-    def outer(found: Iterable[tuple[Row, Partners]], table: _Table, context: ExecutionContext) -> Iterator[list[Row]]:
-        if test is None and kind is JoinKind.LEFT and table.most <= _FEW_PARTNERS:
-            yield [row + other for row, partners in found for other in partners or (nulls,)]
+    def outer(batch: Probed, context: ExecutionContext) -> Iterator[list[Row]]:
+        if test is None and kind is JoinKind.LEFT and batch.most <= _FEW_PARTNERS:
+            yield [row + other for row, partners in batch.rows for other in partners or (nulls,)]
             return
         joined: list[Row] = []
         limit = intake.batch_limit()
-        for row, partners in found:
+        for row, partners in batch.rows:
             has_match = False
             for matches in _matches(row, partners, test, context) if partners else ():
                 has_match = has_match or bool(matches)
-                if kind is JoinKind.FULL:
+                if batch.matched is not None:
                     for *pair, number in matches:
-                        table.matched[_ordinal(number)] = True
+                        batch.matched[_ordinal(number)] = True
                         joined.append(tuple(pair))
                 else:
                     joined += matches
@@ -282,12 +296,12 @@ def tested_match(kind: JoinKind, right_width: int, test: RowsFunction | None) ->
                 joined.append(row + nulls)
         yield joined
 
-    def one_sided(found: Iterable[tuple[Row, Partners]], _: _Table, context: ExecutionContext) -> Iterable[list[Row]]:
+    def one_sided(batch: Probed, context: ExecutionContext) -> Iterable[list[Row]]:
         """The left rows with a partner for a semi join, those without for an anti join."""
         wanted = kind is JoinKind.SEMI
         if test is None:
-            return ([row for row, partners in found if (partners is not None) is wanted],)
-        return ([row for row, partners in found if any(_matches(row, partners or (), test, context)) is wanted],)
+            return ([row for row, partners in batch.rows if (partners is not None) is wanted],)
+        return ([row for row, partners in batch.rows if any(_matches(row, partners or (), test, context)) is wanted],)
 
     return one_sided if kind in ONE_SIDED else outer
 
@@ -318,8 +332,8 @@ def _matches(
 def inner_match(make: PairsFunction) -> Match:
     """For an inner join. `make` filters the pairs and computes the rows of the result."""
 
-    def match(found: Iterable[tuple[Row, Any]], table: _Table, context: ExecutionContext) -> Iterable[list[Row]]:
-        return _many(found, make, context) if table.most > _FEW_PARTNERS else (make(found, context),)
+    def match(batch: Probed, context: ExecutionContext) -> Iterable[list[Row]]:
+        return _many(batch.rows, make, context) if batch.most > _FEW_PARTNERS else (make(batch.rows, context),)
 
     return match
 
@@ -383,15 +397,6 @@ def lookup_joined(right: Batches, bindings: Sequence[tuple[int, int]], right_wid
             yield joined
 
     return run
-
-
-def with_partners(
-    match: Match, rows: list[Row], partners: list[list[Row]], context: ExecutionContext
-) -> Iterable[list[Row]]:
-    """The result of a join, other than a full one, for left rows whose partners are known."""
-    table = _Table(context.memory)
-    table.most = max(map(len, partners))
-    return match(zip(rows, [each or None for each in partners], strict=True), table, context)
 
 
 def _ordinal(value: object) -> int:

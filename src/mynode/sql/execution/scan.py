@@ -11,7 +11,6 @@ from typing import Final, TypeAlias
 
 from mynode.base import intake
 from mynode.base.frozen import Frozen
-from mynode.base.invariant import invariant
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
@@ -20,7 +19,7 @@ from mynode.mvcc.transaction import Item, Transaction, runs_of
 from mynode.relation import covering
 from mynode.relation.covering import FromEntries
 from mynode.relation.keys import ABOVE
-from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits
+from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits, check_deleted
 from mynode.relation.records import record_decoder
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
@@ -202,8 +201,7 @@ def _fetched(transaction: Transaction, entries: Iterable[Run], decoder: Decoder)
             values = transaction.get_rows(rest, decoder)
             keys, rest = rest[: len(values)], rest[len(values) :]
             if None in values:
-                gone = (key for key, row in zip(keys, values, strict=True) if row is None)
-                invariant(all(map(transaction.writes.find, gone)), "an entry of an index refers to a row")
+                check_deleted(transaction, [key for key, row in zip(keys, values, strict=True) if row is None])
                 keys, values = existing(keys, values)
             yield keys, values
 
