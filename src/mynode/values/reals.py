@@ -7,16 +7,16 @@ compared and sorted like other floats. But calculations need the exact number (`
 
 from __future__ import annotations
 
-import math
 from struct import Struct
 from typing import Final
 
 from mynode.base.sql_errors import NumericOutOfRangeError
 
 _REAL: Final = Struct("!f")
-_FEWEST_DIGITS: Final = 6
-"""Different decimal numbers with this many digits are always different as REALs."""
-_MOST_DIGITS: Final = 9
+DIGITS: Final = range(6, 10)
+"""A REAL is tried with so many digits. Different numbers with 6 are always different as REALs, and 9 always suffice."""
+_FORMATS: Final = tuple(f"%.{digits}g" for digits in DIGITS)
+_ZEROS: Final = (_REAL.pack(0.0), _REAL.pack(-0.0))
 
 
 def exact(value: float) -> float:
@@ -27,23 +27,22 @@ def exact(value: float) -> float:
 def to_real(value: float) -> float:
     """The nearest REAL. Raises `NumericOutOfRangeError` if the value overflows or underflows."""
     try:
-        nearest = exact(value)
+        bits = _REAL.pack(value)
     except OverflowError:
         raise NumericOutOfRangeError("value out of range: overflow") from None
-    if nearest == 0 and value != 0:
+    if value and bits in _ZEROS:
         raise NumericOutOfRangeError("value out of range: underflow")
-    return shortest(nearest)
+    return _with_bits(bits)
 
 
 def shortest(number: float) -> float:
     """The float with the fewest digits and the same 32 bits as `number`."""
-    if not math.isfinite(number):
-        return number
-    for digits in range(_FEWEST_DIGITS, _MOST_DIGITS):
-        found = float(f"{number:.{digits}g}")
-        try:
-            if exact(found) == number:
-                return found
-        except OverflowError:  # rounded up beyond the greatest REAL
-            continue
-    return float(f"{number:.{_MOST_DIGITS}g}")
+    return _with_bits(_REAL.pack(number))
+
+
+def _with_bits(bits: bytes) -> float:
+    number: float = _REAL.unpack(bits)[0]
+    for form in _FORMATS:
+        if _REAL.pack(found := float(form % number)) == bits:
+            return found
+    return number  # A NaN can have many bits.

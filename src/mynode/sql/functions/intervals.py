@@ -61,6 +61,8 @@ def _scaled(value: Interval, scale: Callable[[int], float]) -> Interval:
     """
     try:
         months, days, microseconds = map(scale, value.parts)
+        if not months and not days:
+            return Interval(0, 0, round(microseconds))
         more_days = round((months - int(months)) * DAYS_PER_MONTH, 6)
         seconds = round((days - int(days) + more_days - int(more_days)) * _SECONDS_PER_DAY, 6)
         full_days = int(seconds / _SECONDS_PER_DAY)
