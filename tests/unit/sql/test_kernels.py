@@ -2,9 +2,13 @@
 
 from random import Random
 
+import numpy as np
 import pytest
 
-from mynode.sql.execution.vectors import expressions
+from mynode.sql.execution.vectors import expressions, floats
+from mynode.sql.execution.vectors.columns import Numbers
+from mynode.sql.execution.vectors.kinds import Kind
+from mynode.values.reals import to_real
 from tests.support.examples import IS_SOAK, seeds
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
@@ -23,6 +27,7 @@ FORMS = {
             "round({numeric}, -1)",
             "least({numeric}, {numeric}, {numeric})",
             "extract(epoch FROM {interval})",
+            "extract(day FROM {interval})",
             "extract(epoch FROM {timestamptz})",
         ),
         *("coalesce({numeric}, {numeric})", "CASE WHEN {bool} THEN {numeric} END", "extract(hour FROM {interval})"),
@@ -38,9 +43,21 @@ FORMS = {
             "date_part('epoch', {timestamptz})",
         ),
     ),
-    "real": ("{real} * {real}", "-{real}", "{int}::real", "nullif({real}, {real})"),
+    "real": (
+        "{real} * {real}",
+        "-{real}",
+        "{int}::real",
+        "nullif({real}, {real})",
+        *("{real} - {real}", "{real} / 3::real", "{float8}::real", "{numeric}::real", "least({real}, {real})"),
+    ),
     "date": ("{date} + ({int} % 9999)::int", "{date} - {int}::int", "{timestamptz}::date"),
-    "timestamptz": ("{timestamptz} + {interval}", "to_timestamp(floor({float8}))", "{date}::timestamptz"),
+    "timestamptz": (
+        "{timestamptz} + {interval}",
+        "to_timestamp(floor({float8}))",
+        "{date}::timestamptz",
+        "{timestamptz} - {interval}",
+        "to_timestamp({float8})",
+    ),
     "interval": ("{timestamptz} - {timestamptz}", "-{interval}", "nullif({interval}, {interval})"),
     "bool": (
         *(f"{{{name}}} {sign} {{{name}}}" for name in ("numeric", "float8", "real", "interval") for sign in "<="),
@@ -129,6 +146,8 @@ def test_random_expressions(seed, monkeypatch):
         "doc -> 'a' ->> 'b'",
         "jsonb_extract_path_text(doc['a'], 'b')",
         "greatest(price - 3, 0)",
+        "r * r - price::real",
+        "to_timestamp(n) + (now() - at)",
         "at::timestamp AT TIME ZONE 'Europe/Oslo' + INTERVAL '1 month'",
     ],
 )
@@ -139,6 +158,30 @@ def test_common_expressions_need_no_python_for_each_row(value, monkeypatch):
     monkeypatch.setattr(expressions, "_by_row", lambda _: lambda *_: pytest.fail("by Python"))
     with vectors_everywhere():
         assert len(database.rows(f"SELECT {value} FROM t WHERE n >= 0")) == 100
+
+
+def test_reals_get_the_same_digits():
+    random = Random(0)
+    values = [random.uniform(-1, 1) * 10 ** random.randint(-6, 14) for _ in range(100_000 if IS_SOAK else 2_000)]
+    values += [10.0**exponent * (1 + step / 2**24) for exponent in range(-12, 15) for step in range(-3, 4)]
+    values += [0.0, -0.0, 1234565.0, 1048576.25, 1048576.75, *(2.0**exponent for exponent in range(-12, 49))]
+    found = floats.as_reals(Numbers(Kind.FLOAT, np.array(values)))
+    assert repr(found.to_list()) == repr(list(map(to_real, values)))
+    assert not any(floats.as_reals(Numbers(Kind.FLOAT, np.array([each]))) for each in (1e-50, -1e39, np.inf))
+
+
+@pytest.mark.parametrize("more", ["", ", 1 month -36 hours", ", 999999999 days, 999999999 days"])
+def test_sums_and_fields_of_intervals(more):
+    database = SqlDatabase()
+    database.execute(f"""CREATE TABLE t AS SELECT v, row_number() OVER () n
+        FROM unnest('{{NULL, 1 s, -1 s, 23:59, -23:59, -1 day -1 min, 1 day{more}}}'::interval[]) v""")
+    for sql in (
+        "SELECT sum(v), avg(v) FROM t GROUP BY n > 1",
+        "SELECT extract(day FROM v), extract(hour FROM v), date_part('minute', v) FROM t WHERE n > 0",
+    ):
+        expected = answer(twin(database), sql)
+        with vectors_everywhere():
+            assert answer(twin(database), sql) == expected, sql
 
 
 DOCUMENTS = """'{"a": {"b": "x\\ny", "c": [1]}, "é": 1.50}', '{"a": {"b": null}, "a b": "é"}', '{"a": null}', NULL,

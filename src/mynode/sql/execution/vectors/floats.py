@@ -10,11 +10,19 @@ from typing import Final
 
 import numpy as np
 
+from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.vectors.columns import LIMIT, MOST_DIGITS, Numbers, nulls_of
 from mynode.sql.execution.vectors.kinds import Kind
+from mynode.values.reals import DIGITS
 
 _EXACT: Final = 2**53
 """All smaller integers are floats."""
+_POWERS: Final = np.array([float(10**exponent) for exponent in range(23)])
+"""The powers of ten that are floats."""
+_EXACT_PLACES: Final = 12
+"""A REAL times such a power of ten is a float too."""
+_LEAST_EXPONENT: Final = -14
+_DECADES: Final = np.array([float(f"1e{exponent}") for exponent in range(_LEAST_EXPONENT, 16)])
 
 OF_TWO: Final = {"+": np.add, "-": np.subtract, "*": np.multiply, "/": np.divide}
 OF_ONE: Final = {
@@ -52,6 +60,27 @@ def nearest(number: Numbers) -> Numbers:
 def of_reals(number: Numbers) -> Numbers:
     """Like `values.reals.exact`."""
     return replace(number, data=number.data.astype(np.float32).astype(np.float64))
+
+
+def as_reals(number: Numbers) -> Numbers | None:
+    """Like `values.reals.to_real`. Its decimal rounding can be done with floats, as long as the powers are exact."""
+    data = np.where(number.are_null(), 0.0, number.data)
+    rows = np.flatnonzero(data)
+    if not ((abs(data[rows]) > _DECADES[1]) & (abs(data[rows]) < _DECADES[-1])).all():
+        return None
+    wanted = data[rows].astype(np.float32).astype(np.float64)
+    before_point = np.searchsorted(_DECADES, abs(wanted), "right") + _LEAST_EXPONENT
+    for digits in DIGITS:
+        pause_if_due()
+        places = digits - before_point
+        up, down = _POWERS.take(places, mode="clip"), _POWERS.take(-places, mode="clip")
+        whole = np.rint(scaled := wanted * up / down)
+        if ((places > _EXACT_PLACES) & (abs(scaled - whole) == 0.5)).any():  # Perhaps it was only close to a tie.
+            return None
+        data[rows] = found = whole / up * down
+        left = np.flatnonzero(found.astype(np.float32) != wanted)
+        rows, wanted, before_point = rows.take(left), wanted.take(left), before_point.take(left)
+    return Numbers(Kind.FLOAT, data, number.nulls)
 
 
 def as_integers(number: Numbers) -> Numbers | None:

@@ -26,7 +26,7 @@ from mynode.values.casts import MOST
 from mynode.values.datetimes import MICROSECOND
 from mynode.values.intervals import Interval
 from mynode.values.numeric import EXACT
-from mynode.values.types import FLOAT, REAL
+from mynode.values.types import REAL
 
 Kernel: TypeAlias = Callable[..., Numbers | None]
 
@@ -45,12 +45,23 @@ def kernel_of(function: Function) -> Kernel | None:
     """The kernel of a built-in function, if it has one."""
     is_cast = function.name == f"{CAST_SYMBOL}{function.result}" and not function.result.modifiers
     name, types = CAST_SYMBOL if is_cast else function.name, [each.base for each in function.parameters]
-    if function.routine is not None or function.result.base is REAL:
+    kernel = _KERNELS.get((name, *map(kind_of, (*types, function.result))))
+    if kernel is None or function.routine is not None:
         return None
     if REAL in types and name not in COMPARISONS:
-        return floats.of_reals if is_cast and function.result is FLOAT else None
-    kernel = _KERNELS.get((name, *map(kind_of, (*types, function.result))))
-    return partial(_within, MOST[function.result], kernel) if kernel and function.result in MOST else kernel
+        kernel = partial(_of_reals, kernel)
+    if function.result.base is REAL:
+        return partial(_as_reals, kernel)
+    return partial(_within, MOST[function.result], kernel) if function.result in MOST else kernel
+
+
+def _of_reals(kernel: Kernel, *operands: Numbers) -> Numbers | None:
+    return kernel(*map(floats.of_reals, operands))
+
+
+def _as_reals(kernel: Kernel, *operands: Numbers) -> Numbers | None:
+    found = kernel(*operands)
+    return found and floats.as_reals(found)
 
 
 def _within(most: int, kernel: Kernel, *operands: Numbers) -> Numbers | None:
@@ -129,7 +140,8 @@ _KERNELS: Final[dict[tuple[object, ...], Kernel]] = {
     ("-", _DATE, _DATE, _INTEGER): times.difference,
     ("+", _DATE, _INTEGER, _DATE): partial(times.days_later, 1),
     ("-", _DATE, _INTEGER, _DATE): partial(times.days_later, -1),
-    (CAST_SYMBOL, _INTEGER, _INTEGER): lambda number: number,
+    ("to_timestamp", _FLOAT, Kind.TIMESTAMPTZ): times.after_epoch,
+    **{(CAST_SYMBOL, k, k): lambda number: number for k in (_INTEGER, _FLOAT)},
     (CAST_SYMBOL, _INTEGER, _NUMERIC): lambda number: replace(number, kind=_NUMERIC),
     (CAST_SYMBOL, _INTEGER, _FLOAT): floats.nearest,
     (CAST_SYMBOL, _NUMERIC, _FLOAT): floats.nearest,

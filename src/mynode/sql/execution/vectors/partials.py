@@ -26,9 +26,12 @@ from mynode.sql.execution.vectors.columns import (
 )
 from mynode.sql.execution.vectors.floats import of_reals
 from mynode.sql.execution.vectors.kinds import Kind, kind_of
+from mynode.sql.execution.vectors.times import part_of
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.function import Aggregate
-from mynode.values.types import BIGINT, FLOAT, INTEGERS, NUMERIC, REAL
+from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
+from mynode.values.intervals import Interval
+from mynode.values.types import BIGINT, FLOAT, INTEGERS, NUMERIC, REAL, Value
 
 Reduce: TypeAlias = Callable[[Vector, Ordinals, int], Vector]
 """From values, the group of each, and the number of groups: one value for each group."""
@@ -63,6 +66,8 @@ def partials_of(aggregate: Aggregate) -> tuple[Partial, ...]:
         return (_always(partial(_extreme, aggregate)),)
     if aggregate.name in _FOLDS:
         return (_always(partial(_by_python, aggregate)),)
+    if aggregate in INTERVAL_AGGREGATES:
+        return (*(Partial(partial(_sum_of_parts, ordinal), _COUNT.again) for ordinal in range(3)), _COUNT)
     if not _is_sum(aggregate):
         return (Partial(lambda vector, *_: as_objects(vector), partial(_stepped, aggregate), is_in_order=True),)
     if aggregate.parameter in (FLOAT, REAL):
@@ -85,16 +90,28 @@ def finished(aggregate: Aggregate, partials: Sequence[Vector]) -> Vector:
     first, finish = partials[0], aggregate.finish
     if aggregate.name in ("count", "min", "max", *_FOLDS):
         return first
+    if aggregate in INTERVAL_AGGREGATES:
+        return Objects.of([_interval(aggregate, *sums) for sums in _by_row(partials)])
     if not _is_sum(aggregate):
         return vector_of([finish(each.state) for each in with_pauses(first.to_list())], aggregate.result)
     if aggregate.name == "avg":
-        states = zip(*(as_objects(each).to_list() for each in partials), strict=True)
-        return Objects.of([finish((total, count)) if count else None for total, count in with_pauses(states)])
+        return Objects.of([finish((total, count)) if count else None for total, count in _by_row(partials)])
     if aggregate.parameter in (NUMERIC, FLOAT):
         return first
     if isinstance(first, Numbers) and aggregate.parameter is not REAL:
         return first if aggregate.result is BIGINT else replace(first, kind=Kind.NUMERIC)
     return vector_of(list(map(finish, with_pauses(as_objects(first).to_list()))), aggregate.result)
+
+
+def _by_row(partials: Sequence[Vector]) -> Iterator[tuple[Any, ...]]:
+    return with_pauses(zip(*(as_objects(each).to_list() for each in partials), strict=True))
+
+
+def _interval(aggregate: Aggregate, months: int, days: int, microseconds: int, count: int) -> Value:
+    if not count:
+        return None
+    total = Interval(months, days, microseconds)
+    return total if aggregate.name == "sum" else aggregate.finish((total, count))
 
 
 # --- by numpy ---------------------------------------------------------------------------------------------------------
@@ -133,6 +150,11 @@ def _sum(kind: Kind, vector: Vector, groups: Ordinals, count: int) -> Vector:
 
 
 _COUNT: Final = Partial(_count, partial(_sum, Kind.INTEGER))
+
+
+def _sum_of_parts(ordinal: int, intervals: Vector, groups: Ordinals, count: int) -> Vector:
+    parts = Numbers.of(Kind.INTEGER, part_of(intervals, ordinal), intervals.are_null())
+    return _sum(Kind.INTEGER, parts, groups, count)
 
 
 def _sum_of_floats(vector: Vector, groups: Ordinals, count: int) -> Vector:

@@ -66,10 +66,12 @@ def time_argument(call: Call) -> int | None:
 
 def periods(function: Function, times: Numbers, others: Others) -> tuple[Ordinals, Ordinals] | None:
     """Groups of rows with the same result, as from `grouped`; None if this function has none."""
-    if times.kind is Kind.INTERVAL:
+    if (length := _length(function, others)) is None:
         return None
+    if times.kind is Kind.INTERVAL:
+        return grouped([Numbers(Kind.INTEGER, _divided(times.wide, length)[0], times.nulls)], len(times))
     zone = zone_named(others[1]) if function.name == "date_trunc" and others[1:] else session_zone()
-    if (length := _length(function, others)) is None or not are_safe(times.wide):
+    if not are_safe(times.wide):
         return None
     if (local := on_the_clock(times.wide, UTC if times.kind is Kind.TIMESTAMP else zone)) is None:
         return None
@@ -83,6 +85,12 @@ def _length(function: Function, others: Others) -> int | None:
     if function.name == "to_char" and _TEMPLATE.fullmatch(others[0]):
         return _HOUR if "HH24" in others[0].upper() else _DAY
     return _DAY if function.name == _TO_DATE else None
+
+
+def _divided(microseconds: Array, length: int) -> tuple[Array, Array]:
+    """Like `divmod`, but towards zero."""
+    rest = np.fmod(microseconds, length)
+    return (microseconds - rest) // length, rest
 
 
 def on_the_clock(times: Array, zone: tzinfo) -> Array | None:
@@ -148,6 +156,13 @@ def days_later(sign: int, day: Numbers, days: Numbers) -> Numbers | None:
     return Numbers.of(Kind.DATE, data, nulls) if is_valid else None
 
 
+def after_epoch(seconds: Numbers) -> Numbers | None:
+    """`to_timestamp`."""
+    if not (abs(seconds.data) < -_SAFE.start / 1e6).all():
+        return None
+    return Numbers.of(Kind.TIMESTAMPTZ, np.rint(seconds.data * 1e6).astype(np.int64), seconds.nulls)
+
+
 def midnight(day: Numbers) -> Numbers | None:
     """Dates as times without a zone."""
     return None if may_be_infinite(day) else Numbers.of(Kind.TIMESTAMP, (day.wide - EPOCH_DAY) * _DAY, day.nulls)
@@ -203,7 +218,7 @@ def is_sum(call: Call) -> bool:
 
 def sums(times: Numbers, intervals: Vector, sign: int) -> Numbers | None:
     """The steps of `date_arithmetic.plus`, with an interval for each row or one for all. None if it cannot be sure."""
-    months, days, microseconds = (sign * part for part in _parts(intervals))
+    months, days, microseconds = (sign * part_of(intervals, ordinal) for ordinal in range(3))
     counts = set(months[months != 0].tolist())
     if len(counts) > _FEW_MONTHS or (abs(days) + abs(microseconds) // _DAY).max() >= 10**6 or not are_safe(times.wide):
         return None
@@ -222,13 +237,8 @@ def sums(times: Numbers, intervals: Vector, sign: int) -> Numbers | None:
     return Numbers.of(times.kind, data, times.are_null() | intervals.are_null()) if are_safe(data) else None
 
 
-def _parts(intervals: Vector) -> list[Array]:
-    """The months, the days and the microseconds."""
+def part_of(intervals: Vector, ordinal: int) -> Array:
+    """One of `Interval.parts` for each row."""
     if isinstance(intervals, Numbers):
-        rest = np.fmod(intervals.wide, _DAY)
-        return [np.zeros_like(rest), (intervals.wide - rest) // _DAY, rest]
-    return [intervals.mapped(partial(_part, ordinal), np.int64) for ordinal in range(3)]
-
-
-def _part(ordinal: int, intervals: list[Interval | None]) -> list[int]:
-    return [0 if each is None else each.parts[ordinal] for each in intervals]
+        return _divided(intervals.wide, _DAY)[ordinal - 1] if ordinal else np.zeros(len(intervals), np.int64)
+    return intervals.mapped(lambda values: [0 if each is None else each.parts[ordinal] for each in values], np.int64)
