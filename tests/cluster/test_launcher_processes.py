@@ -41,23 +41,23 @@ async def test_it_says_how_to_connect_and_ctrl_c_stops_all(tmp_path: Path) -> No
 
 
 async def test_a_killed_node_comes_back(tmp_path: Path) -> None:
-    async with launched(tmp_path) as cluster:
+    async with launched(tmp_path, forked=True) as cluster:
         await cluster.hear("MyNode is ready")
         with trio.fail_after(TIMEOUT_S):
             os.kill(node_process_ids(cluster.process.pid)[0], signal.SIGKILL)
             await cluster.hear("was killed by SIGKILL; it restarts in 0.5 s")
             while any(report.status is None for report in await survey(cluster.addresses)):  # noqa: ASYNC110
                 await trio.sleep(0.1)
-        cluster.process.terminate()
+        cluster.process.send_signal(signal.SIGTERM)
         assert await cluster.end() == 0
 
 
 @pytest.mark.skipif(not hasattr(os, "pidfd_open"), reason="this build of Python has no process descriptors")
 async def test_kill_9_of_the_launcher_leaves_no_node(tmp_path: Path) -> None:
-    async with launched(tmp_path) as cluster:
+    async with launched(tmp_path, forked=True) as cluster:
         await cluster.hear("MyNode is ready")
         ends = [os.pidfd_open(node) for node in node_process_ids(cluster.process.pid)]
-        cluster.process.kill()
+        cluster.process.send_signal(signal.SIGKILL)
         with trio.fail_after(TIMEOUT_S):
             for end in ends:
                 await trio.lowlevel.wait_readable(end)  # a process descriptor is readable once the process is gone
@@ -65,8 +65,8 @@ async def test_kill_9_of_the_launcher_leaves_no_node(tmp_path: Path) -> None:
 
 
 async def test_a_second_launcher_on_the_directory_is_one_line(tmp_path: Path) -> None:
-    async with launched(tmp_path) as first:
+    async with launched(tmp_path, forked=True) as first:
         await first.hear("starting 3 nodes")
-        async with launched(tmp_path) as second:
+        async with launched(tmp_path, forked=True) as second:
             assert await second.end() == 2
             assert second.said == f"mynode: error: data directory {tmp_path} is in use by another running cluster\n"

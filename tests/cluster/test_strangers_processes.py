@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -21,7 +20,7 @@ from mynode.rpc.call import open_call
 from mynode.rpc.generated.mynode import v1
 from mynode.rpc.methods import PEER_STREAM
 from mynode.testing.cluster import RealCluster, free_addresses
-from tests.support.forked_nodes import STEADY_LEADER, real_cluster
+from tests.support.forked_nodes import STEADY_LEADER, real_cluster, run_mynode
 from tests.support.load import load
 
 pytestmark = pytest.mark.cluster
@@ -71,8 +70,7 @@ async def start_a_copy_of(node_id: NodeId, cluster: RealCluster) -> None:
     [elsewhere] = free_addresses(1)
     copied = cluster.plan.config_file(node_id).read_text()
     config.write_text(copied.replace(str(cluster.plan.members[node_id]), str(elsewhere)))
-    command = [sys.executable, "-m", "mynode", "node", "--config", str(config)]
     with trio.fail_after(60):
-        done = await trio.run_process(command, capture_stderr=True, check=False)
-    assert done.returncode == EXIT_DAMAGED
-    assert b"the cluster knows this node with another data directory" in done.stderr
+        code, said = await run_mynode("node", "--config", str(config))
+    assert code == EXIT_DAMAGED
+    assert "the cluster knows this node with another data directory" in said

@@ -15,7 +15,7 @@ import msgspec
 import mynode
 import mynode.config
 from mynode.config import NodeConfig
-from mynode.testing.database import running_node
+from tests.support.forked_nodes import running_node
 
 ROOT = Path(__file__).parents[2]
 REFERENCE = ROOT / "docs" / "configuration.md"

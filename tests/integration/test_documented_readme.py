@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
+import trio
 
 from mynode.shell.meta_commands import COMMANDS
+from tests.support.forked_nodes import run_mynode
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text("utf-8")
@@ -26,9 +26,8 @@ def test_the_tour(mynode_database: str, capsys: pytest.CaptureFixture[str]) -> N
     assert commands
     assert programs
     for sql, shown in commands:
-        command = [sys.executable, "-m", "mynode", "sql", mynode_database, "-c", sql]
-        printed = subprocess.run(command, check=True, capture_output=True, text=True).stdout
-        assert printed.split() == shown.split()
+        code, printed = trio.run(run_mynode, "sql", mynode_database, "-c", sql)
+        assert (code, printed.split()) == (0, shown.split())
     for program in programs:
         names = {}
         exec(re.sub(r"(localhost|127\.0\.0\.1):960\d", mynode_database, program), names)

@@ -14,6 +14,7 @@ import pytest
 
 from mynode.postgres.copying import ROWS_AT_ONCE
 from mynode.testing.database import running_node
+from tests.support import forked_nodes
 
 
 @pytest.fixture(scope="module")
@@ -76,7 +77,7 @@ def test_a_running_statement_can_be_cancelled(node: str) -> None:
 def test_slow_statements_are_logged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MYNODE_LOG_MIN_DURATION_MS", "0")
     monkeypatch.setenv("MYNODE_LOG_FORMAT", "json")
-    with running_node(tmp_path) as address, connect(address) as client:
+    with forked_nodes.running_node(tmp_path) as address, connect(address) as client:
         client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)")
         client.execute("SELECT name FROM t WHERE id = %s AND name <> 'secret'", (1,))
     log = (tmp_path / "node.log").read_text("utf-8")

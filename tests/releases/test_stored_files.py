@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import signal
 import tarfile
 from contextlib import closing
 from pathlib import Path
@@ -75,7 +76,7 @@ async def test_a_killed_cluster_of_the_oldest_release(tmp_path: Path) -> None:
         await launcher.hear("MyNode is ready")
         # Node 3 has missed entries, so it answers only after the others have sent them.
         await trio.to_thread.run_sync(assert_answers, release, str(launcher.addresses[2]))
-        launcher.process.terminate()
+        launcher.process.send_signal(signal.SIGTERM)
         assert await launcher.end() == 0
 
 

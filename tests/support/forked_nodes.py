@@ -11,17 +11,18 @@ import multiprocessing
 import os
 import sys
 import tempfile
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, contextmanager
 from multiprocessing.connection import Connection
 from pathlib import Path
+from signal import SIGTERM
 
 import trio
 
 import mynode.trio
 from mynode.base.address import Address
 from mynode.base.ids import NodeId
-from mynode.cluster.directory import ClusterPlan
+from mynode.cluster.directory import ClusterPlan, write_node_configs
 from mynode.cluster.launcher import node_command, node_environment
 from mynode.testing import cluster
 from mynode.testing.cluster import RealCluster
@@ -40,10 +41,10 @@ class ForkedProcess:
     """`mynode` with some arguments; a `mynode.testing.cluster.NodeProcess`.
 
     Args:
-        output: the file to which standard output and error are added.
+        output: the file or pipe to which standard output and error are added.
     """
 
-    def __init__(self, arguments: list[str], environment: Mapping[str, str], output: Path) -> None:
+    def __init__(self, arguments: list[str], environment: Mapping[str, str], output: Path | Connection) -> None:
         stdin, self._stdin = _CONTEXT.Pipe(duplex=False)  # a node stops when this process is gone
         self._process = _CONTEXT.Process(
             target=_run_mynode, args=(arguments, dict(environment), stdin, output), daemon=True
@@ -52,29 +53,36 @@ class ForkedProcess:
         stdin.close()
         assert self._process.pid is not None
         self.pid = self._process.pid
+        self._code: int | None = None
 
     def send_signal(self, signal: int) -> None:
-        os.kill(self.pid, signal)
+        if self._code is None:
+            os.kill(self.pid, signal)
 
     async def wait(self) -> int:
-        await trio.lowlevel.wait_readable(self._process.sentinel)
-        self._process.join()
-        code = self._process.exitcode
-        assert code is not None
-        self._process.close()
-        self._stdin.close()
-        return code
+        if self._code is None:
+            await trio.lowlevel.wait_readable(self._process.sentinel)
+            self._process.join()
+            self._code = self._process.exitcode
+            assert self._code is not None
+            self._process.close()
+            self._stdin.close()
+        return self._code
 
 
-def _run_mynode(arguments: list[str], environment: dict[str, str], stdin: Connection, output: Path) -> None:
+def _run_mynode(
+    arguments: list[str], environment: dict[str, str], stdin: Connection, output: Path | Connection
+) -> None:
     from mynode import cli
 
     os.setsid()
     os.environ.clear()
     os.environ.update(environment)
-    with output.open("ab") as file:
+    with output.open("ab") if isinstance(output, Path) else output as file:
         for descriptor, source in enumerate((stdin.fileno(), file.fileno(), file.fileno())):
             os.dup2(source, descriptor)
+    # The inherited objects remember whether their old files could seek.
+    sys.stdout, sys.stderr = (os.fdopen(descriptor, "w", buffering=1, closefd=False) for descriptor in (1, 2))
     sys.argv = ["mynode", *arguments]
     cli.main()
 
@@ -90,16 +98,31 @@ async def run_mynode(*arguments: str) -> tuple[int, str]:
 async def until_answers(address: Address) -> None:
     """Wait until the node there is up."""
     async with mynode.trio.connect(str(address)) as client:
-        while True:
-            if (await client.status())[0].status is not None:
-                return
-            await trio.sleep(0.05)
+        with trio.fail_after(cluster.START_TIMEOUT_S):
+            while True:
+                if (await client.status())[0].status is not None:
+                    return
+                await trio.sleep(0.05)
 
 
 async def open_node(plan: ClusterPlan, node_id: NodeId, log: Path) -> ForkedProcess:
     await trio.lowlevel.checkpoint()
     arguments = node_command(plan, node_id)[3:]  # without `python -m mynode`
     return ForkedProcess(arguments, node_environment(), log)
+
+
+@contextmanager
+def running_node(directory: Path) -> Iterator[str]:
+    """As `mynode.testing.database.running_node`, of a forked node."""
+    plan = ClusterPlan("test", directory, {1: cluster.free_addresses(1)[0]})
+    write_node_configs(plan, {"log_level": "warning"})
+    node = trio.run(open_node, plan, 1, directory / "node.log")
+    try:
+        trio.run(until_answers, plan.members[1])
+        yield str(plan.members[1])
+    finally:
+        node.send_signal(SIGTERM)
+        trio.run(node.wait)
 
 
 def real_cluster(

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import os
+import signal
 import subprocess
 import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
+from multiprocessing.connection import Connection
 from pathlib import Path
 
 import trio
@@ -13,7 +16,8 @@ import trio
 from mynode.base.address import Address
 from mynode.base.errors import AddressInUseError
 from mynode.cluster.directory import check_addresses_free, local_members
-from mynode.testing.cluster import free_addresses
+from mynode.testing.cluster import NodeProcess, free_addresses
+from tests.support.forked_nodes import ForkedProcess
 
 TIMEOUT_S = 90
 
@@ -21,8 +25,9 @@ TIMEOUT_S = 90
 class Launched:
     """A launcher of three nodes and what it says."""
 
-    def __init__(self, process: trio.Process, directory: Path, base_port: int) -> None:
+    def __init__(self, process: NodeProcess, output: trio.abc.ReceiveStream, directory: Path, base_port: int) -> None:
         self.process = process
+        self._output = output
         self.directory = directory
         self.base_port = base_port
         self.said = ""
@@ -33,18 +38,16 @@ class Launched:
 
     async def hear(self, text: str) -> None:
         """Read on until it says `text`, or ends."""
-        assert self.process.stdout is not None
         with trio.fail_after(TIMEOUT_S):
             while text not in self.said:
-                chunk = await self.process.stdout.receive_some()
+                chunk = await self._output.receive_some()
                 assert chunk, f"it ended without {text!r}:\n{self.said}"
                 self.said += chunk.decode()
 
     async def end(self) -> int:
         """Read to the end; the exit code."""
-        assert self.process.stdout is not None
         with trio.fail_after(TIMEOUT_S):
-            async for chunk in self.process.stdout:
+            async for chunk in self._output:
                 self.said += chunk.decode()
             return await self.process.wait()
 
@@ -59,16 +62,24 @@ def free_base_port() -> int:
 
 
 @asynccontextmanager
-async def launched(directory: Path) -> AsyncIterator[Launched]:
+async def launched(directory: Path, *, forked: bool = False) -> AsyncIterator[Launched]:
+    """A `forked` launcher starts sooner, but has all modules already: it cannot show that late imports work."""
     base_port = free_base_port()
-    command = [sys.executable, "-m", "mynode", "cluster", "--nodes", "3"]
-    command += ["--base-port", str(base_port), "--data-dir", str(directory)]
-    process = await trio.lowlevel.open_process(
-        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
-    )
-    try:
-        yield Launched(process, directory, base_port)
-    finally:
-        process.kill()
-        with trio.CancelScope(shield=True):
-            await process.wait()
+    arguments = ["cluster", "--nodes", "3", "--base-port", str(base_port), "--data-dir", str(directory)]
+    ours, theirs = os.pipe()
+    process: NodeProcess
+    with Connection(theirs) as pipe:
+        if forked:
+            process = ForkedProcess(arguments, os.environ, pipe)
+        else:
+            process = await trio.lowlevel.open_process(
+                [sys.executable, "-m", "mynode", *arguments], stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe
+            )
+    async with trio.lowlevel.FdStream(ours) as output:
+        try:
+            yield Launched(process, output, directory, base_port)
+        finally:
+            with suppress(ProcessLookupError):
+                process.send_signal(signal.SIGKILL)
+            with trio.CancelScope(shield=True):
+                await process.wait()
