@@ -11,6 +11,7 @@ import mynode
 import mynode.trio
 from mynode.base.disk.real import RealDisk
 from mynode.base.ids import NodeId
+from mynode.base.limits import FOLLOWER_PATIENCE_TICKS
 from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.client.client import Client
 from mynode.inspect.check import run_check
@@ -20,8 +21,9 @@ from tests.support.forked_nodes import NODES, real_cluster
 
 pytestmark = pytest.mark.cluster
 
+TICK_MS = 10  # so that the log is kept for a silent node for six seconds only
 SETTINGS: dict[str, str | int] = {
-    "tick_ms": 10,  # so that the log is kept for a silent node for six seconds only
+    "tick_ms": TICK_MS,
     "heartbeat_ticks": 10,
     "election_ticks": 120,
     "checkpoint_entries": 100,
@@ -74,12 +76,15 @@ async def test_a_snapshot_is_sent_to_a_node_that_was_down_though_both_sides_are_
             await insert(client, 0, 100)
             await cluster.wait_until_caught_up()
             await cluster.kill(down)
+            log_kept_until = trio.current_time() + FOLLOWER_PATIENCE_TICKS * TICK_MS / 1000
             await insert(client, 100, 900)
+            await trio.sleep_until(log_kept_until)
             rows = 1_000
             with trio.fail_after(120):
                 while min((await first_indexes(cluster)).values()) < 200:
                     for _ in range(20):  # The log is cut after a checkpoint.
                         await client.execute("UPDATE t SET value = value WHERE id = 0")
+                    await trio.sleep(0.1)
             leader = await cluster.wait_for_leader()
             await cluster.start(down)
             await wait_for_a_part(cluster, leader, down)

@@ -19,7 +19,7 @@ from mynode.base.errors import (
     ShuttingDownError,
 )
 from mynode.base.ids import NodeId
-from mynode.base.limits import SNAPSHOT_IDLE_S, TICK_MS
+from mynode.base.limits import TICK_MS
 from mynode.base.sql_errors import UniqueViolationError
 from mynode.inspect.check import check_disk
 from mynode.session.api import Row
@@ -29,6 +29,7 @@ from tests.support.examples import IS_SOAK
 
 CHECKPOINT_ENTRIES = 20
 SEGMENT_BYTES = 4_096
+SNAPSHOT_IDLE_S = 6
 PATIENCE_TICKS = 100
 PATIENCE_S = PATIENCE_TICKS * TICK_MS / 1000 + 1
 """The log is not kept for a node that was silent for so long."""
@@ -180,7 +181,10 @@ async def test_a_cluster_restarts_with_cut_logs(autojump_clock: MockClock) -> No
         await assert_all_agree(cluster, 180)
 
 
-async def test_a_part_that_nobody_goes_on_with_is_deleted(autojump_clock: MockClock) -> None:
+async def test_a_part_that_nobody_goes_on_with_is_deleted(
+    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("mynode.actors.auxiliary.checkpointer.SNAPSHOT_IDLE_S", SNAPSHOT_IDLE_S)
     async with small_logs(8) as cluster:
         await write(cluster, 0, 5)
         node_id = await a_follower(cluster)
@@ -233,9 +237,16 @@ async def a_node_behind_the_cut(cluster: InProcessCluster) -> NodeId:
 async def test_power_loss_of_the_receiver_at_any_operation(autojump_clock: MockClock) -> None:
     """At any operation of its disk: `make test` tries a quarter of them."""
     parts, installs = 0, 0
-    for operations in count(0, 1 if IS_SOAK else 4):
-        async with small_logs(operations) as cluster:
-            down = await a_node_behind_the_cut(cluster)
+    async with small_logs(0) as cluster:
+        down = await a_node_behind_the_cut(cluster)
+        prepared = {node_id: disk.copy() for node_id, disk in cluster.disks.items()}
+        for node_id in tuple(cluster.nodes):
+            await cluster.kill(node_id)
+        for operations in count(0, 1 if IS_SOAK else 4):
+            cluster.disks = {node_id: disk.copy(seed=operations + node_id) for node_id, disk in prepared.items()}
+            for node_id in prepared.keys() - {down}:
+                await cluster.start(node_id)
+            await cluster.leader()
             disk = cluster.disks[down]
             await cluster.start(down)
             disk.fail_power_after(operations)
@@ -248,8 +259,8 @@ async def test_power_loss_of_the_receiver_at_any_operation(autojump_clock: MockC
             await cluster.start(down)
             await write(cluster, 60, 5, value=HUGE)
             await assert_all_agree(cluster, 65, value=HUGE)
-        if survived.cancelled_caught:
-            break
+            if survived.cancelled_caught:
+                break
     assert parts >= 2, "the power went in the middle of the transfer"
     assert installs >= 1, "the power went in the middle of an install"
 
