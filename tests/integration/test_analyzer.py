@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import trio
 
-from mynode.actors.auxiliary.analyzer import INTERVAL_S
+from mynode.actors.auxiliary import analyzer
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
+SPEED_UP = 5
+INTERVAL_S = analyzer.INTERVAL_S / SPEED_UP
 
-async def test_changed_tables_are_analyzed_in_the_background(autojump_clock):
+
+async def test_changed_tables_are_analyzed_in_the_background(autojump_clock, monkeypatch):
+    monkeypatch.setattr(analyzer, "INTERVAL_S", INTERVAL_S)
+    monkeypatch.setattr(analyzer, "_AGAIN_AFTER_S", analyzer._AGAIN_AFTER_S / SPEED_UP)
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(3, seed=1, nursery=nursery)
         await cluster.start_all()

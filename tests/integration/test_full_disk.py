@@ -121,6 +121,7 @@ async def test_a_full_disk_is_logged_once(autojump_clock: MockClock, monkeypatch
     logger = CapturingLogger()
     monkeypatch.setattr(log_store, "log", logger)
     monkeypatch.setattr(checkpointer, "log", logger)
+    monkeypatch.setattr(checkpointer, "CHECKPOINT_INTERVAL_S", 3)
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(1, seed=1, nursery=nursery)
         await cluster.start_all()
@@ -130,7 +131,7 @@ async def test_a_full_disk_is_logged_once(autojump_clock: MockClock, monkeypatch
         fill(cluster.disks[1])
         with pytest.raises(OutcomeUnknownError):
             await client.execute(INSERT, 1, LONG * 50)
-        await trio.sleep(300)
+        await trio.sleep(10 * checkpointer.CHECKPOINT_INTERVAL_S)
         cluster.disks[1].capacity_bytes = None
         await trio.sleep(5)
         nursery.cancel_scope.cancel()

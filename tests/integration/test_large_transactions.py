@@ -5,9 +5,9 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 
+from mynode.actors.auxiliary import collector
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import MyNodeError, QueryCanceledError
-from mynode.base.limits import COLLECT_INTERVAL_S
 from mynode.base.sql_errors import ForeignKeyViolationError, UniqueViolationError
 from mynode.machine.commands import FoldCommand, StageCommand, TransactionCommand
 from mynode.mvcc import keyspace
@@ -208,6 +208,7 @@ async def test_a_node_that_dies_while_it_stages_leaves_nothing(autojump_clock, m
 
 
 async def test_the_leader_does_not_fold_beside_a_session_that_makes_progress(autojump_clock, monkeypatch):
+    monkeypatch.setattr(collector, "COLLECT_INTERVAL_S", 0.5)
     async with three_nodes() as (cluster, one, _):
         leader = await cluster.leader()
         by_leader = at_proposal(monkeypatch, cluster.nodes[leader], FoldCommand, 1)
@@ -215,7 +216,7 @@ async def test_the_leader_does_not_fold_beside_a_session_that_makes_progress(aut
         propose = access.propose
 
         async def slowly(*arguments):
-            await trio.sleep(COLLECT_INTERVAL_S / 2)
+            await trio.sleep(collector.COLLECT_INTERVAL_S / 2)
             return await propose(*arguments)
 
         monkeypatch.setattr(access, "propose", slowly)

@@ -6,11 +6,13 @@ import pytest
 import trio
 
 from mynode.actors.auxiliary.batcher import BatcherActor
+from mynode.actors.auxiliary.locks import TICK_S
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.transactions.lock_manager import LockManager
 from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import crowd_on, watch_shortcut
+from tests.support.examples import IS_SOAK
 from tests.support.waiting import User, users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 10), (2, 20), (3, 30)"
@@ -38,7 +40,7 @@ async def race(writer, reader, query, begin="BEGIN"):
         assert await writer("COMMIT") == []
 
     for n in range(30):
-        await trio.sleep(1)
+        await trio.sleep(1 if IS_SOAK else TICK_S)
         assert await writer("BEGIN", "SELECT id FROM t WHERE id = 2 FOR UPDATE NOWAIT") == [2]
         await writer(f"UPDATE t SET n = {n} WHERE id = 2")
         await reader(begin)

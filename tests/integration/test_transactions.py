@@ -25,22 +25,22 @@ from mynode.client.options import ClientOptions
 from mynode.client.retry import SILENT_HINT
 from mynode.client.session import Session
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.examples import IS_SOAK
 
-IDLE_S = 60
+IDLE_S = 5
 ACCOUNTS = 10
 BALANCE = 100
 
 
 @asynccontextmanager
-async def bank(size: int, *, seed: int = 1) -> AsyncIterator[InProcessCluster]:
+async def bank(size: int, *, seed: int = 1, idle_s: float = 60) -> AsyncIterator[InProcessCluster]:
     """A cluster with accounts 0 to 9 of 100 each."""
     async with trio.open_nursery() as nursery:
-        cluster = InProcessCluster(size, seed=seed, nursery=nursery, timeouts=Timeouts(IDLE_S))
+        cluster = InProcessCluster(size, seed=seed, nursery=nursery, timeouts=Timeouts(idle_s))
         await cluster.start_all()
         client = SqlClient(cluster.nodes[await cluster.leader()])
         await client.execute("CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL)")
-        for account in range(ACCOUNTS):
-            await client.execute("INSERT INTO account VALUES (?, ?)", account, BALANCE)
+        await client.execute("INSERT INTO account VALUES " + ", ".join(f"({n}, {BALANCE})" for n in range(ACCOUNTS)))
         yield cluster
         nursery.cancel_scope.cancel()
 
@@ -102,7 +102,7 @@ async def test_a_lost_client_leaves_nothing(autojump_clock: MockClock) -> None:
 
 
 async def test_an_idle_transaction_ends_and_a_busy_one_does_not(autojump_clock: MockClock) -> None:
-    async with bank(1) as cluster:
+    async with bank(1, idle_s=IDLE_S) as cluster:
         client = SqlClient(cluster.nodes[1])
         await client.execute("BEGIN")
         for _ in range(3):
@@ -326,8 +326,9 @@ async def test_a_leader_that_dies_during_commit(autojump_clock: MockClock, delay
                 expected = BALANCE
         await cluster.leader()
         assert await balance_of(cluster, 0) == expected
-        await cluster.start(leader)
-        await trio.sleep(10)
+        restarted = await cluster.start(leader)
+        await trio.sleep(10 if IS_SOAK else 0)
+        assert await SqlClient(restarted).execute("SELECT balance FROM account WHERE id = 0") == [(expected,)]
         assert await balance_of(cluster, 0) == expected
 
 
