@@ -3,15 +3,18 @@ started anew."""
 
 from __future__ import annotations
 
+import pytest
 import trio
 from trio.testing import MockClock
 
 from mynode.base.errors import SnapshotTooOldError
 from mynode.session.api import Row
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.examples import IS_SOAK
 
 STEPS = 8
-ENTRIES = 1_200
+RETENTION = 1_000 if IS_SOAK else 100
+ENTRIES = RETENTION * 6 // 5
 
 
 async def test_every_node_sees_the_same_past(autojump_clock: MockClock) -> None:
@@ -49,8 +52,9 @@ async def test_every_node_sees_the_same_past(autojump_clock: MockClock) -> None:
         nursery.cancel_scope.cancel()
 
 
-async def test_every_node_forgets_alike(autojump_clock: MockClock) -> None:
+async def test_every_node_forgets_alike(autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch) -> None:
     """The retention goes down and up while a node is away and others start anew."""
+    monkeypatch.setattr("mynode.session.system_settings.MIN_RETENTION_ENTRIES", RETENTION)
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(3, seed=2, nursery=nursery)
         await cluster.start_all()
@@ -64,7 +68,7 @@ async def test_every_node_forgets_alike(autojump_clock: MockClock) -> None:
             if value == ENTRIES // 3:
                 await cluster.crash(away)
             if value == ENTRIES // 2:
-                await client.execute("ALTER SYSTEM SET history_retention = 1000")
+                await client.execute(f"ALTER SYSTEM SET history_retention = {RETENTION}")
             await client.execute("UPDATE t SET value = ? WHERE id = 1", value)
         newest = cluster.engines[leader].applied_index
         await client.execute("ALTER SYSTEM SET history_retention = 50000")
@@ -81,10 +85,10 @@ async def test_every_node_forgets_alike(autojump_clock: MockClock) -> None:
             except SnapshotTooOldError as error:
                 return str(error)
 
-        for version in range(first, newest + 1, 50):
+        for version in range(first, newest + 1, RETENTION // 20):
             answers = [await asked(node_id, version) for node_id in cluster.nodes]
             assert answers == [answers[0]] * 3
-            assert isinstance(answers[0], str) == (version < newest + 1 - 1000)
+            assert isinstance(answers[0], str) == (version < newest + 1 - RETENTION)
         for node_id in cluster.nodes:
             assert await SqlClient(cluster.nodes[node_id]).execute("SHOW history_retention") == [("50000",)]
         trees = [list(engine.tree.scan(b"", None)) for engine in cluster.engines.values()]

@@ -25,6 +25,7 @@ from mynode.rpc.http2 import WINDOW_BYTES
 from mynode.rpc.methods import SESSION
 from mynode.rpc.session_codec import encode_replies, pack_batches
 from mynode.session.api import Completion, StatementReply, StatementRequest, Value
+from tests.support.examples import IS_SOAK
 from tests.support.grpc import serving
 from tests.support.ports import STATUS, ScriptedNode
 
@@ -101,20 +102,21 @@ async def test_a_request_too_large_is_refused_before_it_is_sent(side: Side) -> N
 
 async def test_a_reader_that_waits_holds_back_the_node(side: Side) -> None:
     stream = await side.transport.connect()
-    await stream.send([statement("ROWS 1000000")])
+    count = 1_000_000 if IS_SOAK else 300_000  # of 100 bytes each: several windows of HTTP/2
+    await stream.send([statement(f"ROWS {count}")])
     while not side.node.connections:
         await trio.lowlevel.checkpoint()
     [connection] = side.node.connections
     await trio.testing.wait_all_tasks_blocked(0.1)
     taken = connection.replies_taken
-    assert taken < 1_000_000 // 256
+    assert taken < count // 256
     rows = 0
     done = False
     while not done:
         for reply in await stream.receive():
             rows += len(reply.rows)
             done = reply.is_final
-    assert rows == 1_000_000
+    assert rows == count
     await stream.close()
 
 

@@ -14,6 +14,7 @@ from mynode.base.limits import ELECTION_TICKS, TICK_MS
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.examples import IS_SOAK
 from tests.support.load import load
 
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"
@@ -80,7 +81,7 @@ async def test_a_transfer_under_way_ends_with_the_node(autojump_clock: MockClock
 
 async def test_a_rolling_restart_fails_no_request(autojump_clock: MockClock) -> None:
     """Every node is stopped as by SIGTERM and started again, while clients write and read: none sees an error."""
-    async with cluster_of(5) as cluster:
+    async with cluster_of(5 if IS_SOAK else 3) as cluster:
         options = ClientOptions(spread="round_robin")
         async with open_client(cluster.transports(), options) as client, load(client, pause_s=0.1) as work:
             for node_id in list(cluster.nodes):

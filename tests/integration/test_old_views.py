@@ -18,9 +18,11 @@ from mynode.base.sql_errors import IdleInTransactionTimeoutError
 from mynode.session.api import StatementRequest, TransactionStatus
 from mynode.storage.nodes import Epoch
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.examples import IS_SOAK
 
 VIEW_S = 20
 IDLE_S = 60
+RETENTION = 1_000 if IS_SOAK else 100
 ROWS = 40_000
 """More than a connection's queue takes of them."""
 
@@ -104,12 +106,13 @@ async def test_the_history_is_kept_for_a_transaction_unless_its_client_stays_sil
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(open_session, "IDLE_HOLD_S", IDLE_S)
+    monkeypatch.setattr("mynode.session.system_settings.MIN_RETENTION_ENTRIES", RETENTION)
     async with opened() as (cluster, writer):
         reader = SqlClient(cluster.nodes[1])
-        await writer.execute("ALTER SYSTEM SET history_retention = 1000")
+        await writer.execute(f"ALTER SYSTEM SET history_retention = {RETENTION}")
         await reader.execute("BEGIN")
         await reader.execute("SELECT value FROM t")
-        for number in range(1_001):
+        for number in range(RETENTION + 1):
             await writer.execute("UPDATE t SET value = ? WHERE id = 0", number)
         await trio.sleep(VIEW_S)
         assert await reader.execute("SELECT value FROM t") == [(0,)]
@@ -117,7 +120,7 @@ async def test_the_history_is_kept_for_a_transaction_unless_its_client_stays_sil
         with pytest.raises(SnapshotTooOldError):
             await reader.execute("SELECT value FROM t")
         await reader.execute("ROLLBACK")
-        assert await reader.execute("SELECT value FROM t") == [(1_000,)]
+        assert await reader.execute("SELECT value FROM t") == [(RETENTION,)]
 
 
 async def test_a_query_whose_client_does_not_read_ends_and_lets_go_of_its_view(autojump_clock: MockClock) -> None:

@@ -65,7 +65,7 @@ def part(sql: str, random: Random) -> bytes:
 
 def exchanges(random: Random) -> list[bytes]:
     found = SET_UP.copy()
-    for _ in range(40):
+    for _ in range(40 if IS_SOAK else 25):
         found += [query("ROLLBACK; DEALLOCATE ALL")]
         found += [b"".join(parse(sql.replace("{}", "$1"), f"s{at}") for at, sql in enumerate(USUAL)) + SYNC]
         texts = [random.choice(random.choice((USUAL, USUAL, UNUSUAL))) for _ in range(random.randint(2, 3))]
