@@ -12,6 +12,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax.caret import caret
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import Token, is_complete, split_statements, tokenize
+from tests.support.examples import CHARACTERS
 
 STATEMENTS = [
     "SELECT a, t.b AS c, count(*) FROM s.t AS t WHERE a + 1 <= -2 ^ 3 AND NOT b IS NULL ORDER BY 1 DESC LIMIT 3",
@@ -72,7 +73,7 @@ def mutants(draw: st.DrawFn) -> str:
     return "".join(pieces)
 
 
-texts = st.one_of(st.text(max_size=60), soups, spaced_soups, mutants())
+texts = st.one_of(st.text(CHARACTERS, max_size=60), soups, spaced_soups, mutants())
 
 
 @given(texts)

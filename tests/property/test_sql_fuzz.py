@@ -14,7 +14,7 @@ from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.sql.syntax.tokens import tokenize
 from mynode.values.numeric import as_numeric
 from mynode.values.types import Row, Value
-from tests.support.examples import IS_SOAK, examples
+from tests.support.examples import CHARACTERS, IS_SOAK, examples
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_generator import CREATE, INSERT, SqlGenerator
 
@@ -56,7 +56,7 @@ VALUES = st.one_of(
     st.booleans(),
     st.integers(),
     st.floats(),
-    st.text(max_size=5),
+    st.text(CHARACTERS, max_size=5),
     st.binary(max_size=3),
     st.decimals(allow_nan=True, allow_infinity=False).map(as_numeric),  # as the client sends them
     st.dates(),

@@ -38,10 +38,11 @@ from mynode.values.types import (
     SqlType,
     Value,
 )
+from tests.support.examples import CHARACTERS
 
 INTEGERS = st.one_of(st.integers(-MAX_BIGINT - 1, MAX_BIGINT), st.integers(-300, 300))
 FLOATS = st.one_of(st.floats(), st.sampled_from([0.0, -0.0, float("nan"), float("inf"), float("-inf"), 5e-324]))
-TEXTS = st.one_of(st.text(), st.text(alphabet="\0\x01aÿ\uffff😀", max_size=4))
+TEXTS = st.one_of(st.text(CHARACTERS), st.text(alphabet="\0\x01aÿ\uffff😀", max_size=4))
 NUMERICS = st.one_of(
     st.decimals(allow_nan=False, allow_infinity=False, places=3, min_value=-50, max_value=50),
     st.tuples(st.integers(-1_000, 1_000), st.integers(0, 40)).map(lambda pair: Decimal(pair[0]).scaleb(-pair[1])),

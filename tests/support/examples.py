@@ -6,8 +6,12 @@ import os
 from typing import Any, Final
 
 from hypothesis import settings
+from hypothesis import strategies as st
 
 IS_SOAK: Final = os.environ.get("MYNODE_LONG") == "1"
+
+CHARACTERS: Final = st.characters(exclude_categories=["Cs"])
+"""All that UTF-8 can encode. That is the default of `st.text` too, but it takes seconds to find by trying each one."""
 
 
 def examples(count: int, **others: Any) -> settings:

@@ -44,7 +44,7 @@ def rows(data: str, text: str = "") -> list[Fields]:
     return read(reader_for(options(text), COLUMNS), data.encode())
 
 
-texts = st.text(st.characters(codec="utf-8", exclude_characters="\0"), max_size=8) | st.text(
+texts = st.text(st.characters(exclude_categories=["Cs"], exclude_characters="\0"), max_size=8) | st.text(
     "\\\",;'\n\r\t.N", max_size=8
 )
 

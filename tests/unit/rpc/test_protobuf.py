@@ -17,8 +17,9 @@ from mynode.rpc.generated.descriptors import FILES
 from mynode.rpc.generated.mynode import v1
 from mynode.rpc.protobuf import ERROR_DETAIL_URL, ErrorDetailCodec, MessageCodec
 from mynode.session.api import Row
+from tests.support.examples import CHARACTERS
 
-texts = st.text(st.characters(codec="utf-8"), max_size=300)
+texts = st.text(CHARACTERS, max_size=300)
 values = st.one_of(
     st.none(),
     st.booleans(),

@@ -27,12 +27,13 @@ from mynode.raft.messages import (
 from mynode.rpc.peer_codec import decode_peer_messages as decode_messages
 from mynode.rpc.peer_codec import encode_peer_messages as encode_messages
 from mynode.rpc.session_codec import pack_batches
+from tests.support.examples import CHARACTERS
 
 numbers = st.integers(0, 2**63 - 1)
 ids = st.just(b"") | st.binary(min_size=12, max_size=12)
 times = st.integers(0, MAX_TIME_MS)
 kinds = st.sampled_from(EntryKind)
-nodes = st.dictionaries(st.integers(1, 65_535), st.text(max_size=10), max_size=3)
+nodes = st.dictionaries(st.integers(1, 65_535), st.text(CHARACTERS, max_size=10), max_size=3)
 memberships = st.builds(
     lambda voter, voters, learners: encode_membership(
         Membership({voter: "", **voters}, {each: learners[each] for each in learners if each not in (voter, *voters)})

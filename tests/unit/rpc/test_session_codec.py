@@ -34,11 +34,12 @@ from mynode.session.api import (
     TransactionStatus,
     Value,
 )
+from tests.support.examples import CHARACTERS
 
 SESSION_ID = bytes(range(16))
 
 numbers = st.integers(0, 2**63 - 1)
-texts = st.text(st.characters(codec="utf-8"), max_size=20)
+texts = st.text(CHARACTERS, max_size=20)
 values = st.one_of(
     st.none(),
     st.booleans(),

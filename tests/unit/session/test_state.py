@@ -13,6 +13,7 @@ from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.session.data import SessionRegistry
 from mynode.session.settings import Settings
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
+from tests.support.examples import CHARACTERS
 
 
 def test_it_reads_back() -> None:
@@ -29,7 +30,9 @@ def test_nothing_is_no_bytes() -> None:
     assert decode_state(b"") is EMPTY_STATE
 
 
-@given(st.binary(max_size=40) | st.recursive(st.none() | st.text() | st.booleans(), st.lists).map(msgpack.packb))
+@given(
+    st.binary(max_size=40) | st.recursive(st.none() | st.text(CHARACTERS) | st.booleans(), st.lists).map(msgpack.packb)
+)
 def test_whatever_a_client_sends_is_a_state_or_refused(encoded: bytes) -> None:
     try:
         state = decode_state(encoded)

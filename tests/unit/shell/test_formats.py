@@ -19,6 +19,7 @@ from mynode.shell.formats import Format, csv_lines, json_lines, markdown_lines
 from mynode.shell.printer import Printer, error_text
 from mynode.shell.tables import plain_table, record_parts, table_parts
 from mynode.shell.values import value_text, visible
+from tests.support.examples import CHARACTERS
 
 
 def result(columns: str, *rows: Row) -> Result:
@@ -67,7 +68,7 @@ def test_csv() -> None:
 
 
 @settings(suppress_health_check=[HealthCheck.too_slow], deadline=None)
-@given(st.lists(st.tuples(st.text(min_size=1), st.text(min_size=1))))
+@given(st.lists(st.tuples(st.text(CHARACTERS, min_size=1), st.text(CHARACTERS, min_size=1))))
 def test_csv_reads_back(rows: list[tuple[str, str]]) -> None:
     text = "".join(f"{line}\n" for line in csv_lines(result("a text, b text", *rows)))
     assert list(csv.reader(io.StringIO(text, newline="")))[1:] == [list(row) for row in rows]

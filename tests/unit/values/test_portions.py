@@ -14,6 +14,7 @@ from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.sql.functions import normal_forms, strings
 from mynode.sql.functions.encodings import decode, encode, unescaped
 from mynode.values import binary, portions
+from tests.support.examples import CHARACTERS
 
 TEXTS = st.text("ab", max_size=40)
 SHORT = st.text("ab", min_size=1, max_size=5)
@@ -99,7 +100,7 @@ def test_decode_undoes_encode(value: bytes, form: str) -> None:
     assert binary.parse_bytes(binary.format_bytes(value)) == value
 
 
-@given(st.text(max_size=20))
+@given(st.text(CHARACTERS, max_size=20))
 def test_escapes_of_unicode(text: str) -> None:
     units = text.encode("utf-16-be")
     escapes = "".join(f"\\{units[place : place + 2].hex()}" for place in range(0, len(units), 2))
