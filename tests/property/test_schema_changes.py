@@ -105,8 +105,8 @@ def test_views_and_indexes_stay_whole(seed: int) -> None:
         session.answer("ROLLBACK")
     for name in [*Catalog.load(database.machine.view()).tables]:
         reader.answer(f"DROP TABLE {name} CASCADE")
-    for number in range(RETENTION_ENTRIES + 150):
-        reader.execute(f"CREATE OR REPLACE VIEW clock AS SELECT {number} AS n")
+    for _ in range(RETENTION_ENTRIES + 150):
+        database.apply_empty_entry()
     database.machine.check_invariants()
     left = [key for key, _ in database.machine.view().scan(keyspace.ROWS, keyspace.MACHINE)]
     assert all(key.startswith(keyspace.COUNTERS) for key in left)

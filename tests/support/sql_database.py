@@ -48,6 +48,12 @@ class SqlDatabase:
         self._random = Random(seed)
         self._last_numbers: dict[int, int] = {}
 
+    def copy(self) -> SqlDatabase:
+        """The same data, with the default options and without the plans. Both share the cached rows of their leaves."""
+        other = SqlDatabase()
+        other.view = ReadView(self.view.version, self.view.tree)
+        return other
+
     def execute(self, sql: str, parameters: Row = ()) -> Result:
         """Run and commit one statement. Raises its `SqlError`; nothing is changed then."""
         parsed = self.engine.parse(sql)

@@ -71,6 +71,14 @@ class SessionDatabase:
         self._random = random
         self._views = [self.machine.view()]
         self._sessions = 0
+        self._log: list[Entry] = []
+
+    def copy(self) -> SessionDatabase:
+        """The same entries on a new machine, with the default options and without the plans."""
+        other = SessionDatabase()
+        other._sessions = self._sessions
+        other._apply_entries(self._log)
+        return other
 
     def session(self, *, session_id: SessionId | None = None, user: str = "mynode") -> LocalSession:
         """A new session; with the id of another one, it is the same client on another node."""
@@ -79,11 +87,20 @@ class SessionDatabase:
 
     def apply(self, command: Command) -> Outcome:
         entry = Entry(1, self.machine.applied_index + 1, EntryKind.COMMAND, b"p" * 12, encode_command(command))
-        (outcome,) = self.machine.apply([entry])
-        self._views.append(self.machine.view())
+        (outcome,) = self._apply_entries([entry])
         if outcome is None:
             raise InvariantViolation("a command has an outcome")
         return outcome
+
+    def apply_empty_entry(self) -> None:
+        """Lets the history age."""
+        self._apply_entries([Entry(1, self.machine.applied_index + 1, EntryKind.NOOP, b"", b"")])
+
+    def _apply_entries(self, entries: list[Entry]) -> list[Outcome | None]:
+        outcomes = self.machine.apply(entries)
+        self._log += entries
+        self._views.append(self.machine.view())
+        return outcomes
 
     def _store(self, transaction):
         version = transaction.version

@@ -5,6 +5,7 @@ import pytest
 from mynode.base.sql_errors import ExclusionViolationError, UniqueViolationError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.index_check import check_indexes
+from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
 
 PARTS = [
@@ -20,6 +21,7 @@ ROWS = """SELECT g, g, 'S' || g, g / 50.0, DATE '2024-01-01' + g, jsonb_build_ob
 
 
 @pytest.fixture
+@built_once
 def database():
     database = SqlDatabase()
     columns = "id INT PRIMARY KEY, gone INT, n INT, s TEXT, price NUMERIC, day DATE, doc JSONB, at TIMESTAMPTZ"

@@ -28,9 +28,8 @@ def keys(database: SessionDatabase) -> list[bytes]:
 
 def settle(database: SessionDatabase) -> None:
     """Entries enough for all garbage to go."""
-    session = database.session()
-    for number in range(40):
-        session.execute(f"CREATE OR REPLACE VIEW clock AS SELECT {number} AS n")
+    for _ in range(40):
+        database.apply_empty_entry()
         database.machine.check_invariants()
 
 

@@ -23,6 +23,7 @@ from mynode.relation.index_check import check_indexes
 from mynode.relation.schema import Index
 from mynode.session.effects import Emit, Propose
 from mynode.sql.execution.work_memory import allowance
+from tests.support.built_once import built_once
 from tests.support.examples import IS_SOAK
 from tests.support.spilling import spilling
 from tests.support.sql_sessions import LocalSession, SessionDatabase
@@ -40,13 +41,13 @@ def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
+@built_once
 def database() -> SessionDatabase:
     database = SessionDatabase()
     session = database.session()
     session.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER, b BIGINT)")
     values = ", ".join(f"({number}, {number % 7}, {number})" for number in range(ROWS))
     session.execute(f"INSERT INTO t VALUES {values}")
-    database.proposals = 0
     return database
 
 

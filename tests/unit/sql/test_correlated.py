@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from mynode.base.sql_errors import DivisionByZeroError, NumericOutOfRangeError
+from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
 
 ROWS = 300
@@ -24,6 +25,7 @@ QUERIES = (
 
 
 @pytest.fixture
+@built_once
 def database() -> SqlDatabase:
     """Two tables without an index that could help."""
     database = SqlDatabase()

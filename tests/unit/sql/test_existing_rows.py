@@ -11,10 +11,12 @@ from mynode.base.sql_errors import (
 )
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import table_record_key
+from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
 
 
 @pytest.fixture
+@built_once
 def database():
     database = SqlDatabase()
     database.execute("CREATE TABLE u (id INT PRIMARY KEY)")

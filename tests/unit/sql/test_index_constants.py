@@ -2,12 +2,14 @@
 
 import pytest
 
+from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
 
 COLUMNS = "(id INTEGER PRIMARY KEY, state VARCHAR(9), n SMALLINT, done BOOLEAN, data JSONB, price NUMERIC)"
 
 
-def filled(index):
+@built_once
+def tables():
     database = SqlDatabase()
     for table in ("job", "plain"):
         database.execute(f"CREATE TABLE {table} {COLUMNS}")
@@ -15,6 +17,11 @@ def filled(index):
             INSERT INTO {table} SELECT g, CASE g % 100 WHEN 0 THEN 'new' WHEN 1 THEN 'run' ELSE 'old' END, g % 100,
                 g % 100 > 0, jsonb_build_object('a', jsonb_build_object('b', g), 'c', g + 1), g % 100
             FROM generate_series(1, 400) g""")
+    return database
+
+
+def filled(index):
+    database = tables()
     database.execute(f"CREATE INDEX wanted ON job {index}")
     database.execute("ANALYZE job")
     return database

@@ -19,6 +19,7 @@ from mynode.sql.text_search.parser import tokens
 from mynode.values.late.api import BINARY, PARSERS
 from mynode.values.late.tsvector import Vector, written
 from mynode.values.types import HSTORE, TSQUERY, TSVECTOR
+from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
 
 WORDS = ("red", "reed", "Rédé", "blue", "a", "x" * 130 + "1", "x" * 130 + "2")
@@ -184,6 +185,7 @@ def test_an_index_on_an_expression_finds_what_a_scan_finds():
 
 
 @pytest.fixture
+@built_once
 def documents():
     database = SqlDatabase()
     database.execute("CREATE TABLE t (id INT PRIMARY KEY, owner INT, s TEXT, tags TEXT[])")

@@ -6,6 +6,7 @@ import pytest
 
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.sql_errors import StatementTooComplexError
+from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
 
@@ -108,6 +109,7 @@ def test_each_use_has_rows_of_its_own() -> None:
 
 
 @pytest.fixture
+@built_once
 def sales() -> SqlDatabase:
     database = SqlDatabase()
     database.execute("CREATE TABLE sale (id INT PRIMARY KEY, shop INT, price INT)")

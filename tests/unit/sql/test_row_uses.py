@@ -5,16 +5,23 @@ from contextlib import nullcontext
 import pytest
 
 from mynode.base.sql_errors import DependentObjectsError, InvalidColumnReferenceError, SqlError
+from tests.support.built_once import built_once
 from tests.support.sql_sessions import SessionDatabase
+
+
+@built_once
+def with_schema():
+    database = SessionDatabase()
+    execute = database.session().execute
+    execute("CREATE TYPE mood AS ENUM ('sad')")
+    execute("CREATE TABLE t AS SELECT 1 AS a, 2 AS b, 'sad'::mood AS c")
+    execute("CREATE FUNCTION f() RETURNS SETOF t LANGUAGE sql AS 'TABLE t'")
+    return database
 
 
 @pytest.fixture
 def run():
-    execute = SessionDatabase().session().execute
-    execute("CREATE TYPE mood AS ENUM ('sad')")
-    execute("CREATE TABLE t AS SELECT 1 AS a, 2 AS b, 'sad'::mood AS c")
-    execute("CREATE FUNCTION f() RETURNS SETOF t LANGUAGE sql AS 'TABLE t'")
-    return execute
+    return with_schema().session().execute
 
 
 @pytest.mark.parametrize(

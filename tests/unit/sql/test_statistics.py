@@ -12,6 +12,7 @@ from mynode.base.sql_errors import InvalidLimitError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.statistics import sampling
 from mynode.sql.execution import variants
+from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
 from tests.support.vectors import vectors_everywhere
@@ -19,6 +20,7 @@ from tests.support.vectors import vectors_everywhere
 JOBS = "SELECT g, g % 2, CASE WHEN g % 500 = 0 THEN 'ready' ELSE 'done' END FROM generate_series(1, 1500) g"
 
 
+@built_once
 def jobs(ending=""):
     database = SqlDatabase()
     database.execute(f"CREATE TABLE job (id INT PRIMARY KEY, tenant INT, state TEXT) {ending}")

@@ -1,8 +1,11 @@
 """A definition keeps the functions that it calls, whatever routines are created or renamed later."""
 
+from functools import partial
+
 import pytest
 
 from mynode.base.sql_errors import DependentObjectsError, FeatureNotSupportedError, UniqueViolationError
+from tests.support.built_once import built_once
 from tests.support.sql_sessions import SessionDatabase
 
 ONE = "length({v}) * length(trim({v})) * int4({a}) * wide({a}) * loose({a}) * exact({a})"
@@ -18,19 +21,25 @@ RIVALS = functions(
 )
 
 
-@pytest.fixture
-def run():
-    session = SessionDatabase().session()
+def last_rows(session, *scripts):
+    return [session.execute(statement) for script in scripts for statement in script.split("; ")][-1]
 
-    def last_rows(*scripts):
-        return [session.execute(statement) for script in scripts for statement in script.split("; ")][-1]
 
+@built_once
+def with_schema():
+    database = SessionDatabase()
     last_rows(
+        database.session(),
         "CREATE TABLE t (a INT, v VARCHAR); INSERT INTO t VALUES (1, 'A')",
         "CREATE FUNCTION loose(anyelement) RETURNS INT IMMUTABLE LANGUAGE sql AS 'SELECT 1'",
         functions(1, "wide(BIGINT)", "exact(INT)"),
     )
-    return last_rows
+    return database
+
+
+@pytest.fixture
+def run():
+    return partial(last_rows, with_schema().session())
 
 
 @pytest.mark.parametrize(

@@ -1,21 +1,25 @@
 """No later operator or cast changes the meaning of a definition."""
 
+from functools import partial
+
 import pytest
 
 from mynode.base.sql_errors import DependentObjectsError, UniqueViolationError
+from tests.support.built_once import built_once
 from tests.support.sql_sessions import SessionDatabase
 
 OWN_CAST = "CREATE CAST (guest.e AS TEXT) WITH FUNCTION guest.label"
 
 
-@pytest.fixture
-def run():
-    session = SessionDatabase().session()
+def last_rows(session, *scripts):
+    return [session.execute(statement) for script in scripts for statement in script.split("; ")][-1]
 
-    def last_rows(*scripts):
-        return [session.execute(statement) for script in scripts for statement in script.split("; ")][-1]
 
+@built_once
+def with_schema():
+    database = SessionDatabase()
     last_rows(
+        database.session(),
         "CREATE ROLE guest; CREATE SCHEMA guest AUTHORIZATION guest; SET ROLE guest",
         "CREATE TYPE guest.e AS ENUM ('7'); CREATE FUNCTION guest.label(guest.e) RETURNS TEXT IMMUTABLE RETURN 'x'",
         "CREATE FUNCTION guest.yes(INT, guest.e) RETURNS BOOL RETURN true",
@@ -26,7 +30,12 @@ def run():
         "CREATE FUNCTION same(BIGINT, TEXT) RETURNS BOOL RETURN $1::text = $2",
         *(f"CREATE OPERATOR {each} (FUNCTION = same, LEFTARG = BIGINT, RIGHTARG = TEXT)" for each in ("=", "~=")),
     )
-    return last_rows
+    return database
+
+
+@pytest.fixture
+def run():
+    return partial(last_rows, with_schema().session())
 
 
 @pytest.mark.parametrize(
