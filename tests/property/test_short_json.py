@@ -68,7 +68,7 @@ def test_both_readers_agree() -> None:
             at = random.randrange(len(text))
             text = text[:at] + random.choice(DAMAGE) + text[at + random.randrange(2) :]
         valid += short_json.is_valid(text)
-        with patch.object(short_json, "_attempted", return_value=None):
+        with patch.object(short_json, "_attempted", lambda *_: None):
             expected = _readings(text)
         assert _readings(text) == expected, text
     assert DOCUMENTS / 2 < valid < DOCUMENTS

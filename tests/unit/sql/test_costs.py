@@ -177,9 +177,10 @@ def test_how_often_a_function_runs(database: SqlDatabase, body: str, query: str,
     noisy = "BEGIN RAISE NOTICE ''x''; RETURN $1; END"
     database.execute(f"CREATE FUNCTION noisy(int) RETURNS int STABLE LANGUAGE plpgsql AS '{noisy}'")
     database.execute(f"CREATE FUNCTION f(int) RETURNS int LANGUAGE sql {body}")
-    with patch.object(Instance, "invoke", autospec=True, side_effect=Instance.invoke) as invoke:
+    invoked, invoke = [], Instance.invoke
+    with patch.object(Instance, "invoke", lambda self, *more: invoked.append(self) or invoke(self, *more)):
         database.rows(f"SELECT {query}")
-    assert invoke.call_count == calls
+    assert len(invoked) == calls
 
 
 def test_a_look_up_calls_a_function_only_for_rows_that_the_join_accepts(database: SqlDatabase) -> None:
