@@ -314,6 +314,9 @@ def loaded_tenants():
     database.execute("INSERT INTO t SELECT g, g % 10, g % 10 FROM generate_series(1, 5000) g")
     database.execute("CREATE INDEX ON t (tenant, n)")
     database.execute("ANALYZE t")
+    database.execute("CREATE TABLE item (id INT PRIMARY KEY, code INT, price INT)")
+    database.execute("INSERT INTO item SELECT g, g, 1 FROM generate_series(1, 5000) g")
+    database.execute("CREATE INDEX ON item (code)")
     return database
 
 
@@ -354,8 +357,12 @@ def test_a_scan_instead_of_an_index_conflicts_as_the_index_would(tenants, decodi
     sql = f"SELECT sum({summed}) FROM t WHERE tenant = 2 AND n + 0 > (SELECT n FROM other)"
     expected, transaction = tenants.rows(sql), Transaction(tenants.view)
     tenants.run(transaction, "DELETE FROM t WHERE tenant = 7 AND id = 7")
+    decodings.clear()
     for _ in range(20):
+        has_scanned = bool(decodings)
         assert tenants.run(transaction, sql).rows == expected
+        if has_scanned and not IS_SOAK:
+            break
     assert decodings
     tenants.execute(change)
     assert tenants.commit(transaction) == (summed not in matters_to)
@@ -373,9 +380,6 @@ def test_a_scan_instead_of_an_index_conflicts_as_the_index_would(tenants, decodi
     ],
 )
 def test_a_scan_instead_of_look_ups_conflicts_as_they_would(tenants, decodings, column, change, matters):
-    tenants.execute("CREATE TABLE item (id INT PRIMARY KEY, code INT, price INT)")
-    tenants.execute("INSERT INTO item SELECT g, g, 1 FROM generate_series(1, 5000) g")
-    tenants.execute("CREATE INDEX ON item (code)")
     wanted = "SELECT nullif(g * 10, 20) AS n FROM generate_series(0, (SELECT 400)) g"
     sql = f"SELECT sum(price) FROM ({wanted}) AS wanted JOIN item ON item.{column} = n"
     transaction = Transaction(tenants.view)
