@@ -9,6 +9,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from types import FrameType
 
 import pytest
@@ -17,6 +18,7 @@ from mynode.base.errors import QueryCanceledError
 from mynode.base.pausing import Pause, counted_turns, paced, pause_if_due
 from mynode.mvcc import readset
 from mynode.session.effects import Answer, Emit
+from tests.support.examples import IS_SOAK
 from tests.support.sql_sessions import LocalSession, SessionDatabase
 
 ROWS = 6_000
@@ -66,8 +68,17 @@ STATEMENTS = {
 }
 
 
-@pytest.fixture(scope="module")
+WRITES = ("insert select", "upsert", "update", "update of keys", "update by a join", "delete", "cascade", "restrict")
+"""These make many calls for each row. In `make test` they get a third of the rows, and a third of `MOST_CALLS`."""
+
+
+@pytest.fixture
 def database() -> SessionDatabase:
+    return with_rows(ROWS)
+
+
+@cache
+def with_rows(rows: int) -> SessionDatabase:
     database = SessionDatabase()
     session = database.session()
     for sql in (
@@ -79,7 +90,7 @@ def database() -> SessionDatabase:
         "CREATE TABLE child (id INTEGER PRIMARY KEY, up INTEGER REFERENCES parent ON DELETE CASCADE)",
         "CREATE TABLE kept (id INTEGER PRIMARY KEY)",
         "CREATE TABLE keeping (id INTEGER PRIMARY KEY, up INTEGER REFERENCES kept)",
-        f"INSERT INTO t SELECT n, n * 7 % 997, n * 7919 % {ROWS}, n % 2, n::TEXT FROM generate_series(0, {ROWS - 1}) n",
+        f"INSERT INTO t SELECT n, n * 7 % 997, n * 7919 % {rows}, n % 2, n::TEXT FROM generate_series(0, {rows - 1}) n",
     ):
         session.execute(sql)
     for sql in (
@@ -173,9 +184,9 @@ def undo(session: LocalSession, name: str) -> None:
 
 
 @pytest.mark.parametrize("name", STATEMENTS)
-def test_little_is_done_between_two_chances_to_pause(
-    database: SessionDatabase, name: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_little_is_done_between_two_chances_to_pause(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    divisor = 3 if name in WRITES and not IS_SOAK else 1
+    database = with_rows(ROWS // divisor)
     session = database.session()
     begin(session, name)
     prepare(database, STATEMENTS[name])
@@ -185,7 +196,7 @@ def test_little_is_done_between_two_chances_to_pause(
     undo(session, name)
     assert answer.error is None
     assert len(counts) > 20
-    assert max(counts) <= MOST_CALLS
+    assert max(counts) <= MOST_CALLS // divisor
 
 
 @pytest.mark.parametrize("name", STATEMENTS)

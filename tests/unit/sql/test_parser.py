@@ -12,6 +12,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.caret import caret
 from mynode.sql.syntax.keywords import KEYWORDS, SYMBOLS
 from mynode.sql.syntax.parser import parse, parse_stored_expression
+from tests.support.examples import IS_SOAK
 
 
 def expression(text: str) -> ast.Expression:
@@ -194,12 +195,14 @@ def test_the_size_of_a_statement_is_bounded_in_bytes(monkeypatch: pytest.MonkeyP
         parse("SELECT '" + "é" * 500 + "'")
 
 
-def test_the_number_of_parameters_is_bounded() -> None:
+def test_the_number_of_parameters_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     parse(f"SELECT ${MAX_PARAMETERS}")
     with pytest.raises(ProgramLimitExceededError):
         parse(f"SELECT ${MAX_PARAMETERS + 1}")
-    with pytest.raises(ProgramLimitExceededError):
-        parse("SELECT a IN (" + "?," * MAX_PARAMETERS + "?)")
+    limit = MAX_PARAMETERS if IS_SOAK else 1_000
+    monkeypatch.setattr("mynode.sql.syntax.parser.cursor.MAX_PARAMETERS", limit)
+    with pytest.raises(ProgramLimitExceededError, match="parameters"):
+        parse("SELECT a IN (" + "?," * limit + "?)")
 
 
 def test_numbers_of_any_length_are_read() -> None:
