@@ -6,9 +6,12 @@ import shutil
 
 import pytest
 
+from mynode.sql.execution.vectors import choice, scan
+from mynode.sql.optimizer import fetch_late, total_apart
+from mynode.sql.plan import queries
 from mynode.values.types import Row
 from tests.support.examples import IS_SOAK
-from tests.support.large_comparison import compare
+from tests.support.large_comparison import ROWS, compare
 from tests.support.postgres_comparison import Comparison, own_postgres
 from tests.support.random_cases import Mismatch, Tally
 from tests.support.sql_database import SqlDatabase
@@ -32,6 +35,16 @@ def test_queries_answer_as_in_postgresql(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 @pytest.mark.skipif(shutil.which("postgres") is None, reason="PostgreSQL is not installed")
-def test_queries_on_large_tables_answer_as_in_postgresql() -> None:
+def test_queries_on_large_tables_answer_as_in_postgresql(monkeypatch: pytest.MonkeyPatch) -> None:
+    """In `make test`, the tables and the limits above which they count as large are smaller by the same factor."""
+    divisor = 1 if IS_SOAK else 4
+    for module, name in (
+        (choice, "LARGE_ROWS"),
+        (queries, "UNKNOWN_ROWS"),
+        (fetch_late, "_LEAST_ROWS"),
+        (total_apart, "_LEAST_ROWS"),
+        (scan, "_DECODED_ROWS"),
+    ):
+        monkeypatch.setattr(module, name, getattr(module, name) // divisor)
     with own_postgres() as connection:
-        compare(connection, 150 if IS_SOAK else 30, seed=1)
+        compare(connection, 150 if IS_SOAK else 30, seed=1, rows=ROWS // divisor)

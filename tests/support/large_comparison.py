@@ -13,12 +13,13 @@ from tests.support.postgres_comparison import own_postgres
 from tests.support.random_cases import Mismatch
 from tests.support.sql_database import SqlDatabase
 
+ROWS = 24_000
 SETUP = """
     CREATE TABLE f (id INT PRIMARY KEY, a INT, b TEXT, c TIMESTAMPTZ, d NUMERIC NOT NULL, e INT NOT NULL, w TEXT,
         x INT[], y FLOAT8);
     INSERT INTO f SELECT i, nullif(i * 7 % 6, 5), CASE WHEN i % 41 > 0 THEN 'k' || i * i % 13 END,
         CASE WHEN i % 29 > 0 THEN TIMESTAMPTZ '2026-03-01Z' + i * 37 % 9001 * INTERVAL '11 min' END, i * 3 % 50 / 4.0,
-        i * 11 % 300, md5(i::text), ARRAY[i % 3], i % 17 FROM generate_series(1, 24000) i;
+        i * 11 % 300, md5(i::text), ARRAY[i % 3], i % 17 FROM generate_series(1, {rows}) i;
     CREATE INDEX ON f (a, c DESC, b);
     CREATE INDEX ON f (b, e);
     CREATE INDEX ON f (e);
@@ -136,11 +137,11 @@ class Queries:
         return self.choice((self.of_indexes, self.of_joins) * 2 + (self.of_windows,))()
 
 
-def compare(connection, count, seed):
+def compare(connection, count, seed, rows=ROWS):
     """Raises `Mismatch` for the first query with other rows."""
     database, queries = SqlDatabase(), Queries(Random(seed))
     connection.execute("SET TIME ZONE 'UTC'")
-    for sql in SETUP.split(";"):
+    for sql in SETUP.format(rows=rows).split(";"):
         connection.execute(sql)
         database.execute(sql)
     for _ in range(count):
