@@ -143,7 +143,7 @@ class TextReader:
         self._is_at_end = True
 
     def plain_rows(self) -> list[Fields]:
-        """All complete rows at once, if each is one valid line without escapes. Otherwise `rows` has them."""
+        """All complete rows at once, if each is one valid line. Otherwise `rows` has them."""
         options, count = self._options, len(self._columns)
         is_simple = not (self._header_rows or self._begun or self._numbers or self._skips_blank or self._not_null)
         end = self._data.rfind(b"\n", self._searched) if self._line_end.endswith("\n") and is_simple else -1
@@ -160,8 +160,7 @@ class TextReader:
             text = text.replace("\r\n", "\n")
         if "\r" in text or "\\.\n" in text:
             return []
-        has_quotes = self._is_csv and options.quote in text
-        if has_quotes:
+        if self._is_csv and options.quote in text:
             if (protected := self._without_quoted_delimiters(text)) is None:
                 return []
             text = protected
@@ -169,16 +168,27 @@ class TextReader:
         if len(texts) != lines * (count + 1) + 1 or texts[count :: count + 1] != ["\n"] * lines:
             return []
         del texts[-1], texts[count :: count + 1]
-        nulls = texts.count(options.null) if options.null in text else 0
-        if not self._is_csv and text.count("\\") > (nulls if options.null == "\\N" else 0):
+        if (fields := self._plain_fields(text, texts)) is None:
             return []
-        fields: Sequence[str | None] = [None if each == options.null else each for each in texts] if nulls else texts
-        if has_quotes:
-            quote = options.quote
-            fields = [_unquoted(each, quote, delimiter) if each and quote in each else each for each in fields]
         del self._data[: end + 1]
         self.line, self._searched = self.line + lines, 0
         return list(zip(*[iter(fields)] * count, strict=True))
+
+    def _plain_fields(self, lines: str, texts: list[str]) -> Sequence[str | None] | None:
+        """What the texts between the delimiters of these lines mean. None if an escape is invalid or joins two."""
+        null, quote, delimiter = self._options.null, self._options.quote, self._options.delimiter
+        nulls = texts.count(null) if null in lines else 0
+        fields: Sequence[str | None] = [None if each == null else each for each in texts] if nulls else texts
+        if self._is_csv and quote in lines:
+            return [_unquoted(each, quote, delimiter) if each and quote in each else each for each in fields]
+        if self._is_csv or lines.count("\\") == (nulls if null == "\\N" else 0):
+            return fields
+        if "\\\n" in lines or f"\\{delimiter}" in lines:
+            return None
+        try:
+            return [_unescaped(each) if each and "\\" in each else each for each in fields]
+        except CharacterNotInRepertoireError:  # `rows` raises it again, and knows the line.
+            return None
 
     def _without_quoted_delimiters(self, text: str) -> str | None:
         """The lines with NUL for each delimiter between quotes. None with ESCAPE, FORCE_NULL or a quoted line end."""
@@ -561,6 +571,9 @@ def _ends_escaped(line: str) -> bool:
 
 def _unescaped(field: str) -> str:
     if len(field) <= PORTION:
+        usual = field.replace("\\\\", "\0").replace("\\n", "\n").replace("\\r", "\r").replace("\\t", "\t")
+        if "\\" not in usual and "\0" not in field:
+            return usual.replace("\0", "\\")
         return _decoded(_ESCAPED.sub(_meant, field.encode()))
     pause_if_due()
     if field.startswith("\\\\") and field.find("\\", 2) < 0:  # a BYTEA

@@ -175,7 +175,7 @@ def test_random_lines_are_read_alike_at_once_and_one_by_one(text: str, end: str)
             return error.message, reader.line
 
     random, delimiter = Random(1), chosen.delimiter
-    parts = [*'""""""aN,', '""', '"a,b"', '"N"', "\\.", "\n", "\r", "\0", "é"]
+    parts = [*'""""""aN,', '""', '"a,b"', '"N"', "\\.", "\n", "\r", "\0", "é", "\\", "\\n"]
     for _ in range(1_000 if IS_SOAK else 400):
         line = ",".join("".join(random.choices(parts, k=random.randrange(4))) for _ in COLUMNS)
         first, rest = (each.replace(",", delimiter).encode() for each in (f"x,y{end}", f"{line}{end}v,w{end}"))
@@ -188,6 +188,17 @@ def test_quotes_and_windows_line_ends_are_read_at_once() -> None:
     assert list(reader.rows()) == [("x", "y")]
     reader.feed(b'"a,""b""",\r\n"",c\r\nd')
     assert reader.plain_rows() == [('a,"b"', None), ("", "c")]
+
+
+def test_escapes_are_read_at_once_up_to_an_invalid_one() -> None:
+    reader = reader_for(options(), COLUMNS)
+    reader.feed(b"x\ty\n")
+    assert list(reader.rows()) == [("x", "y")]
+    reader.feed(b"a\\r\\n\\\\n\\\\\\t\t\\N\n\\\\N\t\\101\\x41\\\\\0\n")
+    assert reader.plain_rows() == [("a\r\n\\n\\\t", None), ("\\N", "AA\\\0")]
+    with pytest.raises(CharacterNotInRepertoireError):
+        read(reader, b"x\ty\n\\xff\ty\n")
+    assert reader.line == 5
 
 
 def test_decoding_at_once_leaves_the_first_invalid_row_for_its_error() -> None:
