@@ -119,10 +119,12 @@ _DAY: Final = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
 _CLOCK: Final = r"[0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{1,6})?"
 _MOMENT: Final = f"{_DAY}[ T]{_CLOCK}"
 _FIXED_POINT: Final = r"(?:-(?=[0.]*+[1-9]))?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?"
+_FLOATING_POINT: Final = _FIXED_POINT + "(?:e[+-][0-9]{1,2}+)?"
 _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     **dict.fromkeys(_MOST_INTEGERS, ("-?[0-9]{1,19}+", int)),
     NUMERIC: (_FIXED_POINT, Decimal),
-    FLOAT: (_FIXED_POINT, float),
+    FLOAT: (_FLOATING_POINT, float),
+    REAL: (_FLOATING_POINT, lambda text: to_real(float(text)) if text[REAL_DIGITS:] or "e" in text else float(text)),
     BOOLEAN: ("(?:t(?:rue)?|f(?:alse)?)", {"t", "true"}.__contains__),
     UUID: ("[-0-9a-fA-F]{32,36}+", partial(msgspec.convert, type=uuid.UUID)),
     DATE: (_DAY, date.fromisoformat),
@@ -260,7 +262,7 @@ def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
         if not re.fullmatch(f"(?:{form}\0|(?!))*+", joined):
             return None
         values = list(map(convert, texts))
-    except (ValueError, OverflowError):  # `parse_text` knows what is wrong.
+    except (ValueError, OverflowError, NumericOutOfRangeError):  # `parse_text` knows what is wrong.
         return None
     most = _MOST_INTEGERS.get(target)
     return values if most is None or -most - 1 <= min(values, default=0) <= max(values, default=0) <= most else None

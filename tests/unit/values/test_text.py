@@ -125,7 +125,7 @@ def test_floats_look_as_in_postgresql(value: float, text: str) -> None:
         "text",
         "boolean",
         "uuid",
-        *("time", "inet", "integer[]", "text[]", "date[]", "int2vector"),
+        *("real", "time", "inet", "integer[]", "text[]", "date[]", "int2vector"),
     ],
 )
 def test_many_texts_are_read_like_single_ones(name: str) -> None:
@@ -145,6 +145,7 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
         "-0.50",
         "007.10",
         "1_0",
+        *("21.55", "16777217", "0.123456789", "1.5e-07", "2e-45", "1e-50", "1e+39", "-0e+00", "1e-400"),
         *("t", "true", "false", "f", "tru", "T", "tf"),
         *("a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "A0EEBC999C0B4EF8BB6D6BB9BD380A11", "a0eebc99-9c0b"),
         *("a0eebc99-9c0b4ef8-bb6d6bb9-bd380a11", "a0eebc9-99c0b-4ef8-bb6d-6bb9bd380a11", "a" * 36, "-" * 32),
