@@ -148,9 +148,10 @@ def rounded_to(value: datetime, digits: int) -> datetime:
     if isinstance(value, Infinite):
         return value
     unit = 10 ** (MICROSECOND_DIGITS - digits)
-    rest = value.microsecond % unit
-    goes_up = 2 * rest >= unit > 1 if value.year >= 2000 else 2 * rest > unit
-    return shifted(value, timedelta(microseconds=(unit - rest) if goes_up else -rest))
+    if not (rest := value.microsecond % unit):
+        return value
+    goes_up = 2 * rest >= unit if value.year >= 2000 else 2 * rest > unit
+    return shifted(value, MICROSECOND * (unit - rest if goes_up else -rest))
 
 
 def rounded_time(value: time, digits: int) -> time:
