@@ -26,7 +26,7 @@ from mynode.values.arrays import may_need_quotes
 from mynode.values.datetimes import format_offset
 from mynode.values.documents import Json, Jsonb
 from mynode.values.styles import styles
-from mynode.values.text import FLOAT_DIGITS, REAL_DIGITS
+from mynode.values.text import FLOAT_DIGITS, REAL_DIGITS, format_float
 from mynode.values.time_zones import session_zone
 
 _LENGTHS_KEPT: Final = 1_024
@@ -131,12 +131,21 @@ def _numerics(values: Sequence[Decimal]) -> list[str] | None:
 
 
 def _floats(sure_digits: int, values: Sequence[float]) -> list[str] | None:
-    """None if any is rounded, is not finite, or needs an exponent."""
-    text = f",{json.encode(values)[1:-1].decode()},"
-    is_usual = not any(part in text for part in ("e", "null", ",0.0000", "-0.0000"))
-    if is_usual and styles().float_digits > 0 and max(map(abs, values)) < 10.0**sure_digits:
-        return text.replace(".0,", ",")[1:-1].split(",")
-    return None
+    """None if the session wants them rounded. JSON differs for those that need an exponent or are not finite."""
+    if styles().float_digits <= 0:
+        return None
+    joined, limit = f",{json.encode(values)[1:-1].decode()},", 10.0**sure_digits
+    texts = joined.replace(".0,", ",")[1:-1].split(",")
+    if not any(part in joined for part in ("e", "null", ",0.0000", "-0.0000")) and max(map(abs, values)) < limit:
+        return texts
+    return [
+        text if 1e-4 <= abs(value) < limit else format_float(value, sure_digits)
+        for text, value in zip(texts, values, strict=True)
+    ]
+
+
+def _bytes(values: Sequence[bytes]) -> list[str] | None:
+    return None if styles().escapes_bytes else ["\\x" + value.hex() for value in values]
 
 
 def _timestamps(values: Sequence[datetime]) -> list[str] | None:
@@ -177,6 +186,7 @@ _AT_ONCE: Final[dict[tuple[object, type], Callable[[Sequence[Any]], Sequence[str
     (text_of, Decimal): _numerics,
     (text_of, float): partial(_floats, FLOAT_DIGITS),
     (text_of_real, float): partial(_floats, REAL_DIGITS),
+    (text_of, bytes): _bytes,
     (text_of, date): _as_in_json,
     (text_of, UUID): _as_in_json,
     (text_of, datetime): _timestamps,

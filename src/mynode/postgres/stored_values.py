@@ -157,6 +157,12 @@ def _timestamps(stored: _Stored, *, has_zone: bool) -> Column | None:
     return stored.fields(fields, lengths)
 
 
+def _times(stored: _Stored) -> Column | None:
+    """They are stored like the timestamps of one day."""
+    found, day = _timestamps(stored, has_zone=False), len("1970-01-01 ") * ~stored.nulls
+    return found and found._replace(starts=found.starts + day, lengths=found.lengths - day)
+
+
 def _uuids(stored: _Stored) -> Column:
     digits = _HEXADECIMAL.take(stored.bytes(16)).view(np.uint8)
     return stored.fields(np.insert(digits, (8, 12, 16, 20), ord("-"), axis=1))
@@ -216,6 +222,7 @@ _WRITERS: Final[dict[tuple[Encode, int], Callable[[_Stored], Column | None]]] = 
     (text_of, packing.DATE_CODE): _dates,
     (text_of, packing.TIMESTAMP_CODE): partial(_timestamps, has_zone=False),
     (text_of, packing.TIMESTAMPTZ_CODE): partial(_timestamps, has_zone=True),
+    (text_of, packing.TIME_CODE): _times,
     (text_of, packing.UUID_CODE): _uuids,
     (str.encode, _STRING): _copied,
     (bytes, _BYTES): _copied,
