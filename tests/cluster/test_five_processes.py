@@ -85,7 +85,7 @@ async def test_every_node_creates_inserts_and_selects(tmp_path: Path) -> None:
 
 
 async def test_kill_of_the_leader_then_of_all_loses_nothing(tmp_path: Path) -> None:
-    async with real_cluster(tmp_path, nodes=NODES) as cluster:
+    async with real_cluster(tmp_path) as cluster:
         await cluster.wait_for_leader()
         async with mynode.trio.connect(addresses(cluster), spread="round_robin") as client:
             await client.execute(CREATE)
@@ -104,7 +104,7 @@ async def test_kill_of_the_leader_then_of_all_loses_nothing(tmp_path: Path) -> N
                 await cluster.start(leader)
                 before = acknowledged.value
                 await acknowledged.wait_value(lambda count: count > before + 50)
-                await cluster.kill()  # all at once, with statements under way
+                await cluster.kill()  # all five at once, with statements under way
                 await cluster.start()
                 await cluster.wait_for_leader()
                 stop.set()
