@@ -45,6 +45,7 @@ from mynode.values.ranges import Multirange, Range
 from mynode.values.reals import exact, to_real
 from mynode.values.records import Record, format_record, split_record
 from mynode.values.styles import styles
+from mynode.values.time_zones import to_moment
 from mynode.values.types import (
     BIGINT,
     BIT,
@@ -116,16 +117,16 @@ SURE_CHARS: Final = {SMALLINT: 4, INTEGER: 9, BIGINT: 18}
 """A number with so many digits fits the type."""
 _MOST_INTEGERS: Final = {SMALLINT: MAX_SMALLINT, INTEGER: MAX_INTEGER, BIGINT: MAX_BIGINT}
 _DAY: Final = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
-_CLOCK: Final = r"[0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{1,6})?"
-_MOMENT: Final = f"{_DAY}[ T]{_CLOCK}"
+_CLOCK: Final = r"[0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\.[0-9]{1,6}|)|)"
+_OFFSET: Final = "(?:Z|[+-](?:0[0-9]|1[0-4])(?::?[0-5][0-9]|)|)"
 _FIXED_POINT: Final = r"(?:-(?=[0.]*+[1-9]))?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?"
-_FLOATING_POINT: Final = _FIXED_POINT + "(?:e[+-][0-9]{1,2}+)?"
+_FLOATING_POINT: Final = _FIXED_POINT + "(?:e[+-][0-9]{1,2}+|)"
 _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     **dict.fromkeys(_MOST_INTEGERS, ("-?[0-9]{1,19}+", int)),
     NUMERIC: (_FIXED_POINT, Decimal),
     FLOAT: (_FLOATING_POINT, float),
     REAL: (_FLOATING_POINT, lambda text: to_real(float(text)) if text[REAL_DIGITS:] or "e" in text else float(text)),
-    BOOLEAN: ("(?:t(?:rue)?|f(?:alse)?)", {"t", "true"}.__contains__),
+    BOOLEAN: ("(?:[tf01]|[tT]rue|[fF]alse|TRUE|FALSE)", {"t", "1", "true", "True", "TRUE"}.__contains__),
     UUID: ("[-0-9a-fA-F]{32,36}+", partial(msgspec.convert, type=uuid.UUID)),
     DATE: (_DAY, date.fromisoformat),
     TIME: (f"(?!24){_CLOCK}", time.fromisoformat),
@@ -133,13 +134,13 @@ _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
         r"(?:(?:0|[1-9][0-9]{0,2})\.){3}(?:0|[1-9][0-9]{0,2})",
         lambda text: Inet.of(bytes(map(int, text.split("."))), 32),
     ),
-    TIMESTAMP: (_MOMENT, datetime.fromisoformat),
+    TIMESTAMP: (f"{_DAY}(?:[ T]{_CLOCK}|)", datetime.fromisoformat),
     TIMESTAMPTZ: (
-        _MOMENT + "(?:Z|[+-](?:0[0-9]|1[0-4])(?::[0-5][0-9])?)",
-        lambda text: datetime.fromisoformat(text).astimezone(UTC),
+        f"{_DAY}(?:[ T]{_CLOCK}{_OFFSET}|)",
+        lambda text: found.astimezone(UTC) if (found := datetime.fromisoformat(text)).tzinfo else to_moment(found),
     ),
 }
-"""Patterns of texts that Python's own functions read as SQL does, or reject."""
+"""Patterns of texts that Python's own functions read as SQL does, or reject. `(?:a|)` is faster than `(?:a)?`."""
 _SHORTEST_FIXED_EXPONENT: Final = -4
 FLOAT_DIGITS: Final = 15
 REAL_DIGITS: Final = 6
@@ -262,7 +263,7 @@ def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
         if not re.fullmatch(f"(?:{form}\0|(?!))*+", joined):
             return None
         values = list(map(convert, texts))
-    except (ValueError, OverflowError, NumericOutOfRangeError):  # `parse_text` knows what is wrong.
+    except (ValueError, OverflowError, SqlError):  # `parse_text` knows what is wrong.
         return None
     most = _MOST_INTEGERS.get(target)
     return values if most is None or -most - 1 <= min(values, default=0) <= max(values, default=0) <= most else None

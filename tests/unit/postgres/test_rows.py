@@ -21,6 +21,7 @@ def test_many_rows_are_encoded_like_single_ones() -> None:
     columns = [
         [-1, 2**70],
         [1, None],
+        [b"", b"\xff\0"],
         [None],
         [1, True, 1.5],
         [True, False, None],

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextvars import copy_context
 from datetime import UTC
 from functools import partial
 from itertools import product
@@ -18,6 +19,7 @@ from mynode.base.sql_errors import (
     SqlError,
 )
 from mynode.values.text import check_text, format_float, format_text, parse_text, parse_texts
+from mynode.values.time_zones import use_session_zone, zone_named
 from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, OID, REAL, SMALLINT, SqlType, type_from_text
 
 
@@ -146,7 +148,8 @@ def test_many_texts_are_read_like_single_ones(name: str) -> None:
         "007.10",
         "1_0",
         *("21.55", "16777217", "0.123456789", "1.5e-07", "2e-45", "1e-50", "1e+39", "-0e+00", "1e-400"),
-        *("t", "true", "false", "f", "tru", "T", "tf"),
+        *("t", "true", "false", "f", "tru", "T", "tf", "True", "FALSE", "TRUE", "0", "1", "01"),
+        *("01:02", "01:02.5", "2020-01-01 01:02", "2020-01-01T01:02-0530", "2020-01-01 24:00", "2020-01-01+01"),
         *("a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "A0EEBC999C0B4EF8BB6D6BB9BD380A11", "a0eebc99-9c0b"),
         *("a0eebc99-9c0b4ef8-bb6d6bb9-bd380a11", "a0eebc9-99c0b-4ef8-bb6d-6bb9bd380a11", "a" * 36, "-" * 32),
         *("2020-01-01T01:02:03", "2020-01-01T01:02:03.45Z", "2020-01-01T24:00:00Z", "2020-01-01T01:02:03+01"),
@@ -188,6 +191,13 @@ def test_usual_times_are_read_like_others(name: str) -> None:
     clocks, zones = ("", " 01:02", "T01:02:03.4", " 01:02:03Z", " 24:00"), ("", "Z", "+01", "-0530", "-05:30", "+16")
     for text in map("".join, product(("2020-02-29", "2021-02-29"), clocks, ("", " "), zones)):
         assert outcome(text) == outcome(f" {text}"), text
+
+
+def test_many_times_without_an_offset_are_in_the_zone_of_the_session() -> None:
+    type_, texts = type_from_text("timestamptz"), ["2026-03-29 02:30", "2026-10-25 02:30:00", "2026-07-01"]
+    (context := copy_context()).run(use_session_zone, zone_named("Europe/Oslo"))
+    found = [f"{each:%m-%d %H:%M%z}" for each in context.run(parse_texts, texts, type_)]
+    assert found == ["03-29 01:30+0000", "10-25 01:30+0000", "06-30 22:00+0000"]
 
 
 def test_many_arrays_keep_their_own_elements() -> None:
