@@ -24,8 +24,8 @@ from tests.support.vectors import answer, twin, vectors_everywhere
     ],
 )
 def test_sums_around_a_change_of_the_offset(zone, intervals, is_fast, monkeypatch):
-    results, sums = [], times.sums
-    monkeypatch.setattr(times, "sums", lambda *given: results.append(sums(*given)) or results[-1])
+    results, plus_each = [], times.plus_each
+    monkeypatch.setattr(times, "plus_each", lambda *given: results.append(plus_each(*given)) or results[-1])
     database = SqlDatabase()
     database.execute(f"""CREATE TABLE t AS SELECT TIMESTAMPTZ '2006-10-28 00:00Z' + nullif(g, 9) * INTERVAL '1 h' AS at,
         span FROM generate_series(0, 50) g, unnest('{intervals}'::interval[]) span""")

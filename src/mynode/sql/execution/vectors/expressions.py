@@ -270,8 +270,8 @@ def _operand(expression: Expression) -> Evaluate:
 
 def _call(call: Call) -> Evaluate:
     """A function of columns and constants."""
-    if times.is_sum(call):
-        return _sum_of_times(call)
+    if times.adds_interval(call):
+        return _plus_interval(call)
     otherwise = _by_python(call) if (ordinal := times.time_argument(call)) is None else _of_times(call, ordinal)
     return otherwise if (kernel := kernel_of(call.function)) is None else _by_kernel(call, kernel, otherwise)
 
@@ -320,13 +320,13 @@ def _of_times(call: Call, ordinal: int) -> Evaluate:
     return run
 
 
-def _sum_of_times(call: Call) -> Evaluate:
+def _plus_interval(call: Call) -> Evaluate:
     (time, interval), by_python = map(_operand, call.arguments), _by_python(call)
     kind, sign = kind_of(call.type) or unreachable("a time has a kind"), 1 if call.function.name == "+" else -1
 
     def run(batch: Batch, context: ExecutionContext) -> Vector:
         numbers = as_numbers(time(batch, context), kind)
-        found = numbers and times.sums(numbers, interval(batch, context), sign)
+        found = numbers and times.plus_each(numbers, interval(batch, context), sign)
         return found or by_python(batch, context)
 
     return run

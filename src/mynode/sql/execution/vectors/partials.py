@@ -26,17 +26,17 @@ from mynode.sql.execution.vectors.columns import (
 )
 from mynode.sql.execution.vectors.floats import of_reals
 from mynode.sql.execution.vectors.kinds import Kind, kind_of
-from mynode.sql.execution.vectors.times import part_of
+from mynode.sql.execution.vectors.times import parts_of
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.values.intervals import Interval
-from mynode.values.types import BIGINT, FLOAT, INTEGERS, NUMERIC, REAL, Value
+from mynode.values.types import BIGINT, FLOAT, INTERVAL, NUMERIC, REAL
 
 Reduce: TypeAlias = Callable[[Vector, Ordinals, int], Vector]
 """From values, the group of each, and the number of groups: one value for each group."""
 
-_SUMS: Final = {each.parameter: each for each in AGGREGATES if each.name == "sum"}
+_SUMS: Final = {each.parameter: each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.name == "sum"}
 _FOLDS: Final = frozenset(("bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
 
 
@@ -66,12 +66,12 @@ def partials_of(aggregate: Aggregate) -> tuple[Partial, ...]:
         return (_always(partial(_extreme, aggregate)),)
     if aggregate.name in _FOLDS:
         return (_always(partial(_by_python, aggregate)),)
-    if aggregate in INTERVAL_AGGREGATES:
-        return (*(Partial(partial(_sum_of_parts, ordinal), _COUNT.again) for ordinal in range(3)), _COUNT)
     if not _is_sum(aggregate):
         return (Partial(lambda vector, *_: as_objects(vector), partial(_stepped, aggregate), is_in_order=True),)
     if aggregate.parameter in (FLOAT, REAL):
         total = Partial(_sum_of_floats if aggregate.parameter is FLOAT else _sum_of_reals, _sum_of_floats, True)
+    elif aggregate.parameter is INTERVAL:
+        total = _always(_sum_of_intervals)
     else:
         total = _always(partial(_sum, Kind.NUMERIC if aggregate.parameter is NUMERIC else Kind.INTEGER))
     return (total,) if aggregate.name == "sum" else (total, _COUNT)
@@ -82,7 +82,7 @@ def _always(reduce: Reduce) -> Partial:
 
 
 def _is_sum(aggregate: Aggregate) -> bool:
-    return aggregate.name in ("sum", "avg") and aggregate.parameter in (*INTEGERS, NUMERIC, FLOAT, REAL)
+    return aggregate.name in ("sum", "avg") and aggregate.parameter in _SUMS
 
 
 def finished(aggregate: Aggregate, partials: Sequence[Vector]) -> Vector:
@@ -90,28 +90,16 @@ def finished(aggregate: Aggregate, partials: Sequence[Vector]) -> Vector:
     first, finish = partials[0], aggregate.finish
     if aggregate.name in ("count", "min", "max", *_FOLDS):
         return first
-    if aggregate in INTERVAL_AGGREGATES:
-        return Objects.of([_interval(aggregate, *sums) for sums in _by_row(partials)])
     if not _is_sum(aggregate):
         return vector_of([finish(each.state) for each in with_pauses(first.to_list())], aggregate.result)
     if aggregate.name == "avg":
-        return Objects.of([finish((total, count)) if count else None for total, count in _by_row(partials)])
-    if aggregate.parameter in (NUMERIC, FLOAT):
+        states = zip(*(as_objects(each).to_list() for each in partials), strict=True)
+        return Objects.of([finish((total, count)) if count else None for total, count in with_pauses(states)])
+    if aggregate.parameter in (NUMERIC, FLOAT, INTERVAL):
         return first
     if isinstance(first, Numbers) and aggregate.parameter is not REAL:
         return first if aggregate.result is BIGINT else replace(first, kind=Kind.NUMERIC)
     return vector_of(list(map(finish, with_pauses(as_objects(first).to_list()))), aggregate.result)
-
-
-def _by_row(partials: Sequence[Vector]) -> Iterator[tuple[Any, ...]]:
-    return with_pauses(zip(*(as_objects(each).to_list() for each in partials), strict=True))
-
-
-def _interval(aggregate: Aggregate, months: int, days: int, microseconds: int, count: int) -> Value:
-    if not count:
-        return None
-    total = Interval(months, days, microseconds)
-    return total if aggregate.name == "sum" else aggregate.finish((total, count))
 
 
 # --- by numpy ---------------------------------------------------------------------------------------------------------
@@ -152,11 +140,6 @@ def _sum(kind: Kind, vector: Vector, groups: Ordinals, count: int) -> Vector:
 _COUNT: Final = Partial(_count, partial(_sum, Kind.INTEGER))
 
 
-def _sum_of_parts(ordinal: int, intervals: Vector, groups: Ordinals, count: int) -> Vector:
-    parts = Numbers.of(Kind.INTEGER, part_of(intervals, ordinal), intervals.are_null())
-    return _sum(Kind.INTEGER, parts, groups, count)
-
-
 def _sum_of_floats(vector: Vector, groups: Ordinals, count: int) -> Vector:
     """`bincount` adds one value after another, unlike `sum`."""
     if (numbers := as_numbers(vector, Kind.FLOAT)) is not None:
@@ -171,6 +154,15 @@ def _sum_of_reals(vector: Vector, groups: Ordinals, count: int) -> Vector:
     if (numbers := as_numbers(vector, Kind.FLOAT)) is None:
         return _by_python(_SUMS[REAL], vector, groups, count)
     return _sum_of_floats(of_reals(numbers), groups, count)
+
+
+def _sum_of_intervals(vector: Vector, groups: Ordinals, count: int) -> Vector:
+    """Days and times are added apart, because 24 hours do not become a day."""
+    if not isinstance(vector, Numbers):
+        return _by_python(_SUMS[INTERVAL], vector, groups, count)
+    parts = (Numbers.of(Kind.INTEGER, part, vector.nulls) for part in parts_of(vector)[1:])
+    totals = zip(*(as_objects(_sum(Kind.INTEGER, part, groups, count)).to_list() for part in parts), strict=True)
+    return Objects.of([None if days is None else Interval(0, days, rest) for days, rest in with_pauses(totals)])
 
 
 def _extreme(aggregate: Aggregate, vector: Vector, groups: Ordinals, count: int) -> Vector:

@@ -45,7 +45,7 @@ _TEMPLATE: Final = re.compile(
 )
 """Templates of `to_char` that show no minutes."""
 _LEAST_ROWS_PER_DAY: Final = 4
-_FEW_MONTHS: Final = 12
+_FEW_MONTHS: Final = 3
 """Each different number of months in the intervals takes a pass over the batch."""
 _TO_DATE: Final = f"{CAST_SYMBOL}{DATE}"
 _TO_TIMES: Final = (f"{CAST_SYMBOL}{TIMESTAMP}", f"{CAST_SYMBOL}{TIMESTAMPTZ}")
@@ -206,39 +206,48 @@ _MOVES: Final[dict[object, Callable[..., Array | None]]] = {
 }
 
 
-# --- sums of times and intervals --------------------------------------------------------------------------------------
+# --- times plus intervals ---------------------------------------------------------------------------------------------
 
 
-def is_sum(call: Call) -> bool:
+def adds_interval(call: Call) -> bool:
     """Whether it adds an interval to a time that varies, or subtracts one."""
     function = call.function
     has_types = function.parameters in ((TIMESTAMP, INTERVAL), (TIMESTAMPTZ, INTERVAL))
     return function.name in ("+", "-") and has_types and not function.routine and bool(columns_in(call.arguments[0]))
 
 
-def sums(times: Numbers, intervals: Vector, sign: int) -> Numbers | None:
+def plus_each(times: Numbers, intervals: Vector, sign: int) -> Numbers | None:
     """The steps of `date_arithmetic.plus`, with an interval for each row or one for all. None if it cannot be sure."""
-    months, days, microseconds = (sign * part_of(intervals, ordinal) for ordinal in range(3))
+    months, days, microseconds = (sign * part for part in parts_of(intervals))
     counts = set(months[months != 0].tolist())
     if len(counts) > _FEW_MONTHS or (abs(days) + abs(microseconds) // _DAY).max() >= 10**6 or not are_safe(times.wide):
         return None
-    zone, data = UTC if times.kind is Kind.TIMESTAMP else session_zone(), times.wide.copy()
+    zone, data = UTC if times.kind is Kind.TIMESTAMP else session_zone(), times.wide
     moves: list[tuple[Array, Callable[[Array], Array | None]]] = [
         *((months == count, partial(_converted, convert=partial(plus, interval=Interval(count)))) for count in counts),
         (days != 0, lambda local: local + days[days != 0] * _DAY),
     ]
     for mask, move in moves:
-        rows = slice(None) if mask.all() else mask
-        for step in (partial(on_the_clock, zone=zone), move, partial(_moments, zone=zone)) if mask.any() else ():
-            if (found := step(data[rows])) is None or not are_safe(found):
+        if not mask.any():
+            continue
+        part = data if mask.all() else data[mask]
+        for step in (partial(on_the_clock, zone=zone), move, partial(_moments, zone=zone)):
+            if (found := step(part)) is None or not are_safe(found):
                 return None
-            data[rows] = found
-    data += microseconds
-    return Numbers.of(times.kind, data, times.are_null() | intervals.are_null()) if are_safe(data) else None
+            part = found
+        data = part if mask.all() else np.where(mask, part.take(np.cumsum(mask) - 1), data)
+    data, nulls = data + microseconds, intervals.are_null()
+    if not are_safe(data):
+        return None
+    return Numbers.of(times.kind, data, times.are_null() | nulls if nulls.any() else times.nulls)
 
 
-def part_of(intervals: Vector, ordinal: int) -> Array:
-    """One of `Interval.parts` for each row."""
+def parts_of(intervals: Vector) -> list[Array]:
+    """The months, the days and the microseconds of each row."""
     if isinstance(intervals, Numbers):
-        return _divided(intervals.wide, _DAY)[ordinal - 1] if ordinal else np.zeros(len(intervals), np.int64)
-    return intervals.mapped(lambda values: [0 if each is None else each.parts[ordinal] for each in values], np.int64)
+        return [np.zeros(len(intervals), np.int64), *_divided(intervals.wide, _DAY)]
+    return [intervals.mapped(partial(_part, ordinal), np.int64) for ordinal in range(3)]
+
+
+def _part(ordinal: int, intervals: list[Interval | None]) -> list[int]:
+    return [0 if each is None else each.parts[ordinal] for each in intervals]
