@@ -131,7 +131,7 @@ def _numerics(values: Sequence[Decimal]) -> list[str] | None:
 
 
 def _floats(sure_digits: int, values: Sequence[float]) -> list[str] | None:
-    """None if the session wants them rounded. JSON differs for those that need an exponent or are not finite."""
+    """None if the session wants them rounded. JSON writes them as SQL does, unless they are extreme or NaN."""
     if styles().float_digits <= 0:
         return None
     joined, limit = f",{json.encode(values)[1:-1].decode()},", 10.0**sure_digits

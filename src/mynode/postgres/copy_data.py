@@ -175,7 +175,7 @@ class TextReader:
         return list(zip(*[iter(fields)] * count, strict=True))
 
     def _plain_fields(self, lines: str, texts: list[str]) -> Sequence[str | None] | None:
-        """What the texts between the delimiters of these lines mean. None if an escape is invalid or joins two."""
+        """The fields for the texts between the delimiters. None if an escape is invalid, or a backslash ends a text."""
         null, quote, delimiter = self._options.null, self._options.quote, self._options.delimiter
         nulls = texts.count(null) if null in lines else 0
         fields: Sequence[str | None] = [None if each == null else each for each in texts] if nulls else texts

@@ -14,7 +14,7 @@ from mynode.base.sql_errors import NumericOutOfRangeError
 
 _REAL: Final = Struct("!f")
 DIGITS: Final = range(6, 10)
-"""A REAL is tried with so many digits. Different numbers with 6 are always different as REALs, and 9 always suffice."""
+"""The numbers of digits to try. Different numbers with 6 are always different as REALs, and 9 always suffice."""
 _FORMATS: Final = tuple(f"%.{digits}g" for digits in DIGITS)
 _ZEROS: Final = (_REAL.pack(0.0), _REAL.pack(-0.0))
 
@@ -45,4 +45,4 @@ def _with_bits(bits: bytes) -> float:
     for form in _FORMATS:
         if _REAL.pack(found := float(form % number)) == bits:
             return found
-    return number  # A NaN can have many bits.
+    return number  # A NaN has many bit patterns.

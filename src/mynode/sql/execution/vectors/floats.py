@@ -18,9 +18,9 @@ from mynode.values.reals import DIGITS
 _EXACT: Final = 2**53
 """All smaller integers are floats."""
 _POWERS: Final = np.array([float(10**exponent) for exponent in range(23)])
-"""The powers of ten that are floats."""
+"""The powers of ten that a float holds exactly."""
 _EXACT_PLACES: Final = 12
-"""A REAL times such a power of ten is a float too."""
+"""Up to this power of ten, the product with a REAL fits into the 53 bits of a float."""
 _LEAST_EXPONENT: Final = -14
 _DECADES: Final = np.array([float(f"1e{exponent}") for exponent in range(_LEAST_EXPONENT, 16)])
 
@@ -75,7 +75,7 @@ def as_reals(number: Numbers) -> Numbers | None:
         places = digits - before_point
         up, down = _POWERS.take(places, mode="clip"), _POWERS.take(-places, mode="clip")
         whole = np.rint(scaled := wanted * up / down)
-        if ((places > _EXACT_PLACES) & (abs(scaled - whole) == 0.5)).any():  # Perhaps it was only close to a tie.
+        if ((places > _EXACT_PLACES) & (abs(scaled - whole) == 0.5)).any():  # Rounding may have made this tie.
             return None
         data[rows] = found = whole / up * down
         left = np.flatnonzero(found.astype(np.float32) != wanted)
