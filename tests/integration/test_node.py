@@ -212,7 +212,7 @@ async def test_a_cancelled_statement_does_not_run_again(autojump_clock: MockCloc
     async with cluster_of(3) as cluster:
         client, other = SqlClient(cluster.nodes[1]), SqlClient(cluster.nodes[1])
         await client.execute("CREATE TABLE c (id INTEGER PRIMARY KEY, n INTEGER)")
-        for start in range(0, 3_000, 500):
+        for start in range(0, 6_000, 500):
             rows = ", ".join(f"({number}, 0)" for number in range(start, start + 500))
             await client.execute(f"INSERT INTO c VALUES {rows}")
         await other.execute("SELECT 1")

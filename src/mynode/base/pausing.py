@@ -17,7 +17,7 @@ its callers are not generators.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from itertools import chain, count, islice
 from time import perf_counter
@@ -39,6 +39,7 @@ TURN_S: Final = 0.002
 """How long work runs before it pauses."""
 _FEW_ITEMS: Final = 4
 MOST_AT_ONCE: Final = 16
+_QUICK_ITEMS: Final = 256
 _FREED_AT_ONCE: Final = 4_096
 """Freeing this many rows, or other objects, takes less than a millisecond."""
 _MOST_IDLE: Final = 256
@@ -195,6 +196,18 @@ def with_pauses(items: Iterable[T]) -> Iterator[T]:
         pause_if_due()
         return rest
     return chain.from_iterable(between_pauses(rest))
+
+
+def in_portions(items: Collection[T]) -> Iterable[Collection[T]]:
+    """The items in groups with pauses in between, for loops that take less than a microsecond for each item."""
+    pause_if_due()
+    return (items,) if len(items) <= _QUICK_ITEMS else _portions(iter(items))
+
+
+def _portions(items: Iterator[T]) -> Iterator[list[T]]:
+    while portion := list(islice(items, _QUICK_ITEMS)):
+        yield portion
+        pause_if_due()
 
 
 def between_pauses(items: Iterator[T]) -> Iterator[tuple[T, ...]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from itertools import chain, filterfalse, groupby, islice, pairwise
 from operator import itemgetter
 from typing import Final, TypeAlias
@@ -13,7 +13,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from mynode.base.limits import MAX_READ_SET_BYTES, MAX_READ_SET_ITEMS, MAX_ROW_LOCKS
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import in_portions
 from mynode.mvcc.keyspace import COUNTERS, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, table_of
 
 KeyRange: TypeAlias = tuple[bytes, bytes | None]
@@ -65,6 +65,13 @@ class ReadSet(Struct, eq=False):
             if self._size_bytes > _SMALL_BYTES:
                 self._bound()
 
+    def add_each(self, keys: Collection[bytes]) -> None:
+        """Like `add_key` for each of these different keys, but faster. Can pause."""
+        for portion in in_portions(keys):
+            if new := list(filterfalse(self.keys.__contains__, portion)):
+                self.keys.update(dict.fromkeys(new))
+                self._grow(sum(map(len, new)) + (len(new) - 1) * _ITEM_OVERHEAD_BYTES)
+
     def add_keys(self, keys: Sequence[bytes], *, are_scattered: bool = False) -> None:
         """Like `add_key` for keys of one table. In a coarse set their range stands for them, unless `are_scattered`."""
         if self._is_coarse and not are_scattered:
@@ -97,15 +104,7 @@ class ReadSet(Struct, eq=False):
 
     def add_all(self, other: ReadSet) -> None:
         """Add everything that another transaction has read."""
-        keys = self.keys
-        if len(keys) + len(other.keys) <= MAX_READ_SET_ITEMS:
-            if new := list(filterfalse(keys.__contains__, other.keys)):
-                keys.update(other.keys)
-                self._grow(sum(map(len, new)) + (len(new) - 1) * _ITEM_OVERHEAD_BYTES)
-        else:
-            for key in other.keys:
-                pause_if_due()
-                self.add_key(key)
+        self.add_each(other.keys)
         for key in other.present:
             self.add_present(key)
         for low, high in other.ranges:

@@ -92,12 +92,11 @@ class HeldLocks:
             again: ask for held locks too, because the gate has not found them.
             is_batched: see `Holder`.
         """
-        held = self.held
-        missing: Locks = {}
-        for key, modes in wanted.items():
+        held, missing = self.held, wanted.copy()
+        for key in () if again else held.keys() & wanted.keys():
             pause_if_due()
-            if again or held.get(key, ACCESS_SHARE) == ACCESS_SHARE or not covers(held[key], modes):
-                missing[key] = modes
+            if held[key] != ACCESS_SHARE and covers(held[key], wanted[key]):
+                del missing[key]
         if not missing:
             return None
         holder = self.holder(is_batched=is_batched)
@@ -131,14 +130,15 @@ class HeldLocks:
         mark, answer = self.mark(), None
         try:
             for part in _parts(locks):
+                pause_if_due()
                 for key, modes in part.items():
-                    pause_if_due()
                     before = self.held.get(key, 0)
                     self._undo.append((key, before))
                     self.held[key] = before | modes & ~NOWAIT
                     if modes & NOWAIT and len(key) > TABLE_BYTES and self._claims.setdefault(key, self) is self:
                         self._own_claims.add(key)
-                self._fences += [key for key in part if key[:1] == FENCE]
+                    if key >= FENCE:
+                        self._fences.append(key)
                 answer = None
                 answer = yield Lock(holder, part, self.timeout_ms)
                 if isinstance(answer, Busy):

@@ -94,6 +94,7 @@ class LockTable:
 
     def __init__(self) -> None:
         self._holders: dict[bytes, dict[Owner, Modes]] = {}
+        """A dict with a single owner never changes, so the many rows of a statement can share one."""
         self._modes: dict[bytes, Modes] = {}
         """For each key of `_holders`, at least the modes in which it is held. All writers of a table hold its lock, and
         this shows at once that a further one conflicts with none of them."""
@@ -133,17 +134,17 @@ class LockTable:
         self._withdraw(owner)
         held, holders = owner.held, self._holders
         if kept is None:
-            kept = dict.fromkeys(held, SESSION_MODES)
-            held = owner.held = dict(held)  # The caller may still use the old dict.
-        for key, modes in kept.items():
-            if key not in held:
-                continue
-            if left := held[key] & modes:
-                held[key] = holders[key][owner] = left
+            ending, held = held.items(), {}
+            owner.held = held  # The caller may still use the old dict.
+        else:
+            ending = {key: held.pop(key) for key in kept if key in held}.items()
+        for key, modes in ending:
+            if len(holders[key]) == 1:
+                del holders[key], self._modes[key]
             else:
-                del held[key], holders[key][owner]
-                if not holders[key]:
-                    del holders[key], self._modes[key]
+                del holders[key][owner]
+            if left := modes & (SESSION_MODES if kept is None else kept[key]):
+                self._take(owner, key, left)
             if key in self._queues:
                 self._changed[key] = None
 
@@ -201,8 +202,14 @@ class LockTable:
     def _advance(self, owner: Owner, request: Acquire) -> None:
         """Take the request's next locks, until one is not free."""
         steps, held, queues = owner.steps, self._modes, self._queues
+        alone = {owner: 0}
         while steps:
             key, modes = steps[0]
+            if key not in held and key not in queues:
+                owner.held[key] = held[key] = modes = modes & ~NOWAIT
+                self._holders[key] = alone = alone if alone[owner] == modes else {owner: modes}
+                steps.popleft()
+                continue
             if (key in queues or CONFLICTS[modes] & held.get(key, 0)) and self._is_taken(owner, key, modes):
                 if self._overtakes(owner, key, modes):
                     continue
@@ -258,6 +265,8 @@ class LockTable:
         if holders is None:
             self._holders[key], self._modes[key] = {owner: held}, held
         else:
+            if len(holders) == 1:
+                holders = self._holders[key] = holders.copy()
             holders[owner] = held
             self._modes[key] |= held
 

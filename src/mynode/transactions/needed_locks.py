@@ -28,16 +28,16 @@ leaves its new keys to validation until their table is large.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Mapping, Set
 from dataclasses import replace
 from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_COPIED_LOCKS, MAX_ROW_LOCKS
-from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.pausing import in_portions, pause_if_due, with_pauses
 from mynode.mvcc.garbage import notes_within
-from mynode.mvcc.keyspace import CATALOG, ROWS, TABLE_BYTES, crowded, is_of_table, table_of
+from mynode.mvcc.keyspace import CATALOG, INDEXES, ROWS, TABLE_BYTES, crowded, is_of_table, table_of
 from mynode.mvcc.locks import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
@@ -154,14 +154,14 @@ def needs_of(
     rows, in_whole = notes.wanted.copy(), notes.whole.copy()
     records: dict[bytes, bytes | None] = {}
     tables: Locks = {}
-    for key, value in written.items():
-        pause_if_due()
-        if key[:1] == ROWS:
-            noted = in_whole if len(key) == TABLE_BYTES else rows
-            noted[key] = noted.get(key, 0) | (FOR_UPDATE if value is None else FOR_NO_KEY_UPDATE)
-            tables[key[:TABLE_BYTES]] = ROW_EXCLUSIVE
-        elif key[:1] == CATALOG:
-            records[key] = value
+    for portion in in_portions(written.items()):
+        for key, value in portion:
+            if ROWS <= key < INDEXES:
+                noted = in_whole if len(key) == TABLE_BYTES else rows
+                noted[key] = noted.get(key, 0) | (FOR_UPDATE if value is None else FOR_NO_KEY_UPDATE)
+                tables[key[:TABLE_BYTES]] = ROW_EXCLUSIVE
+            elif CATALOG <= key < ROWS:
+                records[key] = value
     guarded = None if statement.records_searches else statement.reads
     if guarded is not None:
         rows.update((key, FOR_SHARE) for key in with_pauses(guarded.keys) if key not in rows and is_of_table(key))
@@ -199,7 +199,7 @@ def needs_of(
     if guarded is not None:
         _add_rows(reads, guarded, known, large | loads if loads else large)
         predicates = [each for each in predicates if (table := table_of(each.low)) in known and table not in large]
-    rows = _row_locks(rows, known, tables, reads, large, escalates=escalates)
+    keys = _locked_rows(rows, known, tables, reads, large, escalates=escalates)
     count = len(reads) + len(predicates) + spared
     large = {table for table in large if table in known and (table in tables or table in in_whole)} if large else large
     for table in sorted(large):
@@ -220,16 +220,16 @@ def needs_of(
             definitions.add_key(record)
             reads.add_range(*notes_within(index_prefix_of_table(definition.id)))
     whole = checked | {table for table, modes in tables.items() if covers(held.get(table, 0) | modes, EXCLUSIVE)}
-    keys = sorted([key for key in with_pauses(rows) if table_of(key) not in whole] if whole else rows)
+    keys = sorted([key for key in with_pauses(keys) if table_of(key) not in whole] if whole else keys)
     other: list[bytes] = []
     if notes.steps and len(keys) > 1:
         keys, other = lock_order.in_order_of_steps(keys, statement, len(written))
     for order in (keys, other) if notes.is_explicit else ():
         order.sort(key=lambda key: not rows[key] & NOWAIT)
     locks = tables | on_schema
-    for key in keys:
-        pause_if_due()
-        locks[key] = rows[key]
+    for some in in_portions(keys):
+        for key in some:
+            locks[key] = rows[key]
     guard = Guard(statement.version, reads, predicates)
     return Needs(locks, other, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
 
@@ -284,24 +284,35 @@ def _on_table(row_modes: Modes) -> Modes:
     return EXCLUSIVE if row_modes & ~SHARED_ROW_MODES else SHARE
 
 
-def _row_locks(
+def _locked_rows(
     wanted: Locks, known: Container[bytes], tables: Locks, reads: ReadSet, large: Container[bytes], *, escalates: bool
-) -> Locks:
-    """The locks on rows that others can see. Adds their tables to `tables`, and the rows to `reads`."""
-    rows: Locks = {}
-    for key, modes in wanted.items():
-        pause_if_due()
-        table = table_of(key)
-        if key == table:
-            tables[table] = tables.get(table, 0) | modes
-        elif table in known:
-            if table not in large:
-                (reads.add_present if modes & ~NOWAIT == FOR_KEY_SHARE else reads.add_key)(key)
-            if (escalates or table in large) and not modes & NOWAIT:
-                tables[table] = tables.get(table, 0) | _on_table(modes)
+) -> list[bytes]:
+    """The wanted rows that need locks of their own. Adds all that others can see to `reads`, and their `tables`."""
+    alike: defaultdict[tuple[bytes, Modes], list[bytes]] = defaultdict(list)
+    asked: list[bytes] = []
+    for portion in in_portions(wanted.items()):
+        for key, modes in portion:
+            if len(key) > TABLE_BYTES or key != table_of(key):
+                alike[key[:TABLE_BYTES], modes].append(key)
             else:
-                tables.setdefault(table, ROW_SHARE)
-                rows[key] = modes
+                asked.append(key)
+    rows: list[bytes] = []
+    for (prefix, modes), keys in alike.items():
+        if (table := table_of(prefix)) not in known:
+            continue
+        if table not in large:
+            if modes & ~NOWAIT == FOR_KEY_SHARE:
+                for key in with_pauses(keys):
+                    reads.add_present(key)
+            else:
+                reads.add_each(keys)
+        if (escalates or table in large) and not modes & NOWAIT:
+            tables[table] = tables.get(table, 0) | _on_table(modes)
+        else:
+            tables.setdefault(table, ROW_SHARE)
+            rows += keys
+    for table in asked:
+        tables[table] = tables.get(table, 0) | wanted[table]
     return rows
 
 

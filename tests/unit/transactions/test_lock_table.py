@@ -31,7 +31,7 @@ def test_holders_never_conflict_and_nobody_waits_for_ever(seed):
         if random.random() < 0.2:
             table.release(owner, random.choice((None, dict.fromkeys(owner.held, 0), {b"row 1": 0})))
         elif owner.request is None:
-            keys, nowait = random.sample(sorted(MODES), random.randint(1, 2)), random.choice((0, 0, 0, NOWAIT))
+            keys, nowait = random.sample(sorted(MODES), random.randint(1, 3)), random.choice((0, 0, 0, NOWAIT))
             table.acquire(
                 owner, Acquire(owner.holder, number, {key: random.choice(MODES[key]) | nowait for key in keys})
             )
