@@ -28,9 +28,8 @@ class Run:
         return [b"%04d" % ((self.start + at * self.step) % KEYS) for at in range(self.count)]
 
 
-runs = st.builds(
-    Run, numbers, st.sampled_from([1, -1, 7, 131]), st.integers(1, 500), st.sampled_from(["put", "bury", "remove"])
-)
+kinds = st.sampled_from(["put", "bury", "remove", "put_all", "put_run"])
+runs = st.builds(Run, numbers, st.sampled_from([1, -1, 7, 131]), st.integers(1, 500), kinds)
 batches = st.lists(st.lists(runs, min_size=1, max_size=4), min_size=1, max_size=8)
 bounds = st.tuples(numbers, st.none() | numbers)
 
@@ -38,6 +37,17 @@ bounds = st.tuples(numbers, st.none() | numbers)
 def apply(tree: Tree, model: dict[bytes, Record], batch: list[Run], version: int) -> Tree:
     editor = tree.edit()
     for run in batch:
+        if run.kind == "put_all":
+            version += 1
+            writes = [(key, key if at % 5 else None) for at, key in enumerate(run.touched())]
+            editor.put_all(writes, version)
+            model.update((key, (version, value)) for key, value in writes)
+            continue
+        if run.kind == "put_run":
+            records = {key: (version := version + 1, key) for key in run.touched()}
+            editor.put_run(keys := sorted(records), [records[key] for key in keys])
+            model.update(records)
+            continue
         for key in run.touched():
             if run.kind == "remove":
                 assert editor.remove(key) == (model.pop(key, None) is not None)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Generator, Sequence
 from itertools import compress, repeat
 from operator import itemgetter, not_
+from typing import Final
 
 from mynode.base.ids import LogIndex, Version
 from mynode.base.invariant import invariant
@@ -17,6 +18,8 @@ from mynode.mvcc.trickle import HISTORY_RECORDS, Trickle
 from mynode.mvcc.writeset import Write
 from mynode.storage.nodes import LONG_VALUE_BYTES, Record
 from mynode.storage.tree import Tree, TreeEditor
+
+_FEWEST_TOGETHER: Final = 8
 
 
 class Past:
@@ -50,9 +53,28 @@ class Past:
         if self._trickle is not None:
             self._trickle.write(editor, writes, version)
             return
-        editor.put_all(writes, version, self._keep)
+        if len(writes) < _FEWEST_TOGETHER:
+            editor.put_all(writes, version, self._keep)
+        else:
+            self._write_together(editor, writes, version)
         if None in map(itemgetter(1), writes):
             self._tombstones += sum([value is None and key >= keyspace.ROWS for key, value in writes])
+
+    def _write_together(self, editor: TreeEditor, writes: Sequence[Write], version: Version) -> None:
+        """The replaced records are neighbours in the history, so they enter it as one run."""
+        prefix = history_key(version)
+        keys: list[bytes] = []
+        records: list[Record] = []
+
+        def keep(editor: TreeEditor, key: bytes, record: Record, version: Version) -> None:
+            if record[1] and record[0] < version:
+                keys.append(prefix + key)
+                records.append(record)
+            else:  # A tombstone is counted, and a long value must move before it is overwritten.
+                self._keep(editor, key, record, version)
+
+        editor.put_all(writes, version, keep)
+        editor.put_run(keys, records)
 
     def write_chunk(self, editor: TreeEditor, chunk: WriteChunk, version: Version) -> int:
         """Like `write`, but much faster for many rows or index entries. Returns about how much memory that took."""

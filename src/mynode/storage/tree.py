@@ -585,21 +585,50 @@ class TreeEditor(TreeReader):
         self, writes: Iterable[tuple[bytes, bytes | None]], version: Version, before_put: BeforePut | None = None
     ) -> None:
         """Like `put` for each key and value, but keys that go into one leaf share the way down from the root."""
-        leaf = None
+        leaf, last, end = None, b"", b""
         for key, value in writes:
-            if leaf is not None and value is not None and len(value) <= LONG_VALUE_BYTES:
-                keys = leaf.keys
-                slot = bisect_left(keys, key)
-                if 0 < slot < len(keys):
-                    if keys[slot] != key and len(keys) < FAN_OUT:
-                        keys.insert(slot, key)
-                        leaf.records.insert(slot, (version, value))
-                        self.count += 1
-                        continue
-                    if before_put is None and keys[slot] == key and not leaf.long:
-                        leaf.records[slot] = (version, value)
-                        continue
-            leaf = self.put(key, version, value, before_put)
+            if leaf is not None and not leaf.long and (value is None or len(value) <= LONG_VALUE_BYTES):
+                keys, records = leaf.keys, leaf.records
+                slot, fill = bisect_left(keys, key), len(keys)
+                if slot == fill and keys[-1] is last:  # More keys may be appended, up to the next leaf's.
+                    end = _end_of(self._own_path(last)[0]) or b""
+                if slot < fill and keys[slot] == key:
+                    invariant(records[slot][0] <= version, "the versions of a key never go down")
+                    if before_put is not None:
+                        before_put(self, key, records[slot], version)
+                    if len(keys) == fill:
+                        records[slot] = (version, value)
+                    else:  # As in `put`.
+                        leaf = None
+                        self.put(key, version, value)
+                    continue
+                if slot and fill < FAN_OUT and (slot < fill or key < end):
+                    keys.insert(slot, key)
+                    records.insert(slot, (version, value))
+                    self.count += 1
+                    continue
+            leaf, last, end = self.put(key, version, value, before_put), key, b""
+
+    def put_run(self, keys: list[bytes], records: list[Record]) -> None:
+        """Like `put` for ascending keys without long values. It is fast if the tree has no keys among them."""
+        start = 0
+        while start < len(keys):
+            path, leaf = self._own_path(keys[start])
+            slot, fill = bisect_left(leaf.keys, keys[start]), len(leaf.keys)
+            end = min(len(keys), start + MERGE_FILL + FAN_OUT - fill)  # One split makes room for so many.
+            if (bound := leaf.keys[slot] if slot < fill else _end_of(path)) is not None:
+                end = bisect_left(keys, bound, start, end)
+            if end == start:
+                self.put(keys[start], *records[start])
+                start += 1
+                continue
+            leaf.keys[slot:slot], leaf.records[slot:slot] = keys[start:end], records[start:end]
+            self.count += end - start
+            mark = max(map(version_of, records[start:end]))
+            for node, at in path:
+                node.newest[at] = max(node.newest[at], mark)
+            self._split(path, leaf, MERGE_FILL)
+            start = end
 
     def put(
         self, key: bytes, version: Version, value: bytes | None, before_put: BeforePut | None = None
