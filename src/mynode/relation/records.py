@@ -236,11 +236,13 @@ def record_encoder(table: Table) -> RecordEncoder:
 def records_encoder(table: Table) -> Callable[[Sequence[Row]], list[bytes]]:
     """Like `record_encoder`, for many rows. They may have further values after those of the columns."""
     encode, width = record_encoder(table), len(table.columns)
+    slots, has_composites = [column.slot for column in table.columns], converting(table, packed) is not None
 
     def encode_all(rows: Sequence[Row]) -> list[bytes]:
-        if encode is encode_record and width and estimated_bytes(rows) <= LONG_BYTES:
-            records = pack_rows(list(zip(*rows, strict=True))[:width])
-            if records is not None and max(map(len, records)) <= MAX_ROW_BYTES:
+        if width and not has_composites and estimated_bytes(rows) <= LONG_BYTES:
+            columns, dropped = dict(zip(slots, zip(*rows, strict=True), strict=False)), (None,) * len(rows)
+            records = pack_rows([columns.get(slot, dropped) for slot in range(table.slots)])
+            if max(map(len, records)) <= MAX_ROW_BYTES:
                 return records
         return [encode(row[:width]) for row in with_pauses(rows)]
 

@@ -9,6 +9,7 @@ A time of day is from 00:00:00 to 23:59:59.999999, as in Python. So PostgreSQL's
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from functools import lru_cache
 from typing import Final
@@ -129,6 +130,15 @@ def in_utc(value: datetime) -> datetime:
 def microseconds_of(value: datetime) -> int:
     """The microseconds since 1970 of a time in UTC or without a time zone."""
     return (value - (EPOCH if value.tzinfo is None else EPOCH_UTC)) // MICROSECOND
+
+
+def microseconds_of_all(values: Sequence[datetime]) -> list[int] | None:
+    """`microseconds_of` for each of one or more times. None if only some of them have a time zone."""
+    epoch = EPOCH if values[0].tzinfo is None else EPOCH_UTC
+    try:
+        return [(value - epoch) // MICROSECOND for value in values]
+    except TypeError:
+        return None
 
 
 def from_microseconds(count: int, *, aware: bool) -> datetime:

@@ -59,7 +59,7 @@ from datetime import date, datetime, time
 from decimal import Decimal
 from functools import lru_cache
 from struct import Struct, pack
-from typing import Final
+from typing import Any, Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
@@ -69,6 +69,7 @@ from mynode.values.datetimes import (
     SECOND,
     ZonedTime,
     microseconds_of,
+    microseconds_of_all,
     since_midnight,
 )
 from mynode.values.documents import Jsonb
@@ -196,11 +197,16 @@ def encode_values(values: Sequence[Value]) -> list[bytes]:
     return _encode_all(b"", values, encode_value)
 
 
-def _encode_all(prefix: bytes, values: Sequence[Value], encode: Callable[[Value], bytes]) -> list[bytes]:
+def _encode_all(prefix: bytes, values: Sequence[Any], encode: Callable[[Value], bytes]) -> list[bytes]:
     """The prefix followed by each of the values, as a `column_encoder` encodes it. Faster for the usual types."""
     types = set(map(type, values)) if encode is encode_value else None
     if types == {int}:
         return _encode_integers(prefix + bytes((INTEGER_TAG,)), values)
+    if types == {datetime} and (counts := microseconds_of_all(values)):
+        tag = TIMESTAMP_TAG if values[0].tzinfo is None else TIMESTAMPTZ_TAG
+        return _encode_integers(prefix + bytes((tag,)), counts)
+    if types == {uuid.UUID}:
+        return [prefix + _UUID + value.bytes for value in values]
     if types == {str}:
         head, texts = prefix + _TEXT, map(str, with_pauses(values))
         return [head + text.encode().replace(b"\0", b"\0\xff") + b"\0" for text in texts]

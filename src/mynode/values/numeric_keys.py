@@ -13,6 +13,8 @@ _POSITIVE: Final = 4
 _NAN: Final = b"\x06"
 _EXPONENT_OFFSET: Final = 2**31
 _HEAD: Final = Struct(">I")
+_PAIRS: Final = bytes(1 + 10 * (code >> 4) + (code & 15) for code in range(256))
+"""For two decimal digits that were read as hexadecimal ones: their value plus 1."""
 
 
 def encode_numeric(value: Decimal) -> bytes:
@@ -21,9 +23,7 @@ def encode_numeric(value: Decimal) -> bytes:
         return _NAN
     if not value or value.is_infinite():
         return bytes((3 if not value else 5 if value > 0 else 1,))
-    sign, digits, _ = value.as_tuple()
-    text = "".join(map(str, digits)).rstrip("0")
-    text += "0" * (len(text) % 2)
-    pairs = bytes([1 + int(text[offset : offset + 2]) for offset in range(0, len(text), 2)])
+    digits = str(value).upper().partition("E")[0].replace(".", "").strip("-0")
+    pairs = bytes.fromhex(digits + "0" * (len(digits) % 2)).translate(_PAIRS)
     magnitude = _HEAD.pack(value.adjusted() + 1 + _EXPONENT_OFFSET) + pairs + b"\0"
-    return bytes((_NEGATIVE,)) + magnitude.translate(INVERTED) if sign else bytes((_POSITIVE,)) + magnitude
+    return bytes((_NEGATIVE,)) + magnitude.translate(INVERTED) if value < 0 else bytes((_POSITIVE,)) + magnitude

@@ -42,7 +42,7 @@ from io import BytesIO
 from itertools import repeat
 from struct import Struct
 from types import NoneType
-from typing import Final
+from typing import Any, Final
 
 import msgpack
 import msgspec
@@ -63,6 +63,7 @@ from mynode.values.datetimes import (
     from_microseconds,
     in_utc,
     microseconds_of,
+    microseconds_of_all,
     since_midnight,
     with_offset,
 )
@@ -109,7 +110,6 @@ EXTENSION_TYPES: Final = frozenset(
 _extension: Final[Callable[[tuple[int, bytes]], msgpack.ExtType]] = partial(tuple.__new__, msgpack.ExtType)
 """Skips the checks of the constructor, which take longer than packing a row."""
 _NATIVE_TYPES: Final = frozenset((NoneType, bool, int, float, str, bytes, Ext))
-_FLAT_TYPES: Final = EXTENSION_TYPES | {NoneType, Json, Jsonb}
 _encode: Final = msgspec.msgpack.Encoder().encode
 _LAST_DIGIT: Final = ord("9")
 _BIN_32: Final = 0xC6
@@ -256,30 +256,29 @@ def _write_long(buffer: BytesIO, item: object) -> None:
         buffer.write(pack(item))
 
 
-def pack_rows(columns: Sequence[Sequence[Value]]) -> list[bytes] | None:
-    """`pack` for each row of these columns, in a third of the time. None if there are arrays or row values."""
-    plain: list[Iterable[object]] = []
-    for column in columns:
-        types = set(map(type, column))
-        if types <= _NATIVE_TYPES:
-            plain.append(column)
-        elif types == {Decimal} and b"E" not in (texts := " ".join(map(str, column)).encode()).upper():
-            plain.append(map(Ext, repeat(NUMERIC_CODE), texts.split()))
-        elif types <= {date, NoneType}:
-            plain.append(map(_date_extension, column))
-        elif types <= {datetime, NoneType}:
-            plain.append(map(_time_extension, column))
-        elif types <= _FLAT_TYPES:
-            plain.append([None if value is None else Ext(*pack_value(value)) for value in with_pauses(column)])
-        else:
-            return None
-    return list(map(_encode, zip(*plain, strict=True)))
+def pack_rows(columns: Sequence[Sequence[Value]]) -> list[bytes]:
+    """`pack` for each row of these columns, in a third of the time."""
+    return list(map(_encode, zip(*map(_encodable, columns), strict=True)))
 
 
-def _time_extension(value: Value) -> Ext | None:
-    if not isinstance(value, datetime):
-        return None
-    return Ext(TIMESTAMP_CODE if value.tzinfo is None else TIMESTAMPTZ_CODE, _MICROSECONDS.pack(microseconds_of(value)))
+def _encodable(column: Sequence[Any]) -> Iterable[object]:
+    """The values of a column in forms that msgspec encodes as `pack` would."""
+    types = set(map(type, column))
+    if types <= _NATIVE_TYPES:
+        return column
+    if types <= {date, NoneType}:
+        return map(_date_extension, column)
+    if NoneType in types:
+        present = iter(_encodable([value for value in column if value is not None]))
+        return [None if value is None else next(present) for value in column]
+    if types == {Decimal} and b"E" not in (texts := " ".join(map(str, column)).encode()).upper():
+        return map(Ext, repeat(NUMERIC_CODE), texts.split())
+    if types == {datetime} and (counts := microseconds_of_all(column)):
+        code = TIMESTAMP_CODE if column[0].tzinfo is None else TIMESTAMPTZ_CODE
+        return map(Ext, repeat(code), map(_MICROSECONDS.pack, counts))
+    if types == {uuid.UUID}:
+        return [Ext(UUID_CODE, value.int.to_bytes(_UUID_BYTES)) for value in column]
+    return map(msgspec.Raw, pack_each(with_pauses(column)))
 
 
 @lru_cache(8_192)

@@ -10,7 +10,7 @@ from typing import cast
 import pytest
 
 from mynode.base.errors import InvariantViolation
-from mynode.values.key_codec import encode_key, encode_value
+from mynode.values.key_codec import encode_key, encode_value, encode_values
 from mynode.values.types import Value
 
 
@@ -38,6 +38,8 @@ from mynode.values.types import Value
         (Decimal("1.00"), "38 04 80000001 0b 00"),
         (Decimal("123.45"), "38 04 80000003 0d 23 33 00"),
         (Decimal("0.05"), "38 04 7fffffff 33 00"),
+        (Decimal("5.0E-9"), "38 04 7ffffff8 33 00"),
+        (Decimal("1.0099E+10"), "38 04 8000000b 0b 0a 5b 00"),
         (Decimal("-1"), "38 02 7ffffffe f4 ff"),
         (Decimal("-Infinity"), "38 01"),
         (Decimal("Infinity"), "38 05"),
@@ -55,6 +57,7 @@ from mynode.values.types import Value
 )
 def test_bytes(value: Value, encoded: str) -> None:
     assert encode_value(value) == bytes.fromhex(encoded)
+    assert encode_values([value] * 20) == [bytes.fromhex(encoded)] * 20
 
 
 def test_every_nan_is_one() -> None:

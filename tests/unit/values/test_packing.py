@@ -78,6 +78,11 @@ def test_what_cannot_be_packed() -> None:
         [None, Decimal("1.5")],
         [date(1, 1, 1), None],
         [datetime(1970, 1, 1, tzinfo=UTC), uuid.UUID(int=1), None],
+        [datetime.min, None, datetime.max],
+        [datetime(1969, 1, 1, tzinfo=UTC), datetime(2026, 1, 1, 0, 0, 0, 1, tzinfo=UTC)],
+        [datetime(1970, 1, 1, tzinfo=UTC), datetime(1970, 1, 1)],
+        [uuid.UUID(int=2**127 + 1), None],
+        [(1, None), (), None, (Decimal("1.0"),)],
     ],
 )
 def test_columns_are_packed_to_the_same_bytes_as_rows(column) -> None:
