@@ -195,17 +195,19 @@ class Transaction:
     def are_new(self, keys: Sequence[bytes]) -> bool:
         """Like `get` for each of these keys of one table, but faster: whether they all differ, and none has a value.
 
-        The answer is also False if the transaction has deleted one of them. The caller then writes them or reads them
-        again. So below SERIALIZABLE, where written keys are guarded, they need not enter the read set.
+        The answer is also False if the transaction has deleted one of them. False records no reads, so the caller must
+        read the keys again. After True it writes them, which below SERIALIZABLE guards them without the read set.
         """
         view = self.view
         ordered = sorted(keys)
         if not is_ascending(ordered) or self.writes.has_any(ordered):
             return False
+        may_exist = view.tree.newest_exceeds(ordered[0], ordered[-1] + b"\0", 0)
+        if may_exist and any(view.get(key) is not None for key in with_pauses(keys)):
+            return False
         if self.record_reads and self.records_searches:
             self._reads.add_keys(keys)
-        may_exist = view.tree.newest_exceeds(ordered[0], ordered[-1] + b"\0", 0)
-        return not may_exist or all(view.get(key) is None for key in with_pauses(keys))
+        return True
 
     def rely_on(self, keys: Sequence[bytes]) -> None:
         """Record reads of keys whose values the caller knows already."""

@@ -138,6 +138,17 @@ class IndexEntries:
         for row, row_key in zip(with_pauses(rows), row_keys, strict=True):
             self.remove(transaction, row, row_key)
 
+    def change_all(
+        self, transaction: Transaction, old: Sequence[Row], new: Sequence[Row], row_keys: Sequence[bytes]
+    ) -> None:
+        """Follow the update of rows, in an index that `takes_batches` and is not unique."""
+        before, after = self.batch(old, row_keys), self.batch(new, row_keys)
+        writes: dict[bytes, bytes | None] = dict.fromkeys(before.keys)
+        for key, row_key in zip(after.keys, after.row_keys, strict=True):
+            if writes.setdefault(key, row_key) is None:  # The entry stays.
+                del writes[key]
+        self._write_all(transaction, list(writes), list(writes.values()), FOR_UPDATE)
+
     def _write_all(
         self, transaction: Transaction, keys: Sequence[bytes], values: Sequence[bytes | None], lock: Modes
     ) -> None:

@@ -16,7 +16,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
-from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
+from mynode.base.sql_errors import ProgramLimitExceededError, SqlError, UniqueViolationError
 from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
@@ -29,7 +29,8 @@ from mynode.relation.schema import Table
 from mynode.values.key_codec import encode_columns, encode_value
 from mynode.values.types import Row
 
-_FEWEST_BATCHED: Final = 8
+FEWEST_BATCHED: Final = 8
+_GONE: Final = "a row that was read does not exist any more"
 _NUMBERED_ROW: Final = Struct(f">{ROW_PREFIX_BYTES + ROW_ID_STATEMENT.size}sI")
 
 
@@ -108,20 +109,31 @@ class TableRows:
         self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes] | None = None
     ) -> Sequence[bytes]:
         """Like `insert` for each row, or like `insert_at` if `keys` are given, but faster. Returns the keys."""
-        if len(rows) >= _FEWEST_BATCHED and (checked := self._checked(transaction, rows, keys)) is not None:
-            keys, records, batches = checked
-            transaction.writes.put_all(keys, records)
-            for index, batch in batches.items():
-                index.add_all(transaction, batch)
-            if others := [index for index in self.indexes if index not in batches]:
-                for key, row in zip(keys, with_pauses(rows), strict=True):
-                    for index in others:
-                        index.add(transaction, row, key)
-            return keys
+        if inserted := self.insert_if_new(transaction, rows, keys):
+            return inserted
         if keys is None:
             return [self.insert(transaction, row) for row in with_pauses(rows)]
         for key, row in zip(keys, with_pauses(rows), strict=True):
             self.insert_at(transaction, key, row)
+        return keys
+
+    def insert_if_new(
+        self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes] | None
+    ) -> Sequence[bytes] | None:
+        """The fast part of `insert_all`. It writes nothing and returns None if the rows are few, or one is refused.
+
+        Only an index that does not take batches raises an error instead.
+        """
+        if len(rows) < FEWEST_BATCHED or (checked := self._checked(transaction, rows, keys)) is None:
+            return None
+        keys, records, batches = checked
+        transaction.writes.put_all(keys, records)
+        for index, batch in batches.items():
+            index.add_all(transaction, batch)
+        if others := [index for index in self.indexes if index not in batches]:
+            for key, row in zip(keys, with_pauses(rows), strict=True):
+                for index in others:
+                    index.add(transaction, row, key)
         return keys
 
     def _checked(
@@ -135,7 +147,7 @@ class TableRows:
             batches = {index: index.batch(rows, keys) for index in with_pauses(self.indexes) if index.takes_batches}
             is_free = all(index.can_add(transaction, batch) for index, batch in batches.items())
             return (keys, self.encode_all(rows), batches) if is_free else None
-        except ProgramLimitExceededError:
+        except SqlError:  # One by one, an earlier row may fail first, or ON CONFLICT may skip this one.
             return None
 
     def _keys_of(self, rows: Sequence[Row]) -> list[bytes]:
@@ -161,6 +173,20 @@ class TableRows:
         transaction.put(key, self.encode(row))
         return [index for index in self.indexes if index.change(transaction, old, row, key)]
 
+    def update_all(
+        self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes], indexes: Sequence[IndexEntries]
+    ) -> None:
+        """Replace the rows at these different keys, and their entries. They may have further values.
+
+        Args:
+            indexes: from `changing_indexes`. All must take batches, and none may be unique.
+        """
+        before = self.indexed_values(_existing(transaction, keys)) if indexes else []
+        transaction.writes.put_all(keys, self.encode_all(rows))
+        after = [row[: len(self.table.columns)] for row in rows] if indexes else []
+        for index in with_pauses(indexes):
+            index.change_all(transaction, before, after, keys)
+
     def remove(self, transaction: Transaction, key: bytes) -> None:
         """Delete the row at `key`, which the transaction has read, if it still exists."""
         if self.indexes:
@@ -173,7 +199,7 @@ class TableRows:
 
     def remove_all(self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes]) -> None:
         """Like `remove` for each of these different keys, but faster. `rows` are what the statement has read there."""
-        if len(keys) < _FEWEST_BATCHED:
+        if len(keys) < FEWEST_BATCHED:
             for key in with_pauses(keys):
                 self.remove(transaction, key)
             return
@@ -199,10 +225,10 @@ class TableRows:
         self._indexed = self._indexed or self.decoder(set(range(len(self.table.columns))) - self.keyed_columns())
         return self._indexed(records)
 
-    def keeps_entries(self, assigned: Collection[int]) -> bool:
-        """Whether an update of these columns certainly changes no index entry."""
+    def changing_indexes(self, assigned: Collection[int]) -> list[IndexEntries]:
+        """The indexes whose entries an update of these columns may change."""
         changing = {*assigned, *(ordinal for ordinal, column in enumerate(self.table.columns) if column.generated)}
-        return all(each.index.is_ready and changing.isdisjoint(each.inputs) for each in self.indexes)
+        return [each for each in self.indexes if not (each.index.is_ready and changing.isdisjoint(each.inputs))]
 
     def batches(
         self, transaction: Transaction, phase: str, index_id: int = 0
@@ -218,7 +244,7 @@ class TableRows:
 
     def read_again(self, transaction: Transaction, key: bytes) -> Row:
         """The row at `key`, which the transaction has read before."""
-        return self.decode(transaction.read_again(key) or unreachable("a row that was read does not exist any more"))
+        return self.decode(transaction.read_again(key) or unreachable(_GONE))
 
     def row_ids(self, transaction: Transaction, now_us: int) -> Callable[[int], bytes]:
         """For a table without a primary key: a function from a new row's number in the statement, from 0, to its key.
@@ -238,6 +264,10 @@ class TableRows:
     def _duplicate(self, row: Row) -> UniqueViolationError:
         primary_key = self.table.primary_key
         return duplicate_key(self.table, primary_key.name if primary_key else "", self._key_columns, row)
+
+
+def _existing(transaction: Transaction, keys: Sequence[bytes]) -> list[bytes]:
+    return [transaction.read_again(key) or unreachable(_GONE) for key in with_pauses(keys)]
 
 
 def values_at(ordinals: Sequence[int]) -> Callable[[Row], Row]:

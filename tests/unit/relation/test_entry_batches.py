@@ -51,6 +51,45 @@ def test_the_entries_follow_the_rows(database, sql):
     assert check_indexes(database.view) == []
 
 
+def test_updates_move_add_and_remove_entries_that_are_not_unique():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT g AS n FROM generate_series(1, 30) g")
+    database.execute("CREATE INDEX ON t ((n / 3)) WHERE n % 5 > 0")
+    database.execute("UPDATE t SET n = n + 1")
+    assert database.rows("SELECT n FROM t WHERE n / 3 = 3 AND n % 5 > 0 ORDER BY n") == [(9,), (11,)]
+    assert check_indexes(database.view) == []
+
+
+@pytest.mark.parametrize(
+    ("last", "added"),
+    [("121, 121", 21), ("5, 121", 20), ("101, 121", 20), ("121, 5", 20), ("121, 101", 20), ("5, 0", 20)],
+)
+def test_on_conflict_skips_the_last_row_of_a_batch(last, added):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, n INT UNIQUE)")
+    database.execute("CREATE INDEX ON t ((1 / n))")
+    database.execute("INSERT INTO t VALUES (5, 5)")
+    rows = "".join(f"({number}, {number}), " for number in range(101, 121))
+    returned = database.rows(f"INSERT INTO t VALUES {rows}({last}) ON CONFLICT DO NOTHING RETURNING id")
+    assert returned == [(101 + at,) for at in range(added)]
+    assert check_indexes(database.view) == []
+
+
+@pytest.mark.parametrize("constraint", ["PRIMARY KEY", "UNIQUE"])
+def test_a_batch_for_partitions_is_returned_in_its_order(constraint):
+    database = SqlDatabase()
+    database.execute(f"CREATE TABLE p (id INT {constraint}, n INT) PARTITION BY RANGE (id)")
+    database.execute("CREATE TABLE low PARTITION OF p FOR VALUES FROM (0) TO (15)")
+    database.execute("CREATE TABLE high (n INT, id INT NOT NULL)")
+    database.execute("ALTER TABLE p ATTACH PARTITION high DEFAULT")
+    sql = "INSERT INTO p SELECT g * 7 % 30, g FROM generate_series(0, $1::INT) g RETURNING *"
+    with pytest.raises(UniqueViolationError):
+        database.execute(sql, (30,))
+    assert database.rows(sql, (29,)) == [(number * 7 % 30, number) for number in range(30)]
+    assert database.rows("SELECT min(id), count(*) FROM high") == [(15, 15)]
+    assert check_indexes(database.view) == []
+
+
 def test_a_rewrite_copies_encoded_values(database):
     sql = "SELECT id, price, day, doc, at FROM t ORDER BY id"
     before = database.rows(sql)

@@ -18,7 +18,7 @@ from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
-from mynode.relation.rows import TableRows
+from mynode.relation.rows import FEWEST_BATCHED, TableRows
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.execution.foreign_keys import Consequences, ForeignKeys
 from mynode.sql.execution.output import KeptBatches, Returning
@@ -121,7 +121,11 @@ def update(
     """
     rows, check, foreign_keys = target.rows, target.check, target.foreign_keys
     width, table_id = len(rows.table.columns), rows.table.id
-    keeps_entries = bool(assigned) and not moves and rows.keeps_entries(assigned)
+    stays = bool(assigned) and not moves
+    changing = rows.changing_indexes(assigned) if stays else ()
+    keeps_entries = stays and not changing
+    takes_batches = stays and all(each.takes_batches and not each.index.is_unique for each in changing)
+    fewest = FEWEST_BATCHED if changing else 2
     bits = {index: 1 << ordinal for ordinal, index in enumerate(rows.indexes)}
 
     def run(context: ExecutionContext) -> Execution:
@@ -135,9 +139,9 @@ def update(
             if count > ROWS_PER_BATCH:
                 report(Progress("updating rows", count))
             batch = check(given, context)
-            at_once = keeps_entries and consequences is None and len(batch) > 1
+            at_once = takes_batches and consequences is None and len(batch) >= fewest
             if at_once:
-                transaction.writes.put_all(_keys(batch, width), rows.encode_all(batch))
+                rows.update_all(transaction, batch, _keys(batch, width), changing)
             for row_and_key in () if at_once else batch:
                 pause_if_due()
                 row, key = row_and_key[:width], _key(row_and_key, width)

@@ -10,7 +10,7 @@ from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
-from mynode.relation.rows import TableRows
+from mynode.relation.rows import FEWEST_BATCHED, TableRows
 from mynode.sql.execution.changes import Target, finish, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.execution.output import KeptBatches, Returning
@@ -41,6 +41,7 @@ def insert_or(
     """
     rows, check = target.rows, target.check
     find = conflict_finder(rows, constraints, only_whether=update is None)
+    takes_batches = all(index.takes_batches for index in rows.indexes if index.index.name in constraints)
 
     def run(context: ExecutionContext) -> Execution:
         transaction = context.transaction
@@ -51,11 +52,15 @@ def insert_or(
         returned = KeptBatches()
         for batch in source(context):
             written: list[Row] = []
-            for row in check(batch, context):
+            checked, keys = check(batch, context), None
+            if takes_batches and len(checked) >= FEWEST_BATCHED and find(transaction, checked[0]) is None:
+                ids = None if row_id is None else list(map(row_id, range(count, count + len(checked))))
+                keys = rows.insert_if_new(transaction, checked, ids)
+            for at, row in enumerate(checked):
                 pause_if_due()
-                present = find(transaction, row)
+                present = None if keys else find(transaction, row)
                 if present is None:
-                    key = _insert(rows, transaction, row, row_id and row_id(count + len(written)))
+                    key = keys[at] if keys else _insert(rows, transaction, row, row_id and row_id(count + len(written)))
                     if update is not None:
                         touched.add(key)
                     written.append((*row, 0) if with_xmax else row)

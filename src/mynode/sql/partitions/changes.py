@@ -7,6 +7,7 @@ of these two events. Foreign keys that refer to a table above both partitions se
 from __future__ import annotations
 
 import itertools
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, cached_property, partial
@@ -21,7 +22,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ROW_PREFIX_BYTES, row_prefix
 from mynode.relation.references import Reference, unique_ordinals
-from mynode.relation.rows import TableRows
+from mynode.relation.rows import FEWEST_BATCHED, TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import shown_keys
@@ -158,14 +159,28 @@ class _Writer:
         if rows.table.primary_key is not None:
             key = rows.insert(transaction, row)
         else:
-            key = next(self._row_ids, b"")
-            if not key or (self._context.routines and transaction.read_again(key)):  # A trigger can take the same ids.
-                self._row_ids = map(rows.row_ids(transaction, microseconds(self._context.now)), itertools.count())
-                key = next(self._row_ids)
-            rows.insert_at(transaction, key, row)
+            rows.insert_at(transaction, key := self._next_row_id(), row)
         if self.consequences is not None:
             self.consequences.inserted(rows.table.id, key, row)
         self.after("INSERT", None, row)
+        return key
+
+    def insert_all(self, proposed: Sequence[Row]) -> list[Row]:
+        """Check and insert rows, in a statement without routines. Returns what `_Change.insert` would."""
+        leaf, rows = self.leaf, self.leaf.target.check(proposed, self._context)
+        ids = None if self._table.primary_key else [self._next_row_id() for _ in rows]
+        keys = leaf.rows.insert_all(self._context.transaction, rows, ids)
+        if self.consequences is not None:
+            for key, row in zip(keys, rows, strict=True):
+                self.consequences.inserted(self._table.id, key, row)
+        return [(*leaf.to_root(row), key) for key, row in zip(keys, rows, strict=True)]
+
+    def _next_row_id(self) -> bytes:
+        key, context = next(self._row_ids, b""), self._context
+        if not key or (context.routines and context.transaction.read_again(key)):  # A trigger can take the same ids.
+            row_id = self.leaf.rows.row_ids(context.transaction, microseconds(context.now))
+            self._row_ids = map(row_id, itertools.count())
+            key = next(self._row_ids)
         return key
 
     def replace(self, key: bytes, old: Row, new: Row) -> bytes:
@@ -250,6 +265,16 @@ class _Change:
             return done
         self._touched.add(key)
         return *done, 0
+
+    def insert_all(self, proposed: Sequence[Row]) -> list[Row]:
+        """Like `insert` for each row, but a partition at a time. There must be no routines, guards or conflicts."""
+        groups: defaultdict[_Writer, dict[int, Row]] = defaultdict(dict)
+        for at, (writer, row) in enumerate(map(self._routed, with_pauses(proposed))):
+            groups[writer][at] = row
+        done: dict[int, Row] = {}
+        for writer, rows in with_pauses(groups.items()):
+            done.update(zip(rows, writer.insert_all(list(rows.values())), strict=True))
+        return [done[at] for at in range(len(done))]
 
     def _upsert(self, writer: _Writer, key: bytes, proposed: Row, update: PerRow) -> Row | None:
         leaf, transaction = writer.leaf, self._context.transaction
@@ -386,8 +411,13 @@ def change(
         if clause is not None and clause.update is not None:
             running.begin("UPDATE")
         count, returned = 0, KeptBatches()
+        if is_plain := event == "INSERT" and conflicts is None and not guards and context.routines is None:
+            context.transaction.notes.is_copy = context.deferral is not None and context.deferral.is_copying
         for given, records in batches:
-            done = list(written(running, given, records))
+            if is_plain and len(given) >= FEWEST_BATCHED:
+                done = running.insert_all([row[:width] for row in given])
+            else:
+                done = list(written(running, given, records))
             count += len(done)
             if returning is not None:
                 returning.add(returned, done, context)

@@ -121,6 +121,8 @@ class Node:
 
     def encoded(self, key: Sequence[Value]) -> bytes:
         """A key or its first values. A label of an enumerated type counts as its number."""
+        if len(key) == 1 and not self.key_types[0].labels:
+            return encode_value(key[0])
         return b"".join(
             [
                 encode_value(type_.labels.index(value) if value in type_.labels else value)
