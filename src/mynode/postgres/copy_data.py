@@ -191,9 +191,9 @@ class TextReader:
             return None
 
     def _without_quoted_delimiters(self, text: str) -> str | None:
-        """The lines with NUL for each delimiter between quotes. None with ESCAPE, FORCE_NULL or a quoted line end."""
-        quote = self._options.quote
-        if quote != self._options.escape or self._quoted_null or "\0" in text:
+        """The lines with NUL for each delimiter between quotes. None for escapes, FORCE_NULL or a quoted line end."""
+        quote, escape = self._options.quote, self._options.escape
+        if (quote != escape and (escape in text or quote * 2 in text)) or self._quoted_null or "\0" in text:
             return None
         pieces = text.split(quote)
         if "\n" in (quoted := quote.join(pieces[1::2])):
@@ -314,7 +314,7 @@ class TextReader:
     def _is_open(self, line: str) -> bool:
         """Whether a quoted value continues after this line."""
         is_open, quote, escape = bool(self._begun), self._options.quote, self._options.escape
-        if quote == escape:
+        if quote == escape or escape not in line:
             return is_open ^ bool(line.count(quote) % 2)
         at = 0
         while at < len(line):
@@ -698,8 +698,11 @@ class CopyWriter:
     @property
     def text_format(self) -> TextFormat | None:
         """None unless the options ask for lines in UTF-8, and treat all columns alike."""
-        if self._is_binary or self._always_quoted or self._options.encoding != "utf-8":
+        if self._is_binary or self._options.encoding != "utf-8":
             return None
+        if self._always_quoted:
+            is_alike = self._options.force_quote is None and not self._null
+            return TextFormat(self._delimiter, b"", bytes(range(1, 256)), self._all_in_quotes) if is_alike else None
         if self._options.format is ast.CopyFormat.TEXT:
             return TextFormat(self._delimiter, self._null, self._special_bytes, self._all_in_text)
         ambiguous = self._null[:1] + b"\\" * self._is_alone  # A value may look like NULL, or like the end of the data.
@@ -707,6 +710,10 @@ class CopyWriter:
 
     def _all_in_csv(self, values: list[bytes]) -> list[bytes]:
         return [self._in_csv(0, value) for value in values]
+
+    def _all_in_quotes(self, values: list[bytes]) -> list[bytes]:
+        quote, joined = self._quote, self._in_quotes(b"\0".join(values))
+        return (quote + joined.replace(b"\0", quote + b"\0" + quote) + quote).split(b"\0")
 
     def _all_in_text(self, values: list[bytes]) -> list[bytes]:
         return self._in_text(0, b"\0".join(values)).split(b"\0")  # No text contains NUL.

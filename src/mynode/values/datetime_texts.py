@@ -1,7 +1,7 @@
 """Reads dates and times from text, in all forms that PostgreSQL accepts (see its manual, section 8.5.1 and appendix B).
 
-One regular expression reads the usual form, `2026-01-02 03:04:05.6`. Any other text is split into fields. What a number
-means depends on the fields before it:
+Regular expressions read the usual forms, `2026-01-02 03:04:05.6` and `1/2/2026 3:04 PM`. Any other text is split into
+fields. What a number means depends on the fields before it:
 
     1/2/2026      the first number is the month, or the day if the session's `datestyle` says so
     2 Jan 2026    it is the day, because the month has a name
@@ -39,9 +39,12 @@ from mynode.values.styles import styles
 from mynode.values.time_zones import fixed_zone, numeric_zone, offset_in, to_local, to_moment, zone_named
 
 _ISO: Final = re.compile(
-    r"(\d{4})-(\d\d)-(\d\d)(?:[ T](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,6}))?)?Z?|(?= |\Z))"
-    r"(?:(?<!Z) ?([+-])(0\d|1[0-5])(?::?([0-5]\d))?)?",
+    r"(\d{4})-(\d\d)-(\d\d)(?:[ T](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?Z?|(?= |\Z))"
+    r"(?:(?<!Z) ?([+-])(0\d|1[0-5])(?::?([0-5]\d))?|(?<!Z) UTC)?",
     re.ASCII,
+)
+_YEAR_LAST: Final = re.compile(
+    r"(\d\d?)([-/.])(\d\d?)\2(\d{4})(?: ([01]?\d|2[0-3]):(\d\d)(?::([0-5]\d))?( [AP]M)?)?", re.ASCII
 )
 _BEYOND: Final = re.compile(r"10000-01-01([ T][\d:.+-]+)|0001-12-31([ T][\d:.+-]+) BC", re.ASCII)
 _FIELD: Final = re.compile(
@@ -168,11 +171,14 @@ def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[datetime, 
     try:
         if usual is not None:
             year, month, day, hour, minute, second = map(int, usual.groups("0")[:6])
-            if hour < 24 and second < 60:
-                local = datetime(year, month, day, hour, minute, second, int((usual[7] or "").ljust(6, "0")))
+            microsecond = _microseconds(usual[7]) if usual[7] else 0
+            if hour < 24 and second < 60 and microsecond < 1_000_000:
+                local = datetime(year, month, day, hour, minute, second, microsecond)
                 if usual[8]:
                     return local, fixed_zone(usual[8], int(usual[9]), int(usual[10] or 0))
-                return local, UTC if text[-1] == "Z" else None
+                return local, UTC if text.endswith(("Z", "UTC")) else None
+        elif type_name not in _TIMES_OF_DAY and (found := _with_year_last(text)) is not None:
+            return found, None
         words = text.lower().strip()
         if words == "epoch":
             return EPOCH, UTC
@@ -195,6 +201,24 @@ def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[datetime, 
 
 
 _TIMES_OF_DAY: Final = frozenset(("time", "time with time zone"))
+
+
+def _microseconds(fraction: str) -> int:
+    return round(float(f"0.{fraction}0") * 1_000_000)
+
+
+def _with_year_last(text: str) -> datetime | None:
+    """The time in a text as spreadsheets write it; None for other forms. Raises `ValueError`."""
+    if (found := _YEAR_LAST.fullmatch(text)) is None or (order := styles().date_order) == "YMD":
+        return None
+    first, _, second, year, hours, minutes, seconds, half = found.groups("0")
+    month, day = (second, first) if order == "DMY" else (first, second)
+    hour = int(hours)
+    if half.endswith("M"):
+        if hour > 12:
+            raise ValueError
+        hour = hour % 12 + (12 if half == " PM" else 0)
+    return datetime(int(year), int(month), int(day), hour, int(minutes), int(seconds))
 
 
 def _time_of_day(text: str, now: datetime | None) -> tuple[datetime, tzinfo | None]:
@@ -302,8 +326,7 @@ class _Reader:
         self._set_time(int(first), int(second or 0), int(third or 0), fraction or "")
 
     def _set_time(self, hour: int, minute: int, second: int, fraction: str) -> None:
-        microseconds = round(float(f"0.{fraction}0") * 1_000_000)
-        self._time = timedelta(hours=hour, minutes=minute, seconds=second, microseconds=microseconds)
+        self._time = timedelta(hours=hour, minutes=minute, seconds=second, microseconds=_microseconds(fraction))
         if minute > 59 or second > 60 or self._time > timedelta(days=1):
             raise ValueError
 

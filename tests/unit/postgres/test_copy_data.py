@@ -210,10 +210,10 @@ def test_decoding_at_once_leaves_the_first_invalid_row_for_its_error() -> None:
     assert (next(reader.rows()), reader.line) == ((b"\0\1", b"\1"), 2)
 
 
-@pytest.mark.parametrize("text", ["", "NULL ''", "CSV", "CSV NULL 'N'"])
+@pytest.mark.parametrize("text", ["", "NULL ''", "CSV", "CSV NULL 'N'", "CSV FORCE QUOTE *"])
 @pytest.mark.parametrize("width", [1, 2])
 def test_many_rows_are_written_like_single_ones(text: str, width: int) -> None:
-    writer = CopyWriter(options(text), COLUMNS[:width])
+    writer = CopyWriter(parse(f"COPY t TO STDOUT {text}").options, COLUMNS[:width])
     for value in ("", "N", "a,b", "a\tb", '"', "\\N", "\\.", "\n", "é", None):
         rows = [(value, "b")[:width], ("a", None)[:width]]
         lines = [writer.row([None if each is None else each.encode() for each in row]) for row in rows]
