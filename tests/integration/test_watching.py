@@ -133,14 +133,13 @@ def test_a_long_copy_shows_no_row_locks_and_still_keeps_its_keys_unique(node: st
         assert other.execute("SELECT count(*) FROM loaded").fetchone() == (1,)
 
 
-def test_a_long_copy_into_partitions_keeps_its_keys_unique(node: str) -> None:
+def test_a_long_copy_into_partitions_locks_its_rows(node: str) -> None:
     with connect(node) as client, connect(node) as other:
         client.execute("CREATE TABLE whole (id INT PRIMARY KEY) PARTITION BY LIST (id)")
         client.execute("CREATE TABLE part PARTITION OF whole DEFAULT")
         client.execute("BEGIN ISOLATION LEVEL READ COMMITTED")
         with client.cursor().copy("COPY whole FROM STDIN") as copy:
             copy.write("".join(f"{number}\n" for number in range(5_000)))
-        other.execute("INSERT INTO part VALUES (4500)")
-        with pytest.raises(psycopg.errors.UniqueViolation):
-            client.execute("COMMIT")
-        assert other.execute("TABLE whole").fetchall() == [(4500,)]
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            other.execute("SET lock_timeout = 1; INSERT INTO part VALUES (4500)")
+        client.execute("COMMIT")

@@ -411,8 +411,7 @@ def change(
         if clause is not None and clause.update is not None:
             running.begin("UPDATE")
         count, returned = 0, KeptBatches()
-        if is_plain := event == "INSERT" and conflicts is None and not guards and context.routines is None:
-            context.transaction.notes.is_copy = context.deferral is not None and context.deferral.is_copying
+        is_plain = event == "INSERT" and conflicts is None and not guards and context.routines is None
         for given, records in batches:
             if is_plain and len(given) >= FEWEST_BATCHED:
                 done = running.insert_all([row[:width] for row in given])
