@@ -22,6 +22,8 @@ KeyRange: TypeAlias = tuple[bytes, bytes | None]
 _ITEM_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key or a range."""
 _PART_ITEMS: Final = 256
+_COARSE_HALVINGS: Final = 8
+"""A set is coarse once half of its gaps were closed so many times. Its ranges then cover most keys between them."""
 _SMALL_BYTES: Final = MAX_READ_SET_ITEMS * _ITEM_OVERHEAD_BYTES
 """A set of this size is within all bounds."""
 
@@ -48,7 +50,7 @@ class ReadSet(Struct, eq=False):
     present: dict[bytes, None] = {}
     is_exact: bool = False
     whole: Set[bytes] = frozenset()
-    _is_coarse: bool = False
+    _halvings: int = 0
     _size_bytes: int = 0
 
     def __eq__(self, other: object) -> bool:
@@ -74,7 +76,7 @@ class ReadSet(Struct, eq=False):
 
     def add_keys(self, keys: Sequence[bytes], *, are_scattered: bool = False) -> None:
         """Like `add_key` for keys of one table. In a coarse set their range stands for them, unless `are_scattered`."""
-        if self._is_coarse and not are_scattered:
+        if self._halvings >= _COARSE_HALVINGS and not are_scattered:
             self.add_range(min(keys), max(keys) + b"\0")
         elif table_of(keys[0]) not in self.whole:
             known = len(self.keys)
@@ -103,7 +105,7 @@ class ReadSet(Struct, eq=False):
         self._grow(len(low) + (0 if high is None else len(high)))
 
     def add_all(self, other: ReadSet) -> None:
-        """Add everything that another transaction has read."""
+        """Add everything that another transaction has read. Can pause."""
         self.add_each(other.keys)
         for key in other.present:
             self.add_present(key)
@@ -184,11 +186,12 @@ class ReadSet(Struct, eq=False):
         # Keys that differ only in their last byte are joined at once, since a load of many rows has little else.
         runs = [list(run) for _, run in groupby(sorted(self.keys | self.present), itemgetter(slice(-1)))]
         ranges = _coalesce([*self.ranges, *[(run[0], run[-1] + b"\0") for run in runs]])
-        while len(ranges) > 1 and (_size_of(ranges) > MAX_READ_SET_BYTES // 2 or len(ranges) > MAX_READ_SET_ITEMS // 2):
+        while len(ranges) > 1 and (len(ranges) > MAX_READ_SET_ITEMS // 2 or _size_of(ranges) > MAX_READ_SET_BYTES // 2):
             ranges = _join_closest(ranges)
+            self._halvings += 1
         self.keys = {}
         self.present = {}
-        self.ranges, self._is_coarse = ranges, True
+        self.ranges = ranges
         self._size_bytes = _size_of(ranges)
 
 
@@ -204,7 +207,7 @@ def _size_of(ranges: list[KeyRange]) -> int:
 def _coalesce(ranges: Iterable[KeyRange]) -> list[KeyRange]:
     """The same keys as disjoint ranges in order; ranges that overlap or touch are joined."""
     joined: list[KeyRange] = []
-    for low, high in sorted(ranges, key=lambda item: item[0]):
+    for low, high in sorted(ranges, key=itemgetter(0)):
         if joined and (joined[-1][1] is None or low <= joined[-1][1]):
             joined[-1] = (joined[-1][0], _further(joined[-1][1], high))
         else:

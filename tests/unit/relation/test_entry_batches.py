@@ -75,6 +75,15 @@ def test_on_conflict_skips_the_last_row_of_a_batch(last, added):
     assert check_indexes(database.view) == []
 
 
+def test_a_long_insert_does_not_read_the_gap_before_its_last_key():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY)")
+    transaction, rows = Transaction(database.view), "SELECT g + g / 6000 * 9000 FROM generate_series(1, 6000) g"
+    database.run(transaction, f"INSERT INTO t {rows} ON CONFLICT DO NOTHING")
+    database.execute("INSERT INTO t VALUES (9000)")
+    assert database.commit(transaction)
+
+
 @pytest.mark.parametrize("constraint", ["PRIMARY KEY", "UNIQUE"])
 def test_a_batch_for_partitions_is_returned_in_its_order(constraint):
     database = SqlDatabase()
