@@ -70,7 +70,7 @@ class Past:
             if record[1] and record[0] < version:
                 keys.append(prefix + key)
                 records.append(record)
-            else:  # A tombstone is counted, and a long value must move before it is overwritten.
+            else:  # A tombstone is counted, and a long value (here b"") must move before it is overwritten.
                 self._keep(editor, key, record, version)
 
         editor.put_all(writes, version, keep)

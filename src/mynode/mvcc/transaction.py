@@ -195,8 +195,8 @@ class Transaction:
     def are_new(self, keys: Sequence[bytes]) -> bool:
         """Like `get` for each of these keys of one table, but faster: whether they all differ, and none has a value.
 
-        The answer is also False if the transaction has deleted one of them. False records no reads, so the caller must
-        read the keys again. After True it writes them, which below SERIALIZABLE guards them without the read set.
+        The answer is also False if the transaction has deleted one of them. The caller must write the keys or read them
+        again: they enter the read set only if the answer is True, and only at SERIALIZABLE. Lower levels guard writes.
         """
         view = self.view
         ordered = sorted(keys)

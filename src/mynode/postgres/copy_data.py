@@ -700,7 +700,7 @@ class CopyWriter:
         """None unless the options ask for lines in UTF-8, and treat all columns alike."""
         if self._is_binary or self._options.encoding != "utf-8":
             return None
-        if self._always_quoted:
+        if self._always_quoted:  # Every byte counts as special, so the text for NULL must have none.
             is_alike = self._options.force_quote is None and not self._null
             return TextFormat(self._delimiter, b"", bytes(range(1, 256)), self._all_in_quotes) if is_alike else None
         if self._options.format is ast.CopyFormat.TEXT:

@@ -122,7 +122,7 @@ class TableRows:
     ) -> Sequence[bytes] | None:
         """The fast part of `insert_all`. It writes nothing and returns None if the rows are few, or one is refused.
 
-        Only an index that does not take batches raises an error instead.
+        Only an index that does not take batches raises an error instead, after the rows are written.
         """
         if len(rows) < FEWEST_BATCHED or (checked := self._checked(transaction, rows, keys)) is None:
             return None
@@ -176,7 +176,7 @@ class TableRows:
     def update_all(
         self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes], indexes: Sequence[IndexEntries]
     ) -> None:
-        """Replace the rows at these different keys, and their entries. They may have further values.
+        """Replace the rows at these different keys, and their entries. The rows may have further values.
 
         Args:
             indexes: from `changing_indexes`. All must take batches, and none may be unique.

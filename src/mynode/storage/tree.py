@@ -590,7 +590,7 @@ class TreeEditor(TreeReader):
             if leaf is not None and not leaf.long and (value is None or len(value) <= LONG_VALUE_BYTES):
                 keys, records = leaf.keys, leaf.records
                 slot, fill = bisect_left(keys, key), len(keys)
-                if slot == fill and keys[-1] is last:  # More keys may be appended, up to the next leaf's.
+                if slot == fill and keys[-1] is last:  # A second append: find out where the next leaf begins.
                     end = _end_of(self._own_path(last)[0]) or b""
                 if slot < fill and keys[slot] == key:
                     invariant(records[slot][0] <= version, "the versions of a key never go down")
@@ -598,7 +598,7 @@ class TreeEditor(TreeReader):
                         before_put(self, key, records[slot], version)
                     if len(keys) == fill:
                         records[slot] = (version, value)
-                    else:  # As in `put`.
+                    else:  # `before_put` has added a key to this leaf, and may have split it.
                         leaf = None
                         self.put(key, version, value)
                     continue
@@ -610,7 +610,7 @@ class TreeEditor(TreeReader):
             leaf, last, end = self.put(key, version, value, before_put), key, b""
 
     def put_run(self, keys: list[bytes], records: list[Record]) -> None:
-        """Like `put` for ascending keys without long values. It is fast if the tree has no keys among them."""
+        """Like `put` for ascending keys without long values. It is fast if no existing key lies between them."""
         start = 0
         while start < len(keys):
             path, leaf = self._own_path(keys[start])

@@ -137,7 +137,7 @@ class HeldLocks:
                     self.held[key] = before | modes & ~NOWAIT
                     if modes & NOWAIT and len(key) > TABLE_BYTES and self._claims.setdefault(key, self) is self:
                         self._own_claims.add(key)
-                    if key >= FENCE:
+                    if key >= FENCE:  # No prefix is higher.
                         self._fences.append(key)
                 answer = None
                 answer = yield Lock(holder, part, self.timeout_ms)

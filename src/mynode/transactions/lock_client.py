@@ -41,7 +41,7 @@ class _Session:
             held = self.held
             for key, modes in self.request.locks.items():
                 held[key] = held.get(key, 0) | modes & ~NOWAIT
-                if key >= ADVISORY and key[:1] == ADVISORY:
+                if key >= ADVISORY and key[:1] == ADVISORY:  # The first test is faster, and rules out rows.
                     self.advisory.add(key)
         self.is_granted = False
 

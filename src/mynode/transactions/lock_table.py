@@ -94,7 +94,7 @@ class LockTable:
 
     def __init__(self) -> None:
         self._holders: dict[bytes, dict[Owner, Modes]] = {}
-        """A dict with a single owner never changes, so the many rows of a statement can share one."""
+        """The rows of a statement can share a dict with a single owner, so copy such a dict before you change it."""
         self._modes: dict[bytes, Modes] = {}
         """For each key of `_holders`, at least the modes in which it is held. All writers of a table hold its lock, and
         this shows at once that a further one conflicts with none of them."""

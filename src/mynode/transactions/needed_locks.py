@@ -287,15 +287,15 @@ def _on_table(row_modes: Modes) -> Modes:
 def _locked_rows(
     wanted: Locks, known: Container[bytes], tables: Locks, reads: ReadSet, large: Container[bytes], *, escalates: bool
 ) -> list[bytes]:
-    """The wanted rows that need locks of their own. Adds all that others can see to `reads`, and their `tables`."""
+    """The wanted rows that need locks of their own. Adds the rows to `reads`, and the locks on tables to `tables`."""
     alike: defaultdict[tuple[bytes, Modes], list[bytes]] = defaultdict(list)
-    asked: list[bytes] = []
+    wanted_tables: list[bytes] = []
     for portion in in_portions(wanted.items()):
         for key, modes in portion:
             if len(key) > TABLE_BYTES or key != table_of(key):
                 alike[key[:TABLE_BYTES], modes].append(key)
             else:
-                asked.append(key)
+                wanted_tables.append(key)
     rows: list[bytes] = []
     for (prefix, modes), keys in alike.items():
         if (table := table_of(prefix)) not in known:
@@ -311,7 +311,7 @@ def _locked_rows(
         else:
             tables.setdefault(table, ROW_SHARE)
             rows += keys
-    for table in asked:
+    for table in wanted_tables:
         tables[table] = tables.get(table, 0) | wanted[table]
     return rows
 
