@@ -9,6 +9,9 @@ of older ones. Runs never change, so a scan or a copy of the write set needs onl
 Runs of similar size are merged, so a transaction of n writes has O(log n) of them. Blocks that overlap with no others
 join the merged run unread. So rows that arrive in the order of their keys are written to the file only once. Batches of
 such rows do not even wait in memory: they are *appended*. A block is a `chunks.Part`, and is staged as it is.
+
+A search for a new random key, such as a UUID, would look into every run. So the keys of a table in which many searches
+have missed also enter a `KeyFilter`.
 """
 
 from __future__ import annotations
@@ -26,7 +29,8 @@ from mynode.base.disk.temporary import Block, BlockFile, TemporaryFiles
 from mynode.base.limits import STAGED_PART_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.chunks import Part, WriteChunk, decode_chunk, in_parts, merged, within
-from mynode.mvcc.keyspace import TABLE_BYTES
+from mynode.mvcc.key_filter import KeyFilter
+from mynode.mvcc.keyspace import TABLE_BYTES, after_prefix
 
 _LONG_BLOCK_BYTES: Final = 2 * STAGED_PART_BYTES
 _KEPT_BLOCKS: Final = 32
@@ -36,6 +40,8 @@ _WIDE_LEVEL_BITS: Final = 6
 _FEW_LOOKS: Final = 4_096
 """Until searches have looked at so many runs, the levels are wide: merging is slow, and saves only searches time."""
 _MOST_LEVELS: Final = 8
+_KEYS_PER_MISS: Final = 64
+"""A search that misses takes about as long as adding so many keys to the filter."""
 _FINGERPRINTS: Final = 0xD7FF
 """One character each, below the surrogates. A block then seems to have one in a hundred of the keys that it lacks."""
 
@@ -166,16 +172,20 @@ class _Runs(list[tuple[int, Run]]):
 class Spill:
     """The runs of one write set. Whatever reads or writes the file can pause, and raise a `DiskError`.
 
-    Invariants: no key of a table is above `_highest`. A write in `_appended` is the oldest of its key.
+    Invariants: no key of a table is above `_highest`. A write in `_appended` is the oldest of its key. `_filter`
+    has all keys of the `_filtered` tables; copies share it, since it only grows.
     """
 
-    __slots__ = ("_appended", "_file", "_highest", "_looks_left", "_runs")
+    __slots__ = ("_appended", "_file", "_filter", "_filtered", "_highest", "_looks_left", "_misses", "_runs")
 
     def __init__(self, file: TemporaryFiles | _File) -> None:
         self._file = file if isinstance(file, _File) else _File(file)
         self._highest: dict[bytes, bytes] = {}
         self._appended, self._runs = _Runs(), _Runs()
         self._looks_left = _FEW_LOOKS
+        self._filter: KeyFilter | None = None
+        self._filtered: frozenset[bytes] = frozenset()
+        self._misses: dict[bytes, int] = {}
 
     @property
     def runs(self) -> list[tuple[int, Run]]:
@@ -186,12 +196,17 @@ class Spill:
         """The same writes, without the savepoints."""
         duplicate = Spill(self._file)
         duplicate._highest, duplicate._runs = self._highest, _Runs((0, run) for _, run in self.runs)
-        duplicate._looks_left = 0
+        duplicate._looks_left, duplicate._filter, duplicate._filtered = 0, self._filter, self._filtered
         return duplicate
 
     def write(self, chunks: Iterable[WriteChunk]) -> Run:
-        """Store ascending chunks. The run counts only after `add`."""
-        return Run(list(self._blocks(in_parts(chunks))))
+        """Store ascending chunks. The run counts only after `add`, which must come before the next search."""
+        return Run(list(self._blocks(in_parts(map(self._into_filter, chunks)))))
+
+    def _into_filter(self, chunk: WriteChunk) -> WriteChunk:
+        if self._filter is not None:
+            self._filter.add_all([key for key in chunk[0] if key[:TABLE_BYTES] in self._filtered])
+        return chunk
 
     def _blocks(self, parts: Iterable[Part | _Block]) -> Iterator[_Block]:
         file = self._file
@@ -223,14 +238,28 @@ class Spill:
 
     def find(self, key: bytes) -> tuple[bytes | None] | None:
         """The last write of the key, in a tuple; None if there is none."""
-        if self.is_beyond(key):
+        table = key[:TABLE_BYTES]
+        if key > self._highest.get(table, b""):
+            return None
+        if self._filter is not None and table in self._filtered and key not in self._filter:
             return None
         self._count_search()
         for _, run in chain(reversed(self._runs), self._appended):
             at = bisect_left(run.lasts, key)
             if at < len(run.lasts) and run.blocks[at].first <= key and (found := run.blocks[at].find(key)):
                 return found
+        if table not in self._filtered:
+            self._count_miss(table)
         return None
+
+    def _count_miss(self, table: bytes) -> None:
+        misses = self._misses[table] = self._misses.get(table, 0) + 1
+        if misses % _KEYS_PER_MISS == 0 and misses * _KEYS_PER_MISS > self.counts()[table]:
+            self._filter = self._filter or KeyFilter()
+            for _, run in self.runs:
+                for keys, _ in run.chunks(table, after_prefix(table)):
+                    self._filter.add_all(keys)
+            self._filtered |= {table}
 
     def _count_search(self) -> None:
         if self._looks_left:

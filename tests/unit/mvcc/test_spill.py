@@ -23,6 +23,7 @@ PREFIXES = ROWS, OTHER_ROWS, INDEX, CATALOG
 def disk(monkeypatch):
     monkeypatch.setattr(chunks, "STAGED_PART_WRITES", 5)
     monkeypatch.setattr(writeset, "_FEWEST_APPENDED", 2)
+    monkeypatch.setattr(spill, "_KEYS_PER_MISS", 12)
     return CountingDisk()
 
 
@@ -105,6 +106,18 @@ def test_reads_savepoints_and_copies_agree_with_a_dict(disk, seed):
     assert staged == sorted(item for item in model.items() if item[1] != b"stored" and item[0] >= ROWS)
     for copy, then in [*copies, (transaction, model)]:
         assert scanned(copy, b"", b"\xff", reverse=False) == expected(then, b"", b"\xff", reverse=False)
+        assert [copy.get(key) for key in model] == [then.get(key) for key in model]
+
+
+def test_new_random_keys_are_not_searched_in_the_blocks(disk, monkeypatch):
+    random, writes = Random(1), writes_on(disk)
+    keys = [ROWS + random.randbytes(16) for _ in range(300)]
+    for key in keys:
+        assert writes.find(key) is None
+        writes.put(key, b"x")
+    assert all(map(writes.find, keys))
+    monkeypatch.delattr(spill._Block, "find")
+    assert not writes.has_any([key + b"x" for key in keys])
 
 
 def test_a_scan_does_not_see_what_is_written_while_it_runs(disk):
