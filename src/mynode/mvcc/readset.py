@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from itertools import chain, filterfalse, groupby, islice, pairwise
@@ -22,8 +22,8 @@ KeyRange: TypeAlias = tuple[bytes, bytes | None]
 _ITEM_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key or a range."""
 _PART_ITEMS: Final = 256
-_COARSE_HALVINGS: Final = 8
-"""A set is coarse once half of its gaps were closed so many times. Its ranges then cover most keys between them."""
+_MANY_HALVINGS: Final = 4
+"""Once half of a set's gaps were closed so many times, its ranges cover most of the keys that it has not read."""
 _SMALL_BYTES: Final = MAX_READ_SET_ITEMS * _ITEM_OVERHEAD_BYTES
 """A set of this size is within all bounds."""
 
@@ -50,6 +50,7 @@ class ReadSet(Struct, eq=False):
     present: dict[bytes, None] = {}
     is_exact: bool = False
     whole: Set[bytes] = frozenset()
+    _is_coarse: bool = False
     _halvings: int = 0
     _size_bytes: int = 0
 
@@ -76,12 +77,23 @@ class ReadSet(Struct, eq=False):
 
     def add_keys(self, keys: Sequence[bytes], *, are_scattered: bool = False) -> None:
         """Like `add_key` for keys of one table. In a coarse set their range stands for them, unless `are_scattered`."""
-        if self._halvings >= _COARSE_HALVINGS and not are_scattered:
+        if self._is_coarse and not are_scattered:
             self.add_range(min(keys), max(keys) + b"\0")
         elif table_of(keys[0]) not in self.whole:
             known = len(self.keys)
             self.keys.update(dict.fromkeys(keys))
             self._grow((len(self.keys) - known) * (max(map(len, keys)) + _ITEM_OVERHEAD_BYTES))
+
+    def add_ascending(self, keys: Sequence[bytes]) -> None:
+        """Like `add_keys`, but a coarse set keeps the wide gaps between the keys, so that others can insert there."""
+        if not self._is_coarse or self._halvings >= _MANY_HALVINGS:
+            self.add_keys(keys)
+            return
+        start = 0
+        while start < len(keys):
+            end = bisect_right(keys, keys[start][:-1] + b"\xff", start)
+            self.add_range(keys[start], keys[end - 1] + b"\0")
+            start = end
 
     def add_present(self, key: bytes) -> None:
         """Record that the transaction depends on the existence of `key`, but not on its value."""
@@ -191,7 +203,7 @@ class ReadSet(Struct, eq=False):
             self._halvings += 1
         self.keys = {}
         self.present = {}
-        self.ranges = ranges
+        self.ranges, self._is_coarse = ranges, True
         self._size_bytes = _size_of(ranges)
 
 

@@ -206,7 +206,7 @@ class Transaction:
         if may_exist and any(view.get(key) is not None for key in with_pauses(keys)):
             return False
         if self.record_reads and self.records_searches:
-            self._reads.add_keys(keys)
+            self._reads.add_ascending(ordered)
         return True
 
     def rely_on(self, keys: Sequence[bytes]) -> None:

@@ -87,3 +87,15 @@ def test_the_bytes_of_extended_ranges_are_bounded() -> None:
         reads.add_range(prefix, prefix + b"\0")
         reads.add_range(prefix + b"\0", prefix + b"\0" * 4_096)
     assert sum(len(low) + len(high or b"") for low, high in reads.ranges) <= MAX_READ_SET_BYTES
+
+
+def test_ascending_keys_stay_covered_in_a_coarse_set(monkeypatch):
+    monkeypatch.setattr("mynode.mvcc.readset.MAX_READ_SET_ITEMS", 64)
+    monkeypatch.setattr("mynode.mvcc.readset._SMALL_BYTES", 0)
+    reads, tails = ReadSet(), (b"", b"\0", b"a", b"ab", b"\xff", b"\xff\xff")
+    for batch in range(20):
+        keys = [
+            b"\x02\0\0\0\1%02d %02d %s" % (number, batch, tail) for number in range(12) for tail in tails[batch % 3 :]
+        ]
+        reads.add_ascending(keys)
+        assert all(any(low <= key < high for low, high in reads.ranges) for key in keys)
