@@ -17,7 +17,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from itertools import accumulate, chain
+from itertools import accumulate, chain, islice
 from struct import Struct, error
 from typing import Final, NamedTuple, NoReturn, TypeAlias
 
@@ -81,6 +81,7 @@ class TextReader:
 
     Attributes:
         line: the number of the last line that was read, from 1.
+        plain_lines: the lines on which the last `plain_rows` end.
 
     Invariant: it contains at most one incomplete line or quoted value, and the lines that `rows` has not returned yet.
     """
@@ -94,6 +95,7 @@ class TextReader:
         skips_blank: bool = False,
     ) -> None:
         self.line = 0
+        self.plain_lines: Sequence[int] = ()
         self._numbers = numbers if options.decimal else ()
         self._skips_blank = skips_blank and len(columns) > 1
         self._header_rows = options.header_rows
@@ -143,16 +145,24 @@ class TextReader:
         self._is_at_end = True
 
     def plain_rows(self) -> list[Fields]:
-        """All complete rows at once, if each is one valid line. Otherwise `rows` has them."""
+        """The complete rows at once, if they are valid and of a usual form. Otherwise `rows` has them.
+
+        What is quoted is taken out before the lines are split. `1,"a,b"` becomes `1,"`, and the quote is filled later.
+        """
         options, count = self._options, len(self._columns)
-        is_simple = not (self._header_rows or self._begun or self._numbers or self._skips_blank or self._not_null)
-        end = self._data.rfind(b"\n", self._searched) if self._line_end.endswith("\n") and is_simple else -1
-        if not 0 <= end <= LONG_BYTES:
+        if (end := self._plain_end()) < 0:
             return []
         try:
-            text = self._data[: end + 1].decode(options.encoding)
+            text = whole = self._data[: end + 1].decode(options.encoding)
         except UnicodeDecodeError:
             return []
+        quote, escape, quoted = options.quote, options.escape, list[str]()
+        if self._is_csv and quote in text:
+            pieces = text.split(quote)
+            has_escapes = quote != escape and (escape in text or quote * 2 in text)
+            if has_escapes or self._quoted_null or len(pieces) % 2 == 0:
+                return []
+            text, quoted = quote.join(pieces[::2]), pieces[1::2]
         delimiter, lines = options.delimiter, text.count("\n")
         if self._line_end == "\r\n":
             if text.count("\r\n") < lines:
@@ -160,27 +170,43 @@ class TextReader:
             text = text.replace("\r\n", "\n")
         if "\r" in text or "\\.\n" in text:
             return []
-        if self._is_csv and options.quote in text:
-            if (protected := self._without_quoted_delimiters(text)) is None:
-                return []
-            text = protected
         texts = text.replace("\n", f"{delimiter}\n{delimiter}").split(delimiter)  # Line ends become fields.
         if len(texts) != lines * (count + 1) + 1 or texts[count :: count + 1] != ["\n"] * lines:
             return []
         del texts[-1], texts[count :: count + 1]
-        if (fields := self._plain_fields(text, texts)) is None:
+        if (fields := self._plain_fields(text, texts, iter(quoted))) is None:
             return []
         del self._data[: end + 1]
-        self.line, self._searched = self.line + lines, 0
+        self.plain_lines = range(self.line + 1, self.line + lines + 1)
+        if quoted and whole.count("\n") > lines:
+            quotes = accumulate([line.count(quote) for line in whole[:-1].split("\n")])
+            self.plain_lines = [line for line, seen in enumerate(quotes, self.line + 1) if seen % 2 == 0]
+        self.line, self._searched = self.plain_lines[-1], 0
         return list(zip(*[iter(fields)] * count, strict=True))
 
-    def _plain_fields(self, lines: str, texts: list[str]) -> Sequence[str | None] | None:
+    def _plain_end(self) -> int:
+        """Where the last LF after an even number of quotes is; -1 if `plain_rows` cannot be used."""
+        data, quote = self._data, self._options.quote.encode()
+        is_simple = not (self._header_rows or self._begun or self._numbers or self._skips_blank or self._not_null)
+        end = data.rfind(b"\n", self._searched) if self._line_end.endswith("\n") and is_simple else -1
+        if not 0 <= end <= LONG_BYTES:
+            return -1
+        quotes = data.count(quote, 0, end) if self._is_csv else 0
+        while quotes % 2:
+            earlier = data.rfind(b"\n", 0, data.rfind(quote, 0, end))
+            quotes, end = quotes - data.count(quote, earlier + 1, end), earlier
+        return end
+
+    def _plain_fields(self, lines: str, texts: list[str], quoted: Iterator[str]) -> Sequence[str | None] | None:
         """The fields for the texts between the delimiters. None if an escape is invalid, or a backslash ends a text."""
         null, quote, delimiter = self._options.null, self._options.quote, self._options.delimiter
         nulls = texts.count(null) if null in lines else 0
         fields: Sequence[str | None] = [None if each == null else each for each in texts] if nulls else texts
         if self._is_csv and quote in lines:
-            return [_unquoted(each, quote, delimiter) if each and quote in each else each for each in fields]
+            return [
+                next(quoted) if each == quote else _filled(each, quote, quoted) if each and quote in each else each
+                for each in fields
+            ]
         if self._is_csv or lines.count("\\") == (nulls if null == "\\N" else 0):
             return fields
         if "\\\n" in lines or f"\\{delimiter}" in lines:
@@ -189,17 +215,6 @@ class TextReader:
             return [_unescaped(each) if each and "\\" in each else each for each in fields]
         except CharacterNotInRepertoireError:  # `rows` raises it again, and knows the line.
             return None
-
-    def _without_quoted_delimiters(self, text: str) -> str | None:
-        """The lines with NUL for each delimiter between quotes. None for escapes, FORCE_NULL or a quoted line end."""
-        quote, escape = self._options.quote, self._options.escape
-        if (quote != escape and (escape in text or quote * 2 in text)) or self._quoted_null or "\0" in text:
-            return None
-        pieces = text.split(quote)
-        if "\n" in (quoted := quote.join(pieces[1::2])):
-            return None
-        pieces[1::2] = quoted.replace(self._options.delimiter, "\0").split(quote)
-        return quote.join(pieces)
 
     def rows(self) -> Iterator[Fields]:
         """The complete rows. Raises `BadCopyFileFormatError` or `CharacterNotInRepertoireError`."""
@@ -556,12 +571,12 @@ def _decoded(line: bytes | bytearray, encoding: str = "utf-8") -> str:
         ) from None
 
 
-def _unquoted(field: str, quote: str, delimiter: str) -> str:
-    """The value of a field from `_without_quoted_delimiters`. Two quotes in a row stand for one, inside quotes."""
-    pieces = field.split(quote)
-    if len(pieces) > 3:
-        pieces[2:-1:2] = [piece or quote for piece in pieces[2:-1:2]]
-    return "".join(pieces).replace("\0", delimiter)
+def _filled(field: str, quote: str, quoted: Iterator[str]) -> str:
+    """The field with the next quoted texts in place of its quotes. Between two that touch, a quote was doubled."""
+    if not field.strip(quote):
+        return quote.join(islice(quoted, len(field)))
+    first, *inner, last = field.split(quote)
+    return "".join([first, *[next(quoted) + (plain or quote) for plain in inner], next(quoted), last])
 
 
 def _ends_escaped(line: str) -> bool:

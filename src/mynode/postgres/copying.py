@@ -232,13 +232,20 @@ class _Insert:
         for start in range(0, len(data), RECEIVE_BYTES):
             reader.feed(data[start : start + RECEIVE_BYTES])
             unread_bytes = reader.waiting_bytes
-            if rows := reader.plain_rows() if isinstance(reader, TextReader) else reader.decoded_rows(self._decoders):
+            rows: Sequence[Row]
+            if isinstance(reader, TextReader):
+                rows, lines = reader.plain_rows(), reader.plain_lines
+            else:
+                rows = reader.decoded_rows(self._decoders)
+                lines = range(reader.line - len(rows) + 1, reader.line + 1)
+            if rows:
                 self._waiting += rows
-                self._lines += range(reader.line - len(rows) + 1, reader.line + 1)
+                self._lines += lines
                 self._waiting_bytes += unread_bytes - reader.waiting_bytes
                 while self._is_full():
                     await self._insert()
-            await self._take_rows()
+            if self._is_binary or not rows:  # Half a row of text waits, so that the next piece is read at once too.
+                await self._take_rows()
 
     def _is_full(self) -> bool:
         return len(self._waiting) >= ROWS_AT_ONCE or self._waiting_bytes >= MAX_APPEND_BYTES

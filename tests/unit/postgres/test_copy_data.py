@@ -190,6 +190,17 @@ def test_quotes_and_windows_line_ends_are_read_at_once() -> None:
     assert reader.plain_rows() == [('a,"b"', None), ("", "c")]
 
 
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+def test_quoted_line_ends_are_read_at_once_and_counted(end: str) -> None:
+    reader = reader_for(options("CSV"), COLUMNS)
+    reader.feed(f"x,y{end}".encode())
+    assert list(reader.rows()) == [("x", "y")]
+    reader.feed(f'"a\r\n\\.\n",b{end}c,d{end}"e\n","f\n\n'.encode())
+    assert (reader.plain_rows(), reader.plain_lines) == ([("a\r\n\\.\n", "b"), ("c", "d")], [4, 5])
+    reader.feed(f'"{end}'.encode())
+    assert (reader.plain_rows(), reader.plain_lines) == ([("e\n", "f\n\n")], [9])
+
+
 def test_escapes_are_read_at_once_up_to_an_invalid_one() -> None:
     reader = reader_for(options(), COLUMNS)
     reader.feed(b"x\ty\n")
