@@ -110,6 +110,11 @@ class IndexEntries:
         """Whether it is ready, and a row has at most one entry, which nothing but a unique key constrains."""
         return type(self) in (IndexEntries, _ComputedEntries) and self.index.is_ready
 
+    @property
+    def takes_changes(self) -> bool:
+        """Whether `change_all` can be used."""
+        return self.takes_batches and not self.index.is_unique
+
     def batch(self, rows: Sequence[Row], row_keys: Sequence[bytes]) -> EntryBatch:
         """The entries of the rows, for an index that `takes_batches`. Raises `ProgramLimitExceededError`."""
         if self.index.is_unique and any(None in [row[ordinal] for row in rows] for ordinal in self._columns):
@@ -141,7 +146,7 @@ class IndexEntries:
     def change_all(
         self, transaction: Transaction, old: Sequence[Row], new: Sequence[Row], row_keys: Sequence[bytes]
     ) -> None:
-        """Follow the update of rows, in an index that `takes_batches` and is not unique."""
+        """Follow the update of rows, in an index that `takes_changes`."""
         before, after = self.batch(old, row_keys), self.batch(new, row_keys)
         writes: dict[bytes, bytes | None] = dict.fromkeys(before.keys)
         for key, row_key in zip(after.keys, after.row_keys, strict=True):

@@ -179,7 +179,7 @@ class TableRows:
         """Replace the rows at these different keys, and their entries. The rows may have further values.
 
         Args:
-            indexes: from `changing_indexes`. All must take batches, and none may be unique.
+            indexes: from `changing_indexes`. See `IndexEntries.takes_changes`.
         """
         before = self.indexed_values(_existing(transaction, keys)) if indexes else []
         transaction.writes.put_all(keys, self.encode_all(rows))

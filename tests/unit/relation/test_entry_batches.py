@@ -2,7 +2,12 @@
 
 import pytest
 
-from mynode.base.sql_errors import ExclusionViolationError, UniqueViolationError
+from mynode.base.sql_errors import (
+    CardinalityError,
+    ExclusionViolationError,
+    ForeignKeyViolationError,
+    UniqueViolationError,
+)
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.index_check import check_indexes
 from tests.support.built_once import built_once
@@ -72,6 +77,23 @@ def test_on_conflict_skips_the_last_row_of_a_batch(last, added):
     rows = "".join(f"({number}, {number}), " for number in range(101, 121))
     returned = database.rows(f"INSERT INTO t VALUES {rows}({last}) ON CONFLICT DO NOTHING RETURNING id")
     assert returned == [(101 + at,) for at in range(added)]
+    assert check_indexes(database.view) == []
+
+
+def test_batches_of_upserts_and_updates_check_and_index_each_row():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, n INT REFERENCES t)")
+    database.execute("CREATE INDEX ON t (n)")
+    database.execute("INSERT INTO t SELECT g, 1 FROM generate_series(1, 10) g")
+    upsert = """INSERT INTO t SELECT g % 13, $2 FROM generate_series(1, $1::INT) g
+        ON CONFLICT (id) DO UPDATE SET n = excluded.n, id = t.id + t.id / 10 * 90 WHERE t.id <> 2"""
+    with pytest.raises(CardinalityError):
+        database.execute(upsert, (14, 12))
+    for sql, values in ((upsert, (10, 12)), ("UPDATE t SET n = id + 1", ())):
+        with pytest.raises(ForeignKeyViolationError):
+            database.execute(sql, values)
+    database.execute(upsert, (12, 12))
+    assert database.rows("SELECT id FROM t WHERE n = 12 ORDER BY id") == [(n,) for n in (1, *range(3, 10), 11, 12, 100)]
     assert check_indexes(database.view) == []
 
 

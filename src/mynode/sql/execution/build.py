@@ -328,8 +328,12 @@ class Builder:
             return _looking_back(node, changes.insert(target, source, returning))
         new_rows = self._upsert(node)
         constraints, with_xmax = node.on_conflict.constraints, node.xmax is not None
+        assigned = node.on_conflict.update.assigned if node.on_conflict.update else ()
         return _looking_back(
-            node, insert_or.insert_or(target, source, constraints, new_rows, returning, with_xmax=with_xmax)
+            node,
+            insert_or.insert_or(
+                target, source, constraints, new_rows, returning, assigned=assigned, with_xmax=with_xmax
+            ),
         )
 
     def insert_all(self, node: plan.Plan) -> changes.BulkInsert | None:

@@ -13,7 +13,7 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.transaction import Transaction
@@ -124,7 +124,7 @@ def update(
     stays = bool(assigned) and not moves
     changing = rows.changing_indexes(assigned) if stays else ()
     keeps_entries = stays and not changing
-    takes_batches = stays and all(each.takes_batches and not each.index.is_unique for each in changing)
+    takes_batches = stays and all(each.takes_changes for each in changing)
     fewest = FEWEST_BATCHED if changing else 2
     bits = {index: 1 << ordinal for ordinal, index in enumerate(rows.indexes)}
 
@@ -139,9 +139,13 @@ def update(
             if count > ROWS_PER_BATCH:
                 report(Progress("updating rows", count))
             batch = check(given, context)
-            at_once = takes_batches and consequences is None and len(batch) >= fewest
+            at_once = takes_batches and len(batch) >= fewest
             if at_once:
-                rows.update_all(transaction, batch, _keys(batch, width), changing)
+                keys = _keys(batch, width)
+                if consequences is not None:
+                    for key, row in zip(with_pauses(keys), batch, strict=True):
+                        consequences.updated(table_id, key, rows.read_again(transaction, key), row[:width])
+                rows.update_all(transaction, batch, keys, changing)
             for row_and_key in () if at_once else batch:
                 pause_if_due()
                 row, key = row_and_key[:width], _key(row_and_key, width)

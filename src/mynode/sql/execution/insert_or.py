@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TypeAlias
 
+from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE
@@ -28,12 +29,15 @@ def insert_or(
     update: PerRow | None,
     returning: Returning | None,
     *,
+    assigned: Sequence[int],
     with_xmax: bool,
 ) -> Execute:
     """Inserts the rows of the source that do not violate one of the constraints.
 
     Args:
         update: computes the new values of an existing row from this row and the one to be inserted; None: DO NOTHING.
+        assigned: the ordinals of the columns after SET. If no unique index has them, the new values cannot decide a
+            later row's conflict, so those of a batch are written together.
         with_xmax: see `plan.Insert.xmax`.
 
     The execution raises `UniqueViolationError` for other constraints, `CardinalityError` if two new rows conflict with
@@ -42,6 +46,8 @@ def insert_or(
     rows, check = target.rows, target.check
     find = conflict_finder(rows, constraints, only_whether=update is None)
     takes_batches = all(index.takes_batches for index in rows.indexes if index.index.name in constraints)
+    changing = rows.changing_indexes(assigned) if assigned else []
+    takes_changes = bool(assigned) and all(index.takes_changes for index in changing)
 
     def run(context: ExecutionContext) -> Execution:
         transaction = context.transaction
@@ -56,6 +62,8 @@ def insert_or(
             if takes_batches and len(checked) >= FEWEST_BATCHED and find(transaction, checked[0]) is None:
                 ids = None if row_id is None else list(map(row_id, range(count, count + len(checked))))
                 keys = rows.insert_if_new(transaction, checked, ids)
+            gathers = takes_changes and len(checked) >= FEWEST_BATCHED and context.routines is None
+            changed: dict[bytes, Row] = {}
             for at, row in enumerate(checked):
                 pause_if_due()
                 present = None if keys else find(transaction, row)
@@ -70,15 +78,20 @@ def insert_or(
                     if present in touched:
                         raise changed_twice()
                     transaction.notes.need(present, FOR_NO_KEY_UPDATE)
-                    transaction.get(present)
-                    old = rows.read_again(transaction, present)
+                    old = rows.decode(transaction.get(present) or unreachable("a conflicting row exists"))
                     for new in (target.check_upsert or check)(update([(*old, *row)], context), context):
-                        key = replace_row(rows, transaction, present, new)
+                        if gathers and not _moves(rows, present, new):
+                            key, changed[present] = present, new
+                        else:
+                            key = replace_row(rows, transaction, present, new)
                         touched.add(present)
-                        touched.add(key)
+                        if key != present:
+                            touched.add(key)
                         written.append((*new, 1) if with_xmax else new)
                         if consequences is not None:
                             consequences.updated(rows.table.id, key, old, new)
+            if changed:
+                rows.update_all(transaction, list(changed.values()), list(changed), changing)
             count += len(written)
             if returning is not None:
                 returning.add(returned, written, context)
@@ -96,9 +109,13 @@ def _insert(rows: TableRows, transaction: Transaction, row: Row, row_id: bytes |
     return rows.insert(transaction, row)
 
 
+def _moves(rows: TableRows, key: bytes, row: Row) -> bool:
+    return rows.table.primary_key is not None and rows.key_of(row) != key
+
+
 def replace_row(rows: TableRows, transaction: Transaction, key: bytes, row: Row) -> bytes:
     """Replace the row at the key. Returns the key of the new row. Raises `UniqueViolationError`."""
-    if rows.table.primary_key is not None and rows.key_of(row) != key:
+    if _moves(rows, key, row):
         rows.remove(transaction, key)
         return rows.insert(transaction, row)
     for index in rows.update(transaction, key, row):
