@@ -41,6 +41,19 @@ class Timing(Frozen):
         return (self.election_ticks - 2) * self.tick_ms
 
 
+class _BufferedRandom(SystemRandom):
+    """Asks the system for many fractions at once, since a query can call `random()` for each row."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._words: list[int] = []
+
+    def random(self) -> float:
+        if not self._words:
+            self._words = memoryview(self.randbytes(2_048)).cast("Q").tolist()
+        return (self._words.pop() >> 11) * 2.0**-53
+
+
 @dataclass(frozen=True, slots=True)
 class Surroundings:
     """A node's environment, apart from its files. Tests and the simulation replace it.
@@ -50,7 +63,7 @@ class Surroundings:
     """
 
     transport: PeerTransport | None = None
-    random: Random = field(default_factory=SystemRandom)
+    random: Random = field(default_factory=_BufferedRandom)
     now: Callable[[], datetime] = lambda: datetime.now(UTC)
     monotonic: Callable[[], float] = lambda: time.clock_gettime(_MONOTONIC)
     processor_s: Callable[[], float] = time.thread_time
