@@ -27,7 +27,7 @@ from mynode.base.sql_errors import (
     WindowingError,
 )
 from mynode.sql import plan
-from mynode.sql.binding import ordered_sets
+from mynode.sql.binding import ordered_sets, window_calls
 from mynode.sql.binding.aggregate_calls import (
     aggregate_call,
     check_plain_call,
@@ -62,7 +62,6 @@ from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.binding.subquery_results import SubqueryNode, SubqueryResults
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.binding.window_calls import Windows
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.ordered_sets import ORDERED_SETS
@@ -157,7 +156,8 @@ class Binder:
         aggregates_in: None if the clause can contain aggregates. Otherwise the clause's name, for the error.
         bare_columns: the columns that are used outside aggregates, with their positions.
         outer_calls: the aggregates of this query that its sub-queries contain, with their columns.
-        windows: binds window functions; None if the clause cannot contain any.
+        allows_windows: whether the clause can contain window functions.
+        windows: binds them; None until one appears, or a named window.
         direct_arguments: the arguments before WITHIN GROUP that use columns, with the positions of their calls.
         groupings: the calls of GROUPING with their positions.
         in_aggregate: whether an aggregate's arguments are being bound.
@@ -166,7 +166,8 @@ class Binder:
     __slots__ = (
         "_calls", "_ids", "_outer", "_parameters",
         "_plan_query", "_previous", "_results", "_scope", "_unordered",
-        "aggregates_in", "bare_columns", "direct_arguments", "groupings", "in_aggregate", "outer_calls", "windows",
+        "aggregates_in", "allows_windows", "bare_columns", "direct_arguments", "groupings", "in_aggregate",
+        "outer_calls", "windows",
     )  # fmt: skip
 
     def __init__(
@@ -191,7 +192,8 @@ class Binder:
         self.aggregates_in = aggregates_in
         self.bare_columns: list[tuple[PlanColumn, int]] = []
         self.outer_calls: dict[Expression, PlanColumn] = {}
-        self.windows: Windows | None = None
+        self.allows_windows = False
+        self.windows: window_calls.Windows | None = None
         self.direct_arguments: dict[Expression, int] = {}
         self.groupings: dict[Expression, int] = {}
 
@@ -691,10 +693,16 @@ class Binder:
     def _over_window(self, node: ast.FunctionCall, over: ast.Window | ast.Identifier) -> Expression:
         if self.in_aggregate:
             raise GroupingError("aggregate function calls cannot contain window function calls", position=node.position)
-        if self.windows is None:
+        if not self.allows_windows:
             clause = self.aggregates_in or "HAVING"
             raise WindowingError(f"window functions are not allowed in {clause}", position=node.position)
+        self.windows = self.windows or window_calls.Windows(self, self._parameters, ())
         return self.windows.call(node, over)
+
+    def allow_windows(self, named: Sequence[ast.NamedWindow]) -> None:
+        """Bind the WINDOW clause, and accept window functions from now on."""
+        self.windows = window_calls.Windows(self, self._parameters, named) if named else None
+        self.allows_windows = True
 
     def _aggregate(self, node: ast.FunctionCall) -> Expression:
         with self.inside_aggregate() as mark:

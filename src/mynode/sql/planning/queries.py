@@ -40,7 +40,6 @@ from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.subqueries import EachRow, Pending, limited, parted, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.binding.window_calls import Windows
 from mynode.sql.plan.expressions import (
     ColumnValue,
     Expression,
@@ -277,7 +276,7 @@ class QueryPlanner:
         scope = scope.with_nulls() if select.grouping_sets else scope
         # All other clauses are bound before the aggregation is planned, because each of them can contain aggregates.
         binder = self.binder(scope, None)
-        binder.windows = windows = Windows(binder, self._parameters, select.windows)
+        binder.allow_windows(select.windows)
         outputs = self._outputs(select.items, scope, binder)
         width = len(outputs)
         outputs += key_outputs(locked)
@@ -291,13 +290,14 @@ class QueryPlanner:
         pending += group_binder.take_pending()
         having = None
         if select.having is not None:
-            binder.windows = None
+            binder.allows_windows = False
             with binder.results_apart({part for key in group_keys for part in walk(key)}):
                 having = binder.row_filter(select.having, "HAVING")
-            binder.windows = windows
+            binder.allows_windows = True
         keys = self._sort_keys(query.order_by, outputs, binder)
         distinct_on = [ordered_by(item, outputs, binder, "DISTINCT ON") for item in select.distinct_on]
         pending += binder.take_pending()
+        binder.allows_windows = False
         binder.windows = None  # They refer to the binder, and such a cycle would wait for a full collection.
 
         chosen = Selection(outputs, keys, distinct_on, pending)
