@@ -8,14 +8,14 @@ from zlib import crc32
 
 from mynode.base.pausing import in_portions
 
-_BUCKETS: Final = 16_384
+_BUCKETS: Final = 65_536
 
 
 class KeyFilter:
-    """Contains every key that was added. For each million of them, it also contains one in 100,000 of the others.
+    """Contains every key that was added. The rate of false positives is about 1 in 400,000 for each million keys.
 
     One checksum of a key chooses a bucket, and three bytes of another are appended to it. Unlike a Bloom filter, it
-    needs a single probe, and no size in advance.
+    needs a single probe, and no size in advance. The buckets grow with the keys: to 500 bytes for ten million.
     """
 
     __slots__ = ("_buckets",)

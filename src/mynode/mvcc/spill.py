@@ -41,7 +41,7 @@ _FEW_LOOKS: Final = 4_096
 """Until searches have looked at so many runs, the levels are wide: merging is slow, and saves only searches time."""
 _MOST_LEVELS: Final = 8
 _KEYS_PER_MISS: Final = 64
-"""A search that misses takes about as long as adding so many keys to the filter."""
+"""A search that misses in several runs takes about as long as adding so many keys to the filter."""
 _FINGERPRINTS: Final = 0xD7FF
 """One character each, below the surrogates. A block then seems to have one in a hundred of the keys that it lacks."""
 
@@ -176,7 +176,17 @@ class Spill:
     has all keys of the `_filtered` tables; copies share it, since it only grows.
     """
 
-    __slots__ = ("_appended", "_file", "_filter", "_filtered", "_highest", "_looks_left", "_misses", "_runs")
+    __slots__ = (
+        "_appended",
+        "_file",
+        "_filter",
+        "_filtered",
+        "_highest",
+        "_is_copy",
+        "_looks_left",
+        "_misses",
+        "_runs",
+    )
 
     def __init__(self, file: TemporaryFiles | _File) -> None:
         self._file = file if isinstance(file, _File) else _File(file)
@@ -185,6 +195,7 @@ class Spill:
         self._looks_left = _FEW_LOOKS
         self._filter: KeyFilter | None = None
         self._filtered: frozenset[bytes] = frozenset()
+        self._is_copy = isinstance(file, _File)
         self._misses: dict[bytes, int] = {}
 
     @property
@@ -244,11 +255,14 @@ class Spill:
         if self._filter is not None and table in self._filtered and key not in self._filter:
             return None
         self._count_search()
+        searched = 0
         for _, run in chain(reversed(self._runs), self._appended):
             at = bisect_left(run.lasts, key)
-            if at < len(run.lasts) and run.blocks[at].first <= key and (found := run.blocks[at].find(key)):
-                return found
-        if table not in self._filtered:
+            if at < len(run.lasts) and run.blocks[at].first <= key:
+                if found := run.blocks[at].find(key):
+                    return found
+                searched += 1
+        if searched > 1 and not self._is_copy and table not in self._filtered:  # A copy would soon discard its work.
             self._count_miss(table)
         return None
 
