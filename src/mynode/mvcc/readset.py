@@ -22,7 +22,7 @@ KeyRange: TypeAlias = tuple[bytes, bytes | None]
 _ITEM_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key or a range."""
 _PART_ITEMS: Final = 256
-_MANY_HALVINGS: Final = 4
+_MANY_HALVINGS: Final = 8
 """Once half of a set's gaps were closed so many times, its ranges cover most of the keys that it has not read."""
 _SMALL_BYTES: Final = MAX_READ_SET_ITEMS * _ITEM_OVERHEAD_BYTES
 """A set of this size is within all bounds."""
@@ -85,13 +85,13 @@ class ReadSet(Struct, eq=False):
             self._grow((len(self.keys) - known) * (max(map(len, keys)) + _ITEM_OVERHEAD_BYTES))
 
     def add_ascending(self, keys: Sequence[bytes]) -> None:
-        """Like `add_keys`, but a coarse set keeps the wide gaps between the keys, so that others can insert there."""
+        """Like `add_keys`, but a coarse set keeps the wide gaps between the keys, until `_MANY_HALVINGS`."""
         if not self._is_coarse or self._halvings >= _MANY_HALVINGS:
             self.add_keys(keys)
             return
         start = 0
         while start < len(keys):
-            end = bisect_right(keys, keys[start][:-1] + b"\xff", start)
+            end = bisect_right(keys, keys[start][:-1] + b"\xff", start)  # These differ only from the last byte on.
             self.add_range(keys[start], keys[end - 1] + b"\0")
             start = end
 
