@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import TypeAlias
 
 from mynode.base.invariant import unreachable
+from mynode.base.limits import LONG_BYTES, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE
@@ -16,6 +17,7 @@ from mynode.sql.execution.changes import Target, finish, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.plan.result import Completion
+from mynode.values.sizes import value_bytes
 from mynode.values.types import Row
 
 _Finder: TypeAlias = Callable[[Transaction, Row], bytes | None]
@@ -37,7 +39,7 @@ def insert_or(
     Args:
         update: computes the new values of an existing row from this row and the one to be inserted; None: DO NOTHING.
         assigned: the ordinals of the columns after SET. If no unique index has them, the new values cannot decide a
-            later row's conflict, so those of a batch are written together.
+            later row's conflict, so short updated rows are written together, unless a routine could read them.
         with_xmax: see `plan.Insert.xmax`.
 
     The execution raises `UniqueViolationError` for other constraints, `CardinalityError` if two new rows conflict with
@@ -78,9 +80,9 @@ def insert_or(
                     if present in touched:
                         raise changed_twice()
                     transaction.notes.need(present, FOR_NO_KEY_UPDATE)
-                    old = rows.decode(transaction.get(present) or unreachable("a conflicting row exists"))
+                    old = rows.decode(record := transaction.get(present) or unreachable("a conflicting row exists"))
                     for new in (target.check_upsert or check)(update([(*old, *row)], context), context):
-                        if gathers and not _moves(rows, present, new):
+                        if gathers and _is_short(record, new, assigned) and not _moves(rows, present, new):
                             key, changed[present] = present, new
                         else:
                             key = replace_row(rows, transaction, present, new)
@@ -107,6 +109,10 @@ def _insert(rows: TableRows, transaction: Transaction, row: Row, row_id: bytes |
         rows.insert_at(transaction, row_id, row)
         return row_id
     return rows.insert(transaction, row)
+
+
+def _is_short(record: bytes, row: Row, assigned: Sequence[int]) -> bool:
+    return len(record) + sum([value_bytes(row[at]) for at in assigned]) <= LONG_BYTES // ROWS_PER_BATCH
 
 
 def _moves(rows: TableRows, key: bytes, row: Row) -> bool:
