@@ -44,6 +44,8 @@ class Timing(Frozen):
 class _BufferedRandom(SystemRandom):
     """Asks the system for many fractions at once, since a query can call `random()` for each row."""
 
+    getrandbits = SystemRandom.getrandbits  # Otherwise `Random` would make its integers from the fractions.
+
     def __init__(self) -> None:
         super().__init__()
         self._words: list[int] = []
