@@ -145,9 +145,9 @@ class TextReader:
         self._is_at_end = True
 
     def plain_rows(self) -> list[Fields]:
-        """The complete rows at once, if they are valid and of a usual form. Otherwise `rows` has them.
+        """The complete rows at once, unless one is invalid or needs a rare option. Then `rows` has them.
 
-        What is quoted is taken out before the lines are split. `1,"a,b"` becomes `1,"`, and the quote is filled later.
+        Quoted texts are taken out before the lines are split. A quote stays as a placeholder: `1,"a,b"` becomes `1,"`.
         """
         options, count = self._options, len(self._columns)
         if (end := self._plain_end()) < 0:
@@ -160,7 +160,7 @@ class TextReader:
         if self._is_csv and quote in text:
             pieces = text.split(quote)
             has_escapes = quote != escape and (escape in text or quote * 2 in text)
-            if has_escapes or self._quoted_null or len(pieces) % 2 == 0:
+            if has_escapes or self._quoted_null or quote in "\\.\r\n" or len(pieces) % 2 == 0:
                 return []
             text, quoted = quote.join(pieces[::2]), pieces[1::2]
         delimiter, lines = options.delimiter, text.count("\n")

@@ -244,7 +244,7 @@ class _Insert:
                 self._waiting_bytes += unread_bytes - reader.waiting_bytes
                 while self._is_full():
                     await self._insert()
-            if self._is_binary or not rows:  # Half a row of text waits, so that the next piece is read at once too.
+            if self._is_binary or not rows:  # Starting an incomplete row would disable `plain_rows` for the next piece.
                 await self._take_rows()
 
     def _is_full(self) -> bool:
