@@ -425,6 +425,16 @@ class KeySet:
         """Add a key. Raises the errors of `WriteSet.put`."""
         self._keys.put(key, None)
 
+    def ascending(self, most: int) -> Iterator[list[bytes]]:
+        """The keys, in lists of at most so many. Can pause."""
+        keys: Iterator[bytes]
+        if self._keys.spill is None:
+            keys = iter(_sorted(self._keys.values))
+        else:
+            keys = chain.from_iterable(keys for keys, _ in self._keys.chunks(b"", None) or ())
+        while part := list(islice(keys, most)):
+            yield part
+
 
 def _in_portions(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
     rest = iter(keys)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence, Set
 from functools import partial
-from itertools import compress
 from operator import itemgetter
 from struct import Struct
 from typing import Final
@@ -198,18 +197,14 @@ class TableRows:
         transaction.delete(key)
 
     def remove_all(self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes]) -> None:
-        """Like `remove` for each of these different keys, but faster. `rows` are what the statement has read there."""
+        """Like `remove` for each of these different keys, but faster. `rows` must be their current values."""
         if len(keys) < FEWEST_BATCHED:
             for key in with_pauses(keys):
                 self.remove(transaction, key)
             return
-        if self.indexes and transaction.writes.has_any(keys):  # The statement itself may have changed them since.
-            records = list(map(transaction.read_again, with_pauses(keys)))
-            keys, rows = list(compress(keys, records)), self.indexed_values(list(filter(None, records)))
-        if keys:
-            for index in self.indexes:
-                index.remove_all(transaction, rows, keys)
-            transaction.writes.put_all(keys, [None] * len(keys))
+        for index in self.indexes:
+            index.remove_all(transaction, rows, keys)
+        transaction.writes.put_all(keys, [None] * len(keys))
 
     def decoder(self, unused: Set[int]) -> Callable[[Sequence[bytes]], list[Row]]:
         """A function from records to their rows. Values of the `unused` columns, except NULL, may be left encoded."""

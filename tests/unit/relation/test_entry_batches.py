@@ -2,6 +2,8 @@
 
 import pytest
 
+from mynode.base.disk.memory import MemoryDisk
+from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.sql_errors import (
     CardinalityError,
     ExclusionViolationError,
@@ -44,6 +46,8 @@ def database():
         "INSERT INTO t SELECT id + 100, n + 100, s || 'x', price, day + 100, doc FROM t",
         "INSERT INTO t SELECT id + 100, n + 100, s, 0, day + 100 FROM t",
         "DELETE FROM t USING generate_series(20, 90) g WHERE id = g RETURNING g",
+        "DELETE FROM t WHERE n > 5 AND at <= now()",
+        "WITH u AS (UPDATE t SET price = price + 1 WHERE id % 2 = 0) DELETE FROM t",
         "UPDATE t SET at = NULL",
         "UPDATE t SET price = 2 - price",
         "UPDATE t SET day = day + 500 WHERE id = 7",
@@ -95,6 +99,22 @@ def test_batches_of_upserts_and_updates_check_and_index_each_row():
     database.execute(upsert, (12, 12))
     assert database.rows("SELECT id FROM t WHERE n = 12 ORDER BY id") == [(n,) for n in (1, *range(3, 10), 11, 12, 100)]
     assert check_indexes(database.view) == []
+
+
+@pytest.mark.parametrize("room_bytes", [None, 2_000, 100_000])
+def test_a_change_through_an_index_meets_each_row_once(room_bytes, monkeypatch):
+    monkeypatch.setattr("mynode.sql.execution.scan._FEW_RUNS", 2)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, n INT)")
+    database.execute("CREATE INDEX ON t (n)")
+    transaction = Transaction(database.view)
+    if room_bytes:
+        transaction.writes.use_files(TemporaryFiles(MemoryDisk()), room_bytes)
+    database.run(transaction, "INSERT INTO t SELECT g, 400 - g FROM generate_series(0, 399) g")
+    changed = database.run(transaction, "UPDATE t SET n = n + 100 WHERE n BETWEEN 1 AND 900 RETURNING id, n").rows
+    assert changed == [(number, 500 - number) for number in range(400)][:: 1 if room_bytes else -1]
+    database.run(transaction, "DELETE FROM t WHERE n BETWEEN 102 AND 900")
+    assert database.run(transaction, "SELECT * FROM t WHERE n BETWEEN 0 AND 900").rows == [(399, 101)]
 
 
 def test_a_long_insert_does_not_read_the_gap_before_its_last_key():

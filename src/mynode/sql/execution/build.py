@@ -50,6 +50,7 @@ from mynode.sql.execution import (
     with_changes,
     with_queries,
 )
+from mynode.sql.execution.change_inputs import direct_scans, reads_at_once
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import (
     Batches,
@@ -171,6 +172,7 @@ class Builder:
         "_built",
         "_calls_writers",
         "_chosen",
+        "_direct",
         "_first_rows",
         "_in_merge",
         "_is_deep",
@@ -201,6 +203,8 @@ class Builder:
         """The nodes of a query that will run to their end, by `id()`."""
         self._stored_whole: set[int] = set()
         """Likewise for the rows of an INSERT, whose scans keep their small batches."""
+        self._direct: dict[int, plan.Scan] = {}
+        """See `direct_scans`."""
         self._among_changes = self._in_merge = False
         self._is_deep = False
         self._keeps_rows = False
@@ -229,6 +233,8 @@ class Builder:
             return self._routed(node)
         if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
             return self._row_by_row(node)
+        if isinstance(node, plan.Update | plan.Delete) and not self._among_changes:
+            self._direct = direct_scans(node, self.tables[node.table.key])
         match node:
             case plan.Select():
                 at_once = self._at_once(node.input)
@@ -468,7 +474,7 @@ class Builder:
             return operators.value_rows(rows_of)
         if isinstance(node, plan.Project) and isinstance(node.input, plan.FunctionRows) and node.input.count:
             return operators.value_rows(numbered_rows.for_all(node.values, node.input.count, self.query(node)))
-        return self.query(node) if _reads_at_once(node) else operators.gathered(self.query(node))
+        return self.query(node) if reads_at_once(node, self._direct) else operators.gathered(self.query(node))
 
     def _at_once(self, node: plan.QueryNode) -> RowsOf | None:
         """A fast path for one row by its key, perhaps with a filter and a projection; None for other queries."""
@@ -680,8 +686,9 @@ class Builder:
         if node.partitions is not None:
             return node.partitions.operator(partial(self._of_partition, is_read_whole=is_read_whole))
         rows, path = self.tables[node.table.key], node.path
-        give = _given(node, is_read_whole=is_read_whole)
-        give = replace(give, first_rows=self._first_rows.pop(id(node), give.first_rows), sieve=sieve)
+        give = _given(self._direct.get(id(node), node), is_read_whole=is_read_whole)
+        first_rows = self._first_rows.pop(id(node), give.first_rows)
+        give = replace(give, first_rows=first_rows, sieve=sieve, is_direct=id(node) in self._direct)
         if path is None:
             table = scan(rows, whole((rows.low, rows.high)), give)
             return table if node.search is None else inverted.searched(rows, node, node.search, table, give)
@@ -973,24 +980,6 @@ def _lazy_below(project: plan.Project) -> Iterator[int]:
                 yield id(node)
             used_by_others |= outer_columns(node.subquery)
         node = node.input
-
-
-def _reads_at_once(node: plan.QueryNode) -> bool:
-    """Whether the query is unaffected by writes after its first row. A single scan is; index look-ups are not."""
-    match node:
-        case plan.Filter() | plan.Project() | plan.Limit():
-            return _reads_at_once(node.input)
-        case plan.Scan(path=path, search=search) if search is not None or (path is not None and not path.is_primary):
-            return False  # each row is read when the scan reaches its index entry
-        case plan.Scan(partitions=scans) if scans is not None:
-            return False
-        case plan.Scan(access=plan.KeyPoints(keys)):
-            return len(keys) == 1
-        case plan.Scan(access=plan.KeyRanges() | plan.KeyGrid()):
-            return False
-        case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows():
-            return True
-    return False
 
 
 def _has_short_keys(node: plan.Join) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from itertools import compress
+from itertools import chain, compress, islice
 from operator import length_hint
 from typing import Final, TypeAlias
 
@@ -16,6 +16,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.transaction import Item, Transaction, runs_of
+from mynode.mvcc.writeset import KeySet
 from mynode.relation import covering
 from mynode.relation.covering import FromEntries
 from mynode.relation.keys import ABOVE
@@ -43,6 +44,8 @@ FEW_IN_LEAF: Final = 16
 """Taking up to so many rows from a leaf one by one is faster than starting a scan."""
 _MANY_LOOKUPS: Final = 48
 """If the plan reads all rows. A cursor or SELECT INTO can still stop early."""
+_FEW_RUNS: Final = 16
+"""So many runs of a scan have a few thousand entries."""
 
 
 class Given(Frozen):
@@ -56,6 +59,7 @@ class Given(Frozen):
         from_entries: makes them from what the path has, for a scan that is index-only or needs no columns.
         is_read_whole: the plan reads all rows, so even the first batch is full.
         sieve: for locked rows; see `_sifted`.
+        is_direct: see `change_inputs`. The order of the rows does not matter then.
     """
 
     reverse: bool
@@ -67,6 +71,7 @@ class Given(Frozen):
     is_read_whole: bool
     first_rows: FirstRows
     sieve: Sieve | None = None
+    is_direct: bool = False
 
     def reads_exactly(self, transaction: Transaction) -> bool:
         """See `LockNotes.reads_exactly`."""
@@ -111,7 +116,7 @@ def rows_between(
         sift = partial(_sifted_entries, rows, give.decoder, sieve, context) if is_exact and sieve else None
         first = 1 if is_exact else first or _MANY_LOOKUPS
         entries = transaction.scan_runs(low, high, reverse=give.reverse, first=first, longest=ROWS_PER_BATCH, sift=sift)
-        return _batches(rows, _fetched(transaction, entries, give.decoder), give, transaction)
+        return _batches(rows, _fetched(transaction, entries, give), give, transaction)
     if give.fetches or (is_exact and sieve is None):
         return rows_of(rows, transaction.scan(low, high, reverse=give.reverse), give, transaction, first)
     runs = transaction.scan_runs(
@@ -189,21 +194,36 @@ def rows_of(
     sizes = (1, 1, 1) if give.reads_exactly(transaction) else (first or later, later, ROWS_PER_BATCH)
     runs = runs_of(found, *sizes)
     if give.fetches:
-        return _batches(rows, _fetched(transaction, runs, give.decoder), give, transaction)
+        return _batches(rows, _fetched(transaction, runs, give), give, transaction)
     return _batches(rows, runs, give, transaction, give.decoder)
 
 
-def _fetched(transaction: Transaction, entries: Iterable[Run], decoder: Decoder) -> Iterator[Run]:
+def _fetched(transaction: Transaction, entries: Iterable[Run], give: Given) -> Iterator[Run]:
     """Like `paths.records_at`, but decoded and in runs."""
-    for _, all_keys in entries:
+    for _, all_keys in _in_table_order(transaction, iter(entries)) if give.is_direct else entries:
         rest = all_keys
         while rest:
-            values = transaction.get_rows(rest, decoder)
+            values = transaction.get_rows(rest, give.decoder)
             keys, rest = rest[: len(values)], rest[len(values) :]
             if None in values:
                 check_deleted(transaction, [key for key, row in zip(keys, values, strict=True) if row is None])
                 keys, values = existing(keys, values)
             yield keys, values
+
+
+def _in_table_order(transaction: Transaction, entries: Iterator[Run]) -> Iterator[Run]:
+    """Sort many entries by the keys of their rows. Each page is then read once, and the writes need no sorting."""
+    first = list(islice(entries, _FEW_RUNS))
+    if len(first) < _FEW_RUNS or transaction.writes.files is None:
+        yield from chain(first, entries)
+        return
+    found = KeySet(transaction.writes)
+    for _, keys in chain(first, entries):
+        pause_if_due()
+        for key in keys:
+            found.add(key)
+    for keys in found.ascending(ROWS_PER_BATCH):
+        yield [], keys
 
 
 def existing(keys: list[bytes], found: list[Row | None]) -> Run:
@@ -333,7 +353,7 @@ def key_points(
                 yield from rows_between(rows, low, low + ABOVE, give, context, first or (ahead if by_entries else 0))
             elif few:
                 found, values = map(list, zip(*(few[::-1] if give.reverse else few), strict=True))
-                runs = _fetched(transaction, [(found, values)], give.decoder) if give.fetches else [(found, values)]
+                runs = _fetched(transaction, [(found, values)], give) if give.fetches else [(found, values)]
                 yield from _batches(rows, runs, give, transaction)
 
     return run
