@@ -91,7 +91,7 @@ class ReadSet(Struct, eq=False):
             return
         start = 0
         while start < len(keys):
-            end = bisect_right(keys, keys[start][:-1] + b"\xff", start)  # These differ only from the last byte on.
+            end = bisect_right(keys, keys[start][:-1] + b"\xff", start)  # the keys that share all but its last byte
             self.add_range(keys[start], keys[end - 1] + b"\0")
             start = end
 

@@ -197,7 +197,7 @@ class TableRows:
         transaction.delete(key)
 
     def remove_all(self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes]) -> None:
-        """Like `remove` for each of these different keys, but faster. `rows` must be their current values."""
+        """Like `remove` for each of these different keys, but faster. `rows` need current `keyed_columns`."""
         if len(keys) < FEWEST_BATCHED:
             for key in with_pauses(keys):
                 self.remove(transaction, key)

@@ -1,7 +1,7 @@
 """How a change may read its input.
 
-A scan is *direct* if its rows go to an UPDATE or DELETE through filters and projections alone, and no routine or other
-change runs meanwhile.
+A scan is *direct* if its rows go to an UPDATE or DELETE through filters and projections alone, in no promised order.
+The builder asks for one only if no routine or other change runs meanwhile.
 """
 
 from __future__ import annotations
@@ -33,6 +33,7 @@ def reads_at_once(node: plan.QueryNode, direct: Container[int]) -> bool:
     """Whether the query is unaffected by writes after its first row. A single scan is; index look-ups are not.
 
     But a direct scan, given by its `id()`, may look up rows: the statement changes only those that it has returned.
+    It must still have a single range, since a later one would see the entries that were written until then.
     """
     match node:
         case plan.Filter() | plan.Project() | plan.Limit():

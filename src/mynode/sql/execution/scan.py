@@ -45,7 +45,7 @@ FEW_IN_LEAF: Final = 16
 _MANY_LOOKUPS: Final = 48
 """If the plan reads all rows. A cursor or SELECT INTO can still stop early."""
 _FEW_RUNS: Final = 16
-"""So many runs of a scan have a few thousand entries."""
+"""From so many runs on, which is a few thousand entries, a direct scan sorts them."""
 
 
 class Given(Frozen):
@@ -212,7 +212,10 @@ def _fetched(transaction: Transaction, entries: Iterable[Run], give: Given) -> I
 
 
 def _in_table_order(transaction: Transaction, entries: Iterator[Run]) -> Iterator[Run]:
-    """Sort many entries by the keys of their rows. Each page is then read once, and the writes need no sorting."""
+    """Sort many entries by the keys of their rows. Each page is then read once, and the writes need no sorting.
+
+    That needs temporary files. The sorted runs have only the keys of the rows.
+    """
     first = list(islice(entries, _FEW_RUNS))
     if len(first) < _FEW_RUNS or transaction.writes.files is None:
         yield from chain(first, entries)
