@@ -21,6 +21,7 @@ KeyRange: TypeAlias = tuple[bytes, bytes | None]
 
 _ITEM_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key or a range."""
+_FEW_KEYS: Final = 4
 _PART_ITEMS: Final = 256
 _MANY_HALVINGS: Final = 8
 """Once half of a set's gaps were closed so many times, its ranges cover most of the keys that it has not read."""
@@ -70,6 +71,10 @@ class ReadSet(Struct, eq=False):
 
     def add_each(self, keys: Collection[bytes]) -> None:
         """Like `add_key` for each of these different keys, but faster. Can pause."""
+        if len(keys) <= _FEW_KEYS:
+            for key in keys:
+                self.add_key(key)
+            return
         for portion in in_portions(keys):
             if new := list(filterfalse(self.keys.__contains__, portion)):
                 self.keys.update(dict.fromkeys(new))
