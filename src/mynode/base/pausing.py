@@ -201,13 +201,15 @@ def with_pauses(items: Iterable[T]) -> Iterator[T]:
 def in_portions(items: Collection[T]) -> Iterable[Collection[T]]:
     """The items in groups with pauses in between, for loops that take less than a microsecond for each item."""
     pause_if_due()
-    return (items,) if len(items) <= _QUICK_ITEMS else _portions(iter(items))
+    return (items,) if len(items) <= _QUICK_ITEMS else portions_of(items, _QUICK_ITEMS)
 
 
-def _portions(items: Iterator[T]) -> Iterator[list[T]]:
-    while portion := list(islice(items, _QUICK_ITEMS)):
-        yield portion
+def portions_of(items: Iterable[T], most: int) -> Iterator[list[T]]:
+    """The items in lists of at most so many, with a call of `pause_if_due` for each."""
+    rest = iter(items)
+    while portion := list(islice(rest, most)):
         pause_if_due()
+        yield portion
 
 
 def between_pauses(items: Iterator[T]) -> Iterator[tuple[T, ...]]:

@@ -249,9 +249,9 @@ class Spill:
 
     def find(self, key: bytes) -> tuple[bytes | None] | None:
         """The last write of the key, in a tuple; None if there is none."""
-        table = key[:TABLE_BYTES]
-        if key > self._highest.get(table, b""):
+        if self.is_beyond(key):
             return None
+        table = key[:TABLE_BYTES]
         if self._filter is not None and table in self._filtered and key not in self._filter:
             return None
         self._count_search()

@@ -5,13 +5,13 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
-from itertools import chain, filterfalse, islice, repeat
+from itertools import chain, filterfalse, repeat
 from typing import Final, TypeAlias
 
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_ROW_LOCKS, MAX_UNDO_BYTES, MAX_WRITES_BYTES, SPILLED_WRITES_BYTES, UNSTAGED_WRITES
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, portions_of
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc import spill as spilling
 from mynode.mvcc.chunks import Part, WriteChunk, bytes_of, in_parts, is_ascending, merged
@@ -218,7 +218,7 @@ class WriteSet:
             is_all = undo is None or len(undo) - len(undo.keys() & others.keys()) == len(keys)
             own = keys if undo is None or is_all else _sorted(filterfalse(others.__contains__, undo))
             if own:
-                chunks = ((part, list(map(values.__getitem__, part))) for part in _in_portions(own))
+                chunks = ((part, list(map(values.__getitem__, part))) for part in portions_of(own, _KEYS_AT_ONCE))
                 runs.append((savepoints, spill.write(chunks)))
             if undo is None or (is_all and not any(undo.values())):
                 break
@@ -427,25 +427,14 @@ class KeySet:
 
     def ascending(self, most: int) -> Iterator[list[bytes]]:
         """The keys, in lists of at most so many. Can pause."""
-        keys: Iterator[bytes]
         if self._keys.spill is None:
-            keys = iter(_sorted(self._keys.values))
-        else:
-            keys = chain.from_iterable(keys for keys, _ in self._keys.chunks(b"", None) or ())
-        while part := list(islice(keys, most)):
-            yield part
-
-
-def _in_portions(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
-    rest = iter(keys)
-    while part := list(islice(rest, _KEYS_AT_ONCE)):
-        pause_if_due()
-        yield part
+            return portions_of(_sorted(self._keys.values), most)
+        return portions_of(chain.from_iterable(keys for keys, _ in self._keys.chunks(b"", None) or ()), most)
 
 
 def _sorted(keys: Iterable[bytes]) -> list[bytes]:
     """Like `sorted`, but with pauses: it sorts portions, and merges them range by range."""
-    portions = list(map(sorted, _in_portions(keys)))
+    portions = list(map(sorted, portions_of(keys, _KEYS_AT_ONCE)))
     if len(portions) <= 1:
         return portions[0] if portions else []
     step = _KEYS_AT_ONCE // len(portions) + 1

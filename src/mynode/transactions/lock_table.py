@@ -134,11 +134,10 @@ class LockTable:
         self._withdraw(owner)
         held, holders = owner.held, self._holders
         if kept is None:
-            ending, held = held.items(), {}
-            owner.held = held  # The caller may still use the old dict.
+            ending, owner.held = held, {}  # The caller may still use the old dict.
         else:
-            ending = {key: held.pop(key) for key in kept if key in held}.items()
-        for key, modes in ending:
+            ending = {key: held.pop(key) for key in kept if key in held}
+        for key, modes in ending.items():
             if len(holders[key]) == 1:
                 del holders[key], self._modes[key]
             else:
