@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, insort
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from itertools import chain, filterfalse, repeat
@@ -16,6 +16,7 @@ from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc import spill as spilling
 from mynode.mvcc.chunks import Part, WriteChunk, bytes_of, in_parts, is_ascending, merged
 from mynode.mvcc.keyspace import COUNTERS, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, is_of_table
+from mynode.mvcc.ordered_writes import Before, OrderedWrites, Snapshot
 
 Write: TypeAlias = tuple[bytes, bytes | None]
 """A key and its new value; None deletes."""
@@ -23,15 +24,12 @@ Write: TypeAlias = tuple[bytes, bytes | None]
 _WRITE_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key and its value."""
 
-_INSERTED_KEYS: Final = 64
-"""Up to this number, new keys are inserted among the sorted ones one by one."""
+FEW_WRITES = 128
+"""Fewer writes are copied rather than shared with a `Snapshot`. Tests lower it."""
 
 _KEYS_AT_ONCE: Final = 8_192
 _FEWEST_APPENDED: Final = 128
 """Fewer writes are not worth a block of their own in the file."""
-
-_Before: TypeAlias = tuple[bytes | None, ...]
-"""What the write set held for a key at a savepoint: a 1-tuple, or an empty tuple if the key was not written."""
 
 
 def encoded_bytes(keys: Collection[bytes], values: Iterable[bytes | None]) -> int:
@@ -55,27 +53,25 @@ class WriteSet:
         put(a, 1)   savepoint()   put(a, 2)   put(b, 3)      values {a: 2, b: 3}   undo [{a: (1,), b: ()}]
         rollback_to(0)                                       values {a: 1}         undo [{}]
 
-    Invariants: `_size_bytes` is the sum over `values`; the sorted keys, if there are any yet, and the new keys are
-    together those of `values`.
+    Invariants: `_size_bytes` is the sum over `values`; `_order` learns of every change of `values` beforehand.
     """
 
     __slots__ = (
-        "_full_bytes", "_new_keys", "_size_bytes", "_sorted_keys", "_spilled", "_undo", "_undo_bytes",
+        "_full_bytes", "_order", "_size_bytes", "_spilled", "_undo", "_undo_bytes",
         "files", "room_bytes", "spill", "values",
     )  # fmt: skip
 
     def __init__(self) -> None:
         self.files: TemporaryFiles | None = None
-        self.values: dict[bytes, bytes | None] = {}
+        self.values: dict[bytes, bytes | None] | Snapshot = {}
         self.spill: spilling.Spill | None = None
         self._size_bytes = self._undo_bytes = 0
         self.room_bytes = self._full_bytes = SPILLED_WRITES_BYTES
         """Beyond this size, `put` has more to do."""
         self._spilled = 0, 0
         """How many writes have moved to the file, and how many bytes."""
-        self._sorted_keys: list[bytes] | None = None  # set by the first scan, which most transactions never need
-        self._new_keys: list[bytes] = []
-        self._undo: list[dict[bytes, _Before]] = []
+        self._order: OrderedWrites | None = None  # set by the first scan, which most transactions never need
+        self._undo: list[dict[bytes, Before]] = []
 
     def use_files(self, files: TemporaryFiles | None, room_bytes: int) -> None:
         """Spill to these files from now on, beyond `room_bytes` or `limits.SPILLED_WRITES_BYTES`."""
@@ -97,9 +93,10 @@ class WriteSet:
         return len(self.values) + self._spilled[0]
 
     def copy(self) -> WriteSet:
-        """The same writes, without the savepoints."""
+        """The same writes, without the savepoints. Its time does not depend on their number."""
         duplicate = WriteSet()
-        duplicate.values, duplicate._size_bytes = dict(self.values), self._size_bytes
+        duplicate.values = dict(self.values) if len(self.values) < FEW_WRITES else self._snapshot()
+        duplicate._size_bytes = self._size_bytes
         duplicate.spill, duplicate._spilled = self.spill and self.spill.copy(), self._spilled
         return duplicate
 
@@ -147,11 +144,10 @@ class WriteSet:
             if self._undo and key not in self._undo[-1]:
                 self._undo_bytes += len(old) if old else 0
                 self._undo[-1][key] = (old,)
-        else:
-            if self._undo:
-                self._undo[-1][key] = ()
-            if self._sorted_keys is not None:
-                self._new_keys.append(key)
+        elif self._undo:
+            self._undo[-1][key] = ()
+        if self._order is not None:
+            self._order.before_put((key,))
         self._size_bytes += size_bytes
         values[key] = value
 
@@ -173,8 +169,8 @@ class WriteSet:
             return
         if self._undo:
             self._undo[-1].update(zip(keys, repeat(())))
-        if self._sorted_keys is not None:
-            self._new_keys += keys
+        if self._order is not None:
+            self._order.before_put(keys)
         self._size_bytes += size_bytes
         self.values.update(zip(keys, values, strict=True))
 
@@ -223,12 +219,12 @@ class WriteSet:
             if undo is None or (is_all and not any(undo.values())):
                 break
             if earlier := {key: before[0] for key, before in undo.items() if before}:
-                values = values | earlier
+                values = {**values, **earlier}
             keys = [key for key in keys if key not in undo or key in earlier] if own else keys
         for savepoints, run in reversed(runs):
             spill.add(savepoints, run)
         size_bytes = self._size_bytes
-        self.values, self._sorted_keys, self._new_keys = others, None, []
+        self.values, self._order = others, None
         self._undo = [{key: undo[key] for key in others if key in undo} for undo in self._undo]
         self._size_bytes, self._undo_bytes = self._measured()
         self._full_bytes = self.held_bytes + self.room_bytes
@@ -246,6 +242,8 @@ class WriteSet:
     def overwrite(self, key: bytes, value: bytes) -> None:
         """Replace the value of a written key by one of the same length. No savepoint undoes this alone."""
         invariant(len(value) == len(self.values[key] or b""), "the size of the write set stays the same")
+        if self._order is not None:
+            self._order.before_put((key,))
         self.values[key] = value
 
     @property
@@ -294,9 +292,11 @@ class WriteSet:
     def rollback_to(self, savepoint: int) -> None:
         """Undo every write since the savepoint. The savepoint stays; those inside it are forgotten."""
         undone = self._undo[savepoint:]
+        if self._order is not None and not self._order.before_rollback(undone):
+            self._abandon_order()
         if undone and len(undone[0]) == len(self.values) and not any(undone[0].values()):
             self.values.clear()  # Nothing stays, so a large statement is undone without a long loop.
-            self._size_bytes, self._undo_bytes, self._sorted_keys, undone = 0, 0, None, []
+            self._size_bytes, self._undo_bytes, undone = 0, 0, []
         for undo in reversed(undone):
             for key, before in undo.items():
                 self._undo_bytes -= _length(before)
@@ -329,14 +329,13 @@ class WriteSet:
                         self._undo_bytes -= _length(before)
         return released[0] if released else ()
 
-    def _restore(self, key: bytes, before: _Before) -> None:
+    def _restore(self, key: bytes, before: Before) -> None:
         self._size_bytes += _length(before) - len(self.values[key] or b"")
         if before:
             self.values[key] = before[0]
         else:
             self._size_bytes -= len(key) + _WRITE_OVERHEAD_BYTES
             del self.values[key]
-            self._sorted_keys = None
 
     def in_range(self, low: bytes, high: bytes | None) -> list[Write]:
         """The writes in memory with low <= key < high (None: to the end), in key order."""
@@ -344,28 +343,38 @@ class WriteSet:
 
     def chunk(self, low: bytes, high: bytes | None) -> WriteChunk:
         """Like `in_range`, as a list of keys and a list of values."""
-        keys = self._keys_in(low, high)
-        return keys, list(map(self.values.__getitem__, keys))
+        values = self.values
+        keys = (values if type(values) is Snapshot else self._ordered()).keys_in(low, high)
+        return keys, list(map(values.__getitem__, keys))
 
-    def _keys_in(self, low: bytes, high: bytes | None) -> list[bytes]:
-        keys = self._sorted_keys
-        if keys is None:
-            keys = self._sorted_keys = sorted(self.values) if self.spill is None else _sorted(self.values)
-        elif len(self._new_keys) <= _INSERTED_KEYS:
-            for key in self._new_keys:
-                insort(keys, key)
-        else:
-            keys += self._new_keys
-            keys.sort()
-        self._new_keys.clear()
-        return keys[bisect_left(keys, low) : len(keys) if high is None else bisect_left(keys, high)]
+    def _ordered(self) -> OrderedWrites:
+        if self._order is None:
+            self._order = OrderedWrites(self.values, sorted if self.spill is None else _sorted)
+        return self._order
+
+    def _abandon_order(self) -> None:
+        if self._order is not None and self._order.is_shared():
+            self.values = dict(self.values)
+        self._order = None
+
+    def _snapshot(self) -> Snapshot:
+        if type(self.values) is Snapshot:
+            return self.values
+        if self._ordered().is_crowded():
+            self._abandon_order()
+        return self._ordered().snapshot()
 
     def chunks(self, low: bytes, high: bytes | None, *, reverse: bool = False) -> Iterator[WriteChunk] | None:
         """All writes in the range, as they are now; None if there are certainly none."""
         sources = [] if self.spill is None else self.spill.sources(low, high, reverse=reverse)
-        if self.values and (keys := self._keys_in(low, high)):
-            sources.append(iter([(keys, list(map(self.values.__getitem__, keys)))]))
+        if self.values and (held := self._held_chunks(low, high, reverse=reverse)):
+            sources.append(held)
         return merged(sources, reverse=reverse) if len(sources) > 1 else sources[0] if sources else None
+
+    def _held_chunks(self, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[WriteChunk] | None:
+        if type(self.values) is Snapshot or len(keys := self._ordered().keys_in(low, high, FEW_WRITES)) == FEW_WRITES:
+            return self._snapshot().chunks(low, high, reverse=reverse)
+        return iter([(keys, list(map(self.values.__getitem__, keys)))]) if keys else None
 
     def parts(self) -> Iterator[Part]:
         """The writes of rows and index entries, for staging. Those in memory may move to the file first."""
@@ -376,9 +385,11 @@ class WriteSet:
 
     def forget(self, table: bytes) -> None:
         """Forget the writes with this prefix of `TABLE_BYTES`, and all savepoints."""
-        for key in self._keys_in(table, after_prefix(table)):
+        keys = self._ordered().keys_in(table, after_prefix(table))
+        self._abandon_order()
+        for key in keys:
             del self.values[key]
-        self._undo, self._sorted_keys = [], None
+        self._undo = []
         self._size_bytes, self._undo_bytes = self._measured()
         if self.spill is not None:
             self.spill.forget(table)
@@ -404,10 +415,8 @@ class WriteSet:
         invariant(
             all(undo.keys() <= self.values.keys() for undo in self._undo), "every undo record belongs to a written key"
         )
-        invariant(
-            self._sorted_keys is None or sorted(self._sorted_keys + self._new_keys) == sorted(self.values),
-            "the sorted keys are the written keys",
-        )
+        if self._order is not None:
+            self._order.check_invariants()
 
 
 class KeySet:
@@ -449,5 +458,5 @@ def _sorted(keys: Iterable[bytes]) -> list[bytes]:
     return found
 
 
-def _length(before: _Before) -> int:
+def _length(before: Before) -> int:
     return len(before[0] or b"") if before else 0

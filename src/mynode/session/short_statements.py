@@ -430,7 +430,7 @@ def _on_fresh_view(data: SessionData, query: Callable[[ReadView], T]) -> Steps[t
 def _commit_of(submission: Submission, final: Transaction, took: timedelta) -> BatchedCommit:
     reads, statement = final.reads, (submission.session, submission.sequence, submission.floor)
     read = tuple(reads.keys), tuple(reads.ranges), tuple(reads.present)
-    return BatchedCommit(*statement, final.version, *read, final.writes.values.copy(), took.total_seconds())
+    return BatchedCommit(*statement, final.version, *read, dict(final.writes.values), took.total_seconds())
 
 
 def _in_batch(job: Job, submission: Submission) -> Steps[BatchAnswer]:
