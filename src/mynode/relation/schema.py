@@ -419,6 +419,14 @@ class Table(Frozen):
                 return ordinal
         return None
 
+    def may_fire(self, event: str, assigned: Container[int] | None = None) -> bool:
+        """Whether it has an enabled trigger for the event. For UPDATE, `assigned` can name the ordinals after SET."""
+        triggers = [each for each in self.triggers if event in each.events and each.enabled != "D"]
+        if assigned is None or not triggers:
+            return bool(triggers)
+        slots = {column.slot for at, column in enumerate(self.columns) if at in assigned or column.generated}
+        return any(not each.columns or not slots.isdisjoint(each.columns) for each in triggers)
+
     def constraint_names(self) -> Iterator[str]:
         """The names of all constraints. Each name occurs only once."""
         if self.primary_key is not None:

@@ -317,7 +317,8 @@ class Builder:
 
     def _routed(self, node: plan.ChangePlan) -> Execute:
         """A change of a partitioned table."""
-        self.uses_routines |= any(rows.table.triggers for rows in self.tables.values())
+        tables = [rows.table for rows in self.tables.values()]
+        self.uses_routines |= any(each.may_fire("INSERT") if _only_inserts(node) else each.triggers for each in tables)
         source = self._source(node) if isinstance(node, plan.Insert) else self._changed(node)
         new_rows = self._upsert(node)
         return _looking_back(
@@ -912,7 +913,17 @@ def _after(guard: RowCheck | None, compute: PerRow) -> PerRow:
 
 def _fires_triggers(node: plan.ChangePlan) -> bool:
     cascaded = () if node.foreign_keys is None else node.foreign_keys.cascaded
-    return bool(node.table.triggers) or any(each.rules.table.triggers for each in cascaded)
+    if any(each.rules.table.triggers for each in cascaded):
+        return True
+    if isinstance(node, plan.Insert):
+        return node.table.may_fire("INSERT") or (not _only_inserts(node) and node.table.may_fire("UPDATE"))
+    return (
+        node.table.may_fire("UPDATE", node.assigned) if isinstance(node, plan.Update) else node.table.may_fire("DELETE")
+    )
+
+
+def _only_inserts(node: plan.ChangePlan) -> bool:
+    return isinstance(node, plan.Insert) and (node.on_conflict is None or node.on_conflict.update is None)
 
 
 def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:

@@ -247,7 +247,11 @@ class Consequences:
                 self._refuse(reference, moves)
                 continue
             table = self._foreign_keys.cascaded[reference.child.table.id]
-            if action is ReferentialAction.CASCADE and None in moves.values() and not table.rows.table.triggers:
+            if (
+                action is ReferentialAction.CASCADE
+                and None in moves.values()
+                and not table.rows.table.may_fire("DELETE")
+            ):
                 self._delete_children(reference, moves, table.rows)
             else:
                 self._change_children(reference, action, moves, table)
@@ -281,7 +285,7 @@ class Consequences:
                 for key, old, new in partitions.move_cascaded(self._context, reference, portion):
                     staying.append((*old, *new, key))
             changes = ((_key(each), each[:width], each[width:-1]) for each in staying.drain())
-        if table.rows.table.triggers:
+        if table.rows.table.may_fire("UPDATE"):
             routines.cascade(self._context, self, table, reference, ((key, new) for key, _, new in changes))
         else:
             self._rewrite(table, changes)

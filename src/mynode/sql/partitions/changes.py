@@ -123,6 +123,7 @@ class _Writer:
         self.assigned = [leaf.ordinals[ordinal] for ordinal in assigned]
         self._context = context
         self._table = replace(table, triggers=tuple(each for each in table.triggers if each.for_each_row))
+        self._events = set(filter(self._table.may_fire, ("INSERT", "UPDATE", "DELETE") if table.triggers else ()))
         self._firings: dict[str, Firing] = {}
         self._row_ids: Iterator[bytes] = iter(())
 
@@ -133,10 +134,10 @@ class _Writer:
 
     def before(self, event: str, old: Row | None, new: Row | None) -> Row | None:
         """Fire the BEFORE triggers. Returns the row to write or delete; None to skip it."""
-        return self._firing(event).before(old, new) if self._table.triggers else old if new is None else new
+        return self._firing(event).before(old, new) if event in self._events else old if new is None else new
 
     def after(self, event: str, old: Row | None, new: Row | None) -> None:
-        if self._table.triggers:
+        if event in self._events:
             self._firing(event).after(old, new)
 
     def checked(self, row: Row) -> Row:
@@ -211,7 +212,7 @@ class _Change:
     def begin(self, event: str) -> None:
         """Fire the table's BEFORE statement triggers. Those of its partitions do not fire."""
         table = self._root.table
-        if triggers := tuple(each for each in table.triggers if not each.for_each_row):
+        if table.may_fire(event) and (triggers := tuple(each for each in table.triggers if not each.for_each_row)):
             self._statements[event] = routines.Firing(
                 replace(table, triggers=triggers), event, self._assigned, self._context
             )

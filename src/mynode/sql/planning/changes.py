@@ -8,7 +8,7 @@ UPDATE t SET a = a + 1 WHERE b = 2      Update(t)
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -538,9 +538,9 @@ def _refuse_generated(column: Column, statement: ast.Insert, position: int) -> N
         )
 
 
-def _with_generated(table: Table, assigned: Iterable[int]) -> set[int]:
+def _with_generated(table: Table, assigned: Collection[int]) -> set[int]:
     """The ordinals of the assigned columns, and of the generated ones, which can change with them."""
-    if table.triggers:  # They can change any column.
+    if table.may_fire("UPDATE", assigned):  # They can change any column.
         return set(range(len(table.columns)))
     return {*assigned, *(ordinal for ordinal, column in enumerate(table.columns) if column.generated is not None)}
 
