@@ -176,6 +176,7 @@ class Builder:
         "_first_rows",
         "_in_merge",
         "_is_deep",
+        "_is_interleaved",
         "_keeps_rows",
         "_lazy",
         "_measures",
@@ -206,6 +207,8 @@ class Builder:
         self._direct: dict[int, plan.Scan] = {}
         """See `direct_scans`."""
         self._among_changes = self._in_merge = False
+        self._is_interleaved = False
+        """Whether each row of a change is computed only after the one before is written; see `routines.changes`."""
         self._is_deep = False
         self._keeps_rows = False
         self._measures = False
@@ -229,6 +232,8 @@ class Builder:
             self._read_whole.update(map(id, nodes_read_whole(node.input)))
         elif isinstance(node, plan.Insert | plan.CreateTableAs):
             self._stored_whole.update(map(id, nodes_read_whole(node.input)))
+        if isinstance(node, plan.ChangePlan) and self._calls_writers:
+            self._is_interleaved = True
         if isinstance(node, plan.ChangePlan) and node.table.partitioning is not None:
             return self._routed(node)
         if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
@@ -303,15 +308,17 @@ class Builder:
 
     def _row_by_row(self, node: plan.ChangePlan) -> Execute:
         """A change during which routines run, which can read and write the same table between two rows."""
+        source = self._found(node.input) if isinstance(node, plan.Insert) else self._changed(node)
         self.uses_routines = True
         execute = routines.change(
             node,
             self.tables.get(node.table.key),
-            self._found(node.input) if isinstance(node, plan.Insert) else self._changed(node),
+            source,
             self._foreign_keys(node.foreign_keys),
             self._returning(node),
             self._upsert(node),
             self._guards(node),
+            is_interleaved=self._is_interleaved,
         )
         return _looking_back(node, execute)
 
@@ -323,7 +330,15 @@ class Builder:
         new_rows = self._upsert(node)
         return _looking_back(
             node,
-            partitions.change(node, self._partitioned, source, self._returning(node), new_rows, self._guards(node)),
+            partitions.change(
+                node,
+                self._partitioned,
+                source,
+                self._returning(node),
+                new_rows,
+                self._guards(node),
+                is_interleaved=self._is_interleaved,
+            ),
         )
 
     def _step(self, node: plan.Select | plan.ChangePlan) -> with_changes.Step:
@@ -455,8 +470,7 @@ class Builder:
 
     def _one_by_one(self, node: plan.QueryNode) -> Batches:
         if isinstance(node, plan.ValueRows):
-            each = [Compiler().value_rows((values,)) for values in with_pauses(node.rows)]
-            return lambda context: (list(row(context)) for row in each)
+            return _each_row(node)
         if isinstance(node, plan.Project):
             source, compute = self._one_by_one(node.input), _computed(node)
             return lambda context: (compute(batch, context) for batch in source(context))
@@ -471,7 +485,10 @@ class Builder:
         """The rows that a statement changes. They are collected first if it could otherwise read its own writes."""
         if self._among_changes:
             return with_changes.as_before(self.query(node), key_ordinal, in_merge=self._in_merge)
-        if (rows_of := self._at_once(node)) is not None:
+        rows_of = self._at_once(node)
+        if self._is_interleaved:
+            return self.query(node) if rows_of is None else lambda context: iter([rows_of(context.before_statement())])
+        if rows_of is not None:
             return operators.value_rows(rows_of)
         if isinstance(node, plan.Project) and isinstance(node.input, plan.FunctionRows) and node.input.count:
             return operators.value_rows(numbered_rows.for_all(node.values, node.input.count, self.query(node)))
@@ -541,7 +558,7 @@ class Builder:
 
     def _is_on_demand(self, node: plan.Filter | plan.Project) -> bool:
         """Whether its functions must not see rows in advance: `WHERE pg_try_advisory_lock(id) LIMIT 1`."""
-        if id(node) in self._read_whole or id(node) in self._stored_whole:
+        if not self._is_interleaved and (id(node) in self._read_whole or id(node) in self._stored_whole):
             return False
         functions = (part.function for each in expressions(node) for part in walk(each) if isinstance(part, Call))
         return any(function.volatile and function.name not in _MAY_RUN_AHEAD for function in functions)
@@ -586,6 +603,8 @@ class Builder:
 
     def _operator(self, node: plan.QueryNode) -> Batches:
         match node:
+            case plan.ValueRows() if self._is_interleaved and is_volatile_plan(node):
+                return _each_row(node)
             case plan.ValueRows():
                 compute = Compiler().value_rows(node.rows)
                 return operators.value_rows(numbered_rows.for_values(node.rows, compute) if node.rows[1:] else compute)
@@ -807,6 +826,8 @@ class Builder:
             has_equal_forms=any(has_equal_forms(column.type) for column in used),
         )
         source, subquery = self.query(node.input), self.query(node.subquery)
+        if self._is_interleaved and is_volatile_plan(node.subquery):
+            source = operators.row_by_row(source)
         is_lazy = id(node) in self._lazy
         self._lazy.discard(id(node))
         return subqueries.with_subquery(
@@ -877,6 +898,11 @@ def _window_step(call: WindowCall, columns: Sequence[PlanColumn]) -> windows.Win
     return windows.WindowStep(
         call.function, arguments, frames.FrameStep(frame.mode, start, end, frame.exclusion, ordered)
     )
+
+
+def _each_row(node: plan.ValueRows) -> Batches:
+    each = [Compiler().value_rows((values,)) for values in with_pauses(node.rows)]
+    return lambda context: (list(row(context)) for row in each)
 
 
 def _are_columns(values: plan.PerRow) -> bool:

@@ -371,8 +371,10 @@ def change(
     returning: Returning | None,
     on_conflict: PerRow | None,
     guards: Mapping[plan.Moment, RowCheck],
+    *,
+    is_interleaved: bool = False,
 ) -> Execute:
-    """The function that executes the change. `on_conflict` computes DO UPDATE."""
+    """The function that executes the change; see `routines.changes.change`."""
     event, width = type(node).__name__.upper(), len(node.table.columns)
     clause = node.on_conflict if isinstance(node, plan.Insert) else None
     setting = node if isinstance(node, plan.Update) else None if clause is None else clause.update
@@ -402,6 +404,8 @@ def change(
         batches: Iterable[tuple[Sequence[Row], Iterable[bytes | None]]]
         if context.routines is None:
             batches = ((rows, records_of(rows)) for rows in source(context))
+        elif is_interleaved:
+            batches = (([row], records_of([row])) for rows in source(context) for row in rows)
         else:  # Routines can write the table, so all rows are found first, and RETURNING follows each row.
             batches = []
             for rows in source(context):

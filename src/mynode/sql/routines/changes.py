@@ -3,6 +3,9 @@
 A routine can read and write the table between two rows. So unlike in `execution.changes`, the rows to change are found
 first, each is written with all its index entries before the next, and a row that a routine has changed meanwhile is an
 error. As in PostgreSQL, `SET id = id + 1` can therefore collide with the next row.
+
+A VOLATILE function must see the rows that the statement has written before its call, as when it makes unique names. So
+with such a function, computing and writing are *interleaved*. The scans then read a snapshot; see `activation`.
 """
 
 from __future__ import annotations
@@ -114,6 +117,8 @@ def change(
     returning: Returning | None,
     on_conflict: PerRow | None,
     guards: Mapping[plan.Moment, RowCheck],
+    *,
+    is_interleaved: bool,
 ) -> Execute:
     """The function that executes the change. `rows` is None for a view; `on_conflict` computes DO UPDATE."""
     event = type(node).__name__.upper()
@@ -123,14 +128,20 @@ def change(
         for moment in (plan.Moment.INSERTED, plan.Moment.UPDATED)
     )
 
+    def batches(context: ExecutionContext) -> Iterator[list[Row]]:
+        for batch in source(context):
+            yield batch if rows is None or event == "INSERT" else _with_records(batch, node, context)
+
     def run(context: ExecutionContext) -> Execution:
+        if is_interleaved:
+            return (yield from write(itertools.chain.from_iterable(batches(context)), context))
         found: Spool[Row] = Spool(context.memory)
         with found:
-            for batch in source(context):
-                found.add(batch if rows is None or event == "INSERT" else _with_records(batch, node, context))
+            for batch in batches(context):
+                found.add(batch)
             return (yield from write(found, context))
 
-    def write(found: Sequence[Row], context: ExecutionContext) -> Execution:
+    def write(found: Iterable[Row], context: ExecutionContext) -> Execution:
         consequences = None if foreign_keys is None else foreign_keys.begin(context)
         if rows is None:
             written = _instead(node, found, Firing(node.table, event, assigned, context))
@@ -153,7 +164,7 @@ def change(
 
 def _inserted(
     node: plan.Insert,
-    found: Sequence[Row],
+    found: Iterable[Row],
     rows: TableRows,
     writer: _Writer,
     on_conflict: PerRow | None,
@@ -187,7 +198,7 @@ def _inserted(
 
 
 def _changed(
-    node: plan.Update | plan.Delete, found: Sequence[Row], writer: _Writer, context: ExecutionContext
+    node: plan.Update | plan.Delete, found: Iterable[Row], writer: _Writer, context: ExecutionContext
 ) -> Iterator[Row]:
     width, is_update = len(node.table.columns), isinstance(node, plan.Update)
     assigned = node.assigned if isinstance(node, plan.Update) else ()
@@ -209,7 +220,7 @@ def _key(row: Row, width: int) -> bytes:
     return key if isinstance(key := row[width], bytes) else unreachable("it is a key")
 
 
-def _instead(node: plan.ChangePlan, found: Sequence[Row], firing: Firing) -> Iterator[Row]:
+def _instead(node: plan.ChangePlan, found: Iterable[Row], firing: Firing) -> Iterator[Row]:
     """The rows that the INSTEAD OF triggers of a view return. A row has its old values in the place of a key."""
     width = len(node.table.columns)
     for row in found:
