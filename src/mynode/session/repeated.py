@@ -22,9 +22,9 @@ from typing import Final
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_STORED_RESULT_BYTES, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
-from mynode.mvcc.writeset import WriteSet
 from mynode.session.api import Completion, Row
 from mynode.sql.execution.context import Execution, ExecutionContext, in_batches
+from mynode.sql.plan.result import Notice
 from mynode.values.sizes import estimated_bytes
 
 LONGEST: Final = timedelta(seconds=1)
@@ -45,7 +45,7 @@ def repeated(
         first: the run for the first row of parameters.
         every: all rows of parameters.
         begin: begins a run for one of the other rows; None if they must not run one by one.
-        begin_all: begins one execution for several rows, with the same result; None if the statement has none.
+        begin_all: begins one execution for several rows; see `PreparedStatement.run_for_all`.
         context: that of the first run. All runs share its transaction and its deferred triggers.
         clock: the wall clock.
     """
@@ -55,14 +55,15 @@ def repeated(
     def is_enough() -> bool:
         return writes.size_bytes > most_bytes or clock() > end
 
-    done = 0
-    while done < len(every) and not (done and is_enough()):
+    done = count = 0
+    notices: tuple[Notice, ...] = ()
+    while done < len(every) and not (done and (notices or is_enough())):
         portion = every[done : done + STAGED_PART_WRITES]
-        if not _run_all(begin_all, portion, writes):
+        if (result := _run_all(begin_all, portion, context)) is None:
             break
-        done += len(portion)
+        done, count, notices = done + len(portion), count + result.rows_affected, result.notices
     if done:
-        return Completion(f"INSERT 0 {done}", done, runs=done)
+        return Completion(f"INSERT 0 {count}", count, done, notices)
     if begin is None:
         return (yield from first)
     rows: list[Row] = []
@@ -94,19 +95,22 @@ def _bytes_of_notices(completion: Completion) -> int:
     return sum([estimated_bytes((notice.packed(),)) for notice in completion.notices])
 
 
-def _run_all(begin_all: Callable[[Sequence[Row]], Execution | None], portion: Sequence[Row], writes: WriteSet) -> bool:
-    """Run the statement for these rows at once. Returns whether this worked; otherwise nothing has changed."""
-    savepoint = writes.savepoint()
+def _run_all(
+    begin_all: Callable[[Sequence[Row]], Execution | None], portion: Sequence[Row], context: ExecutionContext
+) -> Completion | None:
+    """Run the statement for these rows at once. If this does not work, it returns None, and nothing has changed."""
+    writes, deferral = context.transaction.writes, context.deferral
+    savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
     try:
         run = begin_all(portion)
-        if run is not None:
-            _run(run, [])
-            return True
+        return None if run is None else _run(run, [])
     except SqlError:
         writes.rollback_to(savepoint)
+        if deferral and deferred:
+            deferral.restore(deferred)
+        return None
     finally:
         writes.release(savepoint)
-    return False
 
 
 def _run_if_good(begin: Callable[[Row], Execution], parameters: Row, rows: list[Row]) -> Completion | None:

@@ -79,7 +79,7 @@ class Planned(Frozen):
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
-        export, insert_all, uses_routines: see `Builder`.
+        export, insert_all, copy_all, uses_routines: see `Builder`.
         is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
         intents: see `LockNotes`.
         reliance: the catalogs in which it is valid.
@@ -96,6 +96,7 @@ class Planned(Frozen):
     execute: Execute
     export: Callable[[], Callable[[ExecutionContext], Export | None] | None]
     insert_all: Callable[[], BulkInsert | None]
+    copy_all: Callable[[], Execute | None]
     uses_routines: bool
     is_read_only: bool
     may_only_read: bool
@@ -191,8 +192,9 @@ def plan_statement(
             execute = refusing_new_forms(execute, catalog)
         if catalog.routines and isinstance(node, plan.SchemaPlan | plan.Compiled):
             execute = routines.with_rebuilt_indexes(execute, catalog)
-        if uses_routines := builder.uses_routines or bool(calls):
-            execute = routines.with_routines(execute, node, parsed.ast, tables, calls)
+        uses_routines = builder.uses_routines or bool(calls)
+        with_routines = routines.with_routines(node, parsed.ast, tables, calls) if uses_routines else None
+        execute = execute if with_routines is None else with_routines(execute)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     except UndefinedColumnError as error:
@@ -228,6 +230,7 @@ def plan_statement(
         execute,
         export=cache(partial(builder.export, node)),
         insert_all=cache(lambda: None if calls else builder.insert_all(node)),
+        copy_all=cache(partial(_copy_all, builder, node, with_routines)),
         uses_routines=uses_routines,
         is_read_only=parsed.is_read_only and may_only_read and not calls_writer,
         may_only_read=may_only_read,
@@ -236,6 +239,11 @@ def plan_statement(
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
     )
+
+
+def _copy_all(builder: Builder, node: plan.Plan, wrap: Callable[[Execute], Execute] | None) -> Execute | None:
+    execute = builder.copy_all(node)
+    return execute if execute is None or wrap is None else wrap(execute)
 
 
 def _no_checks(_has_written: bool) -> tuple[literal_casts.Check, ...]:

@@ -22,6 +22,7 @@ from mynode.sql.binding.parameters import (
     from_texts,
 )
 from mynode.sql.execution.context import Execution, ExecutionContext, Export
+from mynode.sql.execution.copied import COPIED
 from mynode.sql.execution.prepared import discreetly
 from mynode.sql.planned import Planned
 from mynode.sql.syntax.similar import General
@@ -50,6 +51,7 @@ class PreparedStatement:
 
     __slots__ = (
         "_convert",
+        "_copy_all",
         "_engine",
         "_execute",
         "_expanded",
@@ -90,7 +92,7 @@ class PreparedStatement:
         self._convert = convert
         self._execute = planned.execute
         self._export = planned.export
-        self._insert_all = planned.insert_all
+        self._insert_all, self._copy_all = planned.insert_all, planned.copy_all
         self._text_types = planned.parameter_types if are_texts(signature[0]) else None
         self._engine = engine
 
@@ -169,20 +171,28 @@ class PreparedStatement:
             prepared: returns this statement, prepared for one of the rows.
         """
         bulk = None if self.columns else self._insert_all()
-        if bulk is None or bulk.is_optimistic:
-            return None
+        context.engine = self._engine
+        if bulk is not None and not bulk.is_optimistic:
+            converted = self._convert_all(rows, declared, prepared)
+            return None if converted is None else bulk.insert(bulk.compute(converted, context))(context)
+        if context.deferral is not None and context.deferral.is_copying and (execute := self._copy_all()):
+            converted = context.kept[COPIED] = self._convert_all(rows, declared, prepared)
+            return None if converted is None else execute(context)
+        return None
+
+    def _convert_all(
+        self, rows: Sequence[Row], declared: tuple[str | None, ...], prepared: Callable[[Row], PreparedStatement]
+    ) -> list[Row] | None:
         types = self._text_types if declared == self.signature[1] else None  # A NULL may have taken another type.
         if types is not None and are_texts(map(type, chain.from_iterable(rows))):
-            converted = from_texts(types, rows)
-        else:
-            converted = []
-            for row in with_pauses(rows):
-                statement = prepared(row)
-                if not statement.has_plan_of(self):
-                    return None
-                converted.append(statement._convert(row))
-        context.engine = self._engine
-        return bulk.insert(bulk.compute(converted, context))(context)
+            return from_texts(types, rows)
+        converted = []
+        for row in with_pauses(rows):
+            statement = prepared(row)
+            if not statement.has_plan_of(self):
+                return None
+            converted.append(statement._convert(row))
+        return converted
 
     def for_any_values(
         self, declared: tuple[str | None, ...], prepare: Callable[[Row], PreparedStatement]

@@ -63,6 +63,7 @@ from mynode.sql.execution.context import (
     letting_go,
     typed_if_deep,
 )
+from mynode.sql.execution.copied import copied_row, copied_rows
 from mynode.sql.execution.foreign_keys import CascadedTable, ForeignKeys
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, lookup_joined, tested_match
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
@@ -172,6 +173,7 @@ class Builder:
         "_built",
         "_calls_writers",
         "_chosen",
+        "_copied",
         "_direct",
         "_first_rows",
         "_in_merge",
@@ -206,6 +208,8 @@ class Builder:
         """Likewise for the rows of an INSERT, whose scans keep their small batches."""
         self._direct: dict[int, plan.Scan] = {}
         """See `direct_scans`."""
+        self._copied: plan.ValueRows | None = None
+        """The row that stands for those of a COPY; see `copy_all`."""
         self._among_changes = self._in_merge = False
         self._is_interleaved = False
         """Whether each row of a change is computed only after the one before is written; see `routines.changes`."""
@@ -386,6 +390,14 @@ class Builder:
                     compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), returning), skips
                 )
         return None
+
+    def copy_all(self, node: plan.Plan) -> Execute | None:
+        """For the INSERT of a COPY: one statement for all the rows of parameters in `context.kept[COPIED]`."""
+        if (row := copied_row(node)) is None:
+            return None
+        builder = self._fresh()
+        builder._copied, builder._is_interleaved = row, self.uses_routines
+        return builder.statement(node)
 
     def export(self, node: plan.Plan) -> Callable[[ExecutionContext], Export | None] | None:
         """For a query that only picks columns of a range of a table: a function that returns the rows as records.
@@ -603,6 +615,8 @@ class Builder:
 
     def _operator(self, node: plan.QueryNode) -> Batches:
         match node:
+            case plan.ValueRows() if node is self._copied:
+                return copied_rows(node, one_by_one=self._is_interleaved)
             case plan.ValueRows() if self._is_interleaved and is_volatile_plan(node):
                 return _each_row(node)
             case plan.ValueRows():

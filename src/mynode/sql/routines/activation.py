@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from mynode.base.errors import MyNodeError
@@ -169,13 +170,12 @@ def running_in(context: ExecutionContext) -> Running:
 
 
 def with_routines(
-    execute: Execute,
     node: plan.Plan,
     tree: ast.Statement,
     tables: TableNames,
     calls: Sequence[tuple[Routine, ast.FunctionCall]],
-) -> Execute:
-    """Wrap a statement that calls functions or fires triggers."""
+) -> Callable[[Execute], Execute]:
+    """The wrapper for a statement that calls functions or fires triggers."""
     need_schemas(tree, calls, tables)
     calls_writers = any(routine.volatility == "v" for routine, _ in calls)
     is_query = isinstance(node, plan.Select)
@@ -183,7 +183,7 @@ def with_routines(
     changing = list(tables.used.values()) if isinstance(node, plan.DataPlan | plan.Explain) and not is_query else []
     altering = [node.table] if isinstance(node, plan.AlterTable) and node.table is not None else []
 
-    def to_end(context: ExecutionContext, running: Running, batches: KeptBatches) -> Completion:
+    def to_end(execute: Execute, context: ExecutionContext, running: Running, batches: KeptBatches) -> Completion:
         activation = running.activation
         if freezes:
             context.before = context.transaction.at_present()
@@ -200,7 +200,7 @@ def with_routines(
         finally:
             activation.changing, activation.altering = outer
 
-    def run(context: ExecutionContext) -> Execution:
+    def run(execute: Execute, context: ExecutionContext) -> Execution:
         is_outermost = context.routines is None
         activation = Activation(context.transaction) if context.routines is None else context.routines.activation
         running = context.routines = Running(activation, context.memory)
@@ -211,16 +211,17 @@ def with_routines(
             if is_query and not calls_writers:
                 completion = yield from execute(context)
             else:  # No row leaves before the statement can no longer be run again.
-                completion = to_end(context, running, batches)
+                completion = to_end(execute, context, running, batches)
             if own_deferral is not None and own_deferral.has_notes:
                 own_deferral.settle(context, at_end=True)
         for name, cursor in activation.cursors.items() if is_outermost else ():
             if cursor.is_for_caller and context.settings is not None:
                 cursor.hand_over(name, context.settings)
         yield from batches
-        return replace(completion, notices=completion.notices + activation.notices()) if is_outermost else completion
+        notices = activation.notices() if is_outermost else ()
+        return replace(completion, notices=completion.notices + notices) if notices else completion
 
-    return run
+    return lambda execute: partial(run, execute)
 
 
 @contextmanager
