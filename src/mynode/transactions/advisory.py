@@ -64,7 +64,8 @@ class AdvisoryLocks:
     def __init__(self, node: NodeId, locks: HeldLocks) -> None:
         self._node = node
         self._locks = locks
-        self._of_transaction: set[bytes] = set()
+        self._of_transaction: dict[bytes, None] = {}
+        """What the transaction has asked for, in order. After `settle`, at least the last one is held."""
         self._of_session: set[_Lock] = set()
         self._counts: Counter[_Lock] = Counter()
         self._calls: Counter[_Lock] = Counter()
@@ -86,10 +87,10 @@ class AdvisoryLocks:
         return self._has_any() and not self._is_first_request
 
     def _has_any(self) -> bool:
-        return bool(self._of_session) or any(key in self._locks.held for key in self._of_transaction)
+        return bool(self._of_session) or any(key in self._locks.held for key in reversed(self._of_transaction))
 
     def _keys(self) -> set[bytes]:
-        return (self._of_transaction & self._locks.held.keys()) | {key for key, _ in self._of_session}
+        return (self._of_transaction.keys() & self._locks.held.keys()) | {key for key, _ in self._of_session}
 
     def has_in_dropped_database(self, view: ReadView) -> bool:
         """Whether the database of one of its locks is gone."""
@@ -135,7 +136,7 @@ class AdvisoryLocks:
 
     def _request(self, key: bytes, modes: Modes) -> Steps[object]:
         if not modes & SESSION_MODES:
-            self._of_transaction.add(key)
+            self._of_transaction[key] = None
             return (yield from self._locks.acquire({key: modes}))
         self._of_session.add((key, modes & ~NOWAIT))
         return (yield Lock(self._locks.holder(), {key: modes}, self._locks.timeout_ms))
@@ -231,7 +232,8 @@ class AdvisoryLocks:
                 del self._counts[lock]
                 self._release(lock)
         self._calls, self.warnings, self.is_lost, self._has_told = Counter(), [], False, False
-        self._of_transaction = {key for key in self._of_transaction if key in self._locks.held}
+        while self._of_transaction and next(reversed(self._of_transaction)) not in self._locks.held:
+            self._of_transaction.popitem()
         if not (self._of_session or self._of_transaction):
             self.since, self._databases = None, {}
         self.is_used = self.since is not None or self.must_tell
