@@ -94,6 +94,15 @@ class _Leaf:
         self.from_root = converter(root.table, table)
         self.ordinals = ordinals_in(table, root.table)
 
+    @cached_property
+    def routed_by(self) -> set[int]:
+        """The ordinals of the columns that may decide whether a row belongs here."""
+        found: set[int] = set()
+        for above in itertools.islice(self.node.ancestors(), 1, None):
+            ordinals, key = ordinals_in(self.node.table, above.table), above.key_index
+            found.update(ordinals if key.expressions else [ordinals[each.ordinal] for each in key.columns])
+        return found
+
 
 class _Leaves:
     """The partitions that the executions of one plan have written to."""
@@ -175,6 +184,31 @@ class _Writer:
             for key, row in zip(keys, rows, strict=True):
                 self.consequences.inserted(self._table.id, key, row)
         return [(*leaf.to_root(row), key) for key, row in zip(keys, rows, strict=True)]
+
+    def update_all(self, keys: Sequence[bytes], given: Sequence[Row]) -> Sequence[Row]:
+        """Check and replace rows, in a statement without routines. It needs `takes_updates`. Returns the new rows."""
+        rows, transaction = self.leaf.rows, self._context.transaction
+        new = self.leaf.target.check(given, self._context)
+        rows.update_all(transaction, new, keys, rows.changing_indexes(self.assigned))
+        return new
+
+    @cached_property
+    def takes_updates(self) -> bool:
+        """Whether updated rows keep their partition, their unique keys and their references."""
+        table, rows = self._table, self.leaf.rows
+        changing = {*self.assigned, *(at for at, column in enumerate(table.columns) if column.generated)}
+        if not self.assigned or not all(each.takes_changes for each in rows.changing_indexes(changing)):
+            return False
+        keys = *unique_ordinals(table), *(key.columns for key in table.foreign_keys), self.leaf.routed_by
+        return all(map(changing.isdisjoint, keys))
+
+    def remove_all(self, keys: Sequence[bytes], old: Sequence[Row]) -> Sequence[Row]:
+        """Delete rows, in a statement without routines. Returns them."""
+        self.leaf.rows.remove_all(self._context.transaction, old, keys)
+        if self.consequences is not None:
+            for row in with_pauses(old):
+                self.consequences.deleted(self._table.id, row)
+        return old
 
     def _next_row_id(self) -> bytes:
         key, context = next(self._row_ids, b""), self._context
@@ -276,6 +310,24 @@ class _Change:
         for writer, rows in with_pauses(groups.items()):
             done.update(zip(rows, writer.insert_all(list(rows.values())), strict=True))
         return [done[at] for at in range(len(done))]
+
+    def change_all(self, given: Sequence[Row], *, deletes: bool) -> list[Row] | None:
+        """Like `delete` or `update` for rows with their keys, but a partition at a time; None if that is impossible."""
+        width = len(self._root.table.columns)
+        keys = [_key(row[width]) for row in given]
+        groups: defaultdict[bytes, list[int]] = defaultdict(list)
+        for at, key in enumerate(keys):
+            groups[key[:ROW_PREFIX_BYTES]].append(at)
+        writers = [self._writer(self._leaves.by_prefix[prefix]) for prefix in with_pauses(groups)]
+        if not (deletes or all(writer.takes_updates for writer in writers)):
+            return None
+        done = list(given)
+        for writer, group in zip(with_pauses(writers), groups.values(), strict=True):
+            leaf, write = writer.leaf, writer.remove_all if deletes else writer.update_all
+            rows = write([keys[at] for at in group], [leaf.from_root(given[at][:width]) for at in group])
+            for at, row in zip(group, rows, strict=True):
+                done[at] = leaf.to_root(row) + given[at][width:]
+        return done
 
     def _upsert(self, writer: _Writer, key: bytes, proposed: Row, update: PerRow) -> Row | None:
         leaf, transaction = writer.leaf, self._context.transaction
@@ -394,12 +446,15 @@ def change(
             if done is not None:
                 yield done + row[width + 1 :]
 
+    def at_once(running: _Change, rows: Sequence[Row]) -> list[Row] | None:
+        if event == "INSERT":
+            return running.insert_all([row[:width] for row in rows])
+        return running.change_all(rows, deletes=event == "DELETE")
+
     def run(context: ExecutionContext) -> Execution:
         def records_of(rows: Sequence[Row]) -> Iterable[bytes | None]:
             read = (context.before or context.transaction).read_again
-            return (
-                itertools.repeat(None) if event == "INSERT" else [read(_key(row[width])) for row in with_pauses(rows)]
-            )
+            return [None] * len(rows) if event == "INSERT" else (read(_key(row[width])) for row in with_pauses(rows))
 
         batches: Iterable[tuple[Sequence[Row], Iterable[bytes | None]]]
         if context.routines is None:
@@ -416,12 +471,11 @@ def change(
         if clause is not None and clause.update is not None:
             running.begin("UPDATE")
         count, returned = 0, KeptBatches()
-        is_plain = event == "INSERT" and conflicts is None and not guards and context.routines is None
+        is_plain = conflicts is None and not guards and context.routines is None
         for given, records in batches:
-            if is_plain and len(given) >= FEWEST_BATCHED:
-                done = running.insert_all([row[:width] for row in given])
-            else:
-                done = list(written(running, given, records))
+            done = at_once(running, given) if is_plain and len(given) >= FEWEST_BATCHED else None
+            if done is None:
+                done = list(written(running, given, list(records)))
             count += len(done)
             if returning is not None:
                 returning.add(returned, done, context)
