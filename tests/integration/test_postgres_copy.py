@@ -111,3 +111,43 @@ async def test_a_copy_without_rows_is_a_write(client, before, expected) -> None:
         await client.ask(run(sql))
     await client.send(query("COPY t FROM STDIN") + COPY_DONE)
     assert await client.replies() == ["G", *expected]
+
+
+async def copied(client, sql, lines) -> list[str]:
+    await client.send(query(sql) + message(b"d", "".join(f"{line}\n" for line in lines).encode()) + COPY_DONE)
+    return (await client.replies())[1:-1]
+
+
+@pytest.mark.parametrize("is_partitioned", [False, True])
+async def test_rows_with_a_condition_defaults_and_triggers_are_one_statement(client, is_partitioned) -> None:
+    await client.ask(
+        run(
+            "CREATE FUNCTION next() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT count(*) FROM c); END'",
+            "CREATE TABLE c (id int PRIMARY KEY, n int DEFAULT next())" + " PARTITION BY RANGE (id)" * is_partitioned,
+            *["CREATE TABLE rest PARTITION OF c DEFAULT"] * is_partitioned,
+            "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS "
+            "'BEGIN INSERT INTO t SELECT sum(n) FROM added; RETURN NULL; END'",
+            "CREATE TRIGGER f AFTER INSERT ON c REFERENCING NEW TABLE AS added EXECUTE FUNCTION f()",
+        )
+    )
+    assert await copied(client, "COPY c (id) FROM STDIN WHERE id % 2 = 0", range(10)) == ["COPY 5"]
+    assert await client.ask(run("TABLE t")) == [str(0 + 1 + 2 + 3 + 4), "SELECT 1", "ZI"]
+
+
+async def test_a_batch_that_is_undone_leaves_no_deferred_triggers(client) -> None:
+    await client.ask(
+        run(
+            "CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE NOTICE ''; RETURN NULL; END$$",
+            "CREATE CONSTRAINT TRIGGER tell AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION tell()",
+            "CREATE FUNCTION one() RETURNS trigger LANGUAGE plpgsql AS "
+            "'BEGIN ASSERT (SELECT count(*) FROM added) = 1; RETURN NULL; END'",
+            "CREATE TRIGGER one AFTER INSERT ON t REFERENCING NEW TABLE AS added EXECUTE FUNCTION one()",
+        )
+    )
+    assert await copied(client, "COPY t FROM STDIN", range(3)) == ["N", "N", "N", "COPY 3"]
+
+
+@pytest.mark.parametrize(("condition", "reply"), [("id < 20", "COPY 20"), ("id < 19", "23503"), ("id < 0", "COPY 0")])
+async def test_copied_rows_can_refer_to_later_ones_that_pass_the_condition(client, condition, reply) -> None:
+    await client.ask(run("CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree)"))
+    assert await copied(client, f"COPY tree FROM STDIN WHERE {condition}", [f"{n}\t19" for n in range(30)]) == [reply]
