@@ -21,8 +21,8 @@ from mynode.sql.binding.parameters import (
     are_texts,
     from_texts,
 )
+from mynode.sql.execution import copied
 from mynode.sql.execution.context import Execution, ExecutionContext, Export
-from mynode.sql.execution.copied import COPIED
 from mynode.sql.execution.prepared import discreetly
 from mynode.sql.planned import Planned
 from mynode.sql.syntax.similar import General
@@ -176,7 +176,7 @@ class PreparedStatement:
             converted = self._convert_all(rows, declared, prepared)
             return None if converted is None else bulk.insert(bulk.compute(converted, context))(context)
         if context.deferral is not None and context.deferral.is_copying and (execute := self._copy_all()):
-            converted = context.kept[COPIED] = self._convert_all(rows, declared, prepared)
+            converted = context.kept[copied.COPIED] = self._convert_all(rows, declared, prepared)
             return None if converted is None else execute(context)
         return None
 

@@ -33,7 +33,9 @@ from mynode.sql.execution import (
     alter_table,
     analyze,
     batched_lookups,
+    carried,
     changes,
+    copied,
     frames,
     function_rows,
     grouping,
@@ -63,7 +65,6 @@ from mynode.sql.execution.context import (
     letting_go,
     typed_if_deep,
 )
-from mynode.sql.execution.copied import copied_row, copied_rows
 from mynode.sql.execution.foreign_keys import CascadedTable, ForeignKeys
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, lookup_joined, tested_match
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
@@ -172,6 +173,7 @@ class Builder:
         "_among_changes",
         "_built",
         "_calls_writers",
+        "_carried",
         "_chosen",
         "_copied",
         "_direct",
@@ -206,7 +208,9 @@ class Builder:
         """The nodes of a query that will run to their end, by `id()`."""
         self._stored_whole: set[int] = set()
         """Likewise for the rows of an INSERT, whose scans keep their small batches."""
-        self._direct: dict[int, plan.Scan] = {}
+        self._carried: dict[int, frozenset[int]] = {}
+        """See `carried`."""
+        self._direct: set[int] = set()
         """See `direct_scans`."""
         self._copied: plan.ValueRows | None = None
         """The row that stands for those of a COPY; see `copy_all`."""
@@ -243,7 +247,9 @@ class Builder:
         if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
             return self._row_by_row(node)
         if isinstance(node, plan.Update | plan.Delete) and not self._among_changes:
-            self._direct = direct_scans(node, self.tables[node.table.key])
+            self._direct = direct_scans(node)
+        if isinstance(node, plan.ChangePlan) and not (self._among_changes or isinstance(node.input, plan.ValueRows)):
+            self._carried = carried.carried_by(node, self.tables[node.table.key])
         match node:
             case plan.Select():
                 at_once = self._at_once(node.input)
@@ -273,6 +279,7 @@ class Builder:
                 self._among_changes = self._in_merge = True
                 return with_changes.merged(list(map(self._step, merges)))
             case plan.CreateTableAs():
+                self._carried = carried.carried_in(node.input, set())
                 return schema_changes.create_table_as(node, self.query(node.input))
             case plan.AlterTable():
                 return alter_table.alter_table(node)
@@ -392,8 +399,8 @@ class Builder:
         return None
 
     def copy_all(self, node: plan.Plan) -> Execute | None:
-        """For the INSERT of a COPY: one statement for all the rows of parameters in `context.kept[COPIED]`."""
-        if (row := copied_row(node)) is None:
+        """For the INSERT of a COPY: one statement for all the rows of parameters in `context.kept[copied.COPIED]`."""
+        if (row := copied.copied_row(node)) is None:
             return None
         builder = self._fresh()
         builder._copied, builder._is_interleaved = row, self.uses_routines
@@ -616,7 +623,7 @@ class Builder:
     def _operator(self, node: plan.QueryNode) -> Batches:
         match node:
             case plan.ValueRows() if node is self._copied:
-                return copied_rows(node, one_by_one=self._is_interleaved)
+                return copied.copied_rows(node, one_by_one=self._is_interleaved)
             case plan.ValueRows() if self._is_interleaved and is_volatile_plan(node):
                 return _each_row(node)
             case plan.ValueRows():
@@ -720,7 +727,7 @@ class Builder:
         if node.partitions is not None:
             return node.partitions.operator(partial(self._of_partition, is_read_whole=is_read_whole))
         rows, path = self.tables[node.table.key], node.path
-        give = _given(self._direct.get(id(node), node), is_read_whole=is_read_whole)
+        give = _given(node, self._carried.get(id(node)), is_read_whole=is_read_whole)
         first_rows = self._first_rows.pop(id(node), give.first_rows)
         give = replace(give, first_rows=first_rows, sieve=sieve, is_direct=id(node) in self._direct)
         if path is None:
@@ -982,8 +989,8 @@ def _aggregate_step(call: AggregateCall, columns: Sequence[PlanColumn]) -> group
     return grouping.AggregateStep(call.aggregate, values, call.distinct, passes, chosen)
 
 
-def _given(node: plan.Scan, *, is_read_whole: bool = False) -> Given:
-    decoder, with_key = scan_decoder(node.table, node.unused), node.key is not None
+def _given(node: plan.Scan, encoded: Set[int] | None = None, *, is_read_whole: bool = False) -> Given:
+    decoder, with_key = scan_decoder(node.table, encoded or node.unused), node.key is not None
     return Given(
         reverse=node.reverse,
         with_key=with_key,

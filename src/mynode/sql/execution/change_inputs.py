@@ -7,26 +7,16 @@ The builder asks for one only if no routine or other change runs meanwhile.
 from __future__ import annotations
 
 from collections.abc import Container
-from dataclasses import replace
 
-from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.plan.expressions import columns_of
-from mynode.sql.plan.parts import below_filter, expressions
 
 
-def direct_scans(change: plan.Update | plan.Delete, rows: TableRows) -> dict[int, plan.Scan]:
-    """The change's direct scan by its `id()`, if it has one. The columns that a DELETE does not need are `unused`."""
+def direct_scans(change: plan.Update | plan.Delete) -> set[int]:
+    """The `id()` of the change's direct scan, if it has one."""
     node = change.input
     while isinstance(node, plan.Filter | plan.Project):
         node = node.input
-    if not isinstance(node, plan.Scan) or node.is_ordered:
-        return {}
-    if isinstance(change, plan.Update) or change.returning is not None or below_filter(change.input) is not node:
-        return {id(node): node}
-    tested = columns_of(expressions(change.input))
-    untested = frozenset(at for at, column in enumerate(node.table_columns) if column not in tested)
-    return {id(node): replace(node, unused=untested - rows.keyed_columns())}  # Foreign keys refer to keyed columns.
+    return {id(node)} if isinstance(node, plan.Scan) and not node.is_ordered else set()
 
 
 def reads_at_once(node: plan.QueryNode, direct: Container[int]) -> bool:

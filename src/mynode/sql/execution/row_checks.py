@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
+from typing import Final, TypeAlias
+
+from msgspec.msgpack import Ext
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
+from mynode.relation.records import decode_record
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.runtime import Context
 from mynode.sql.plan.expressions import ColumnValue, IsTruth, Or
+from mynode.values.packing import pack
 from mynode.values.text import format_text
 from mynode.values.types import Row, Value
 
@@ -21,6 +25,8 @@ RowCheck: TypeAlias = Callable[[Sequence[Row], ExecutionContext], Sequence[Row]]
 
 Raises `NotNullViolationError`, `CheckViolationError`, or the error of an expression.
 """
+_CARRIED: Final[tuple[type, ...]] = Ext, list
+"""The types of values that a scan has not decoded fully; see `carried`."""
 
 
 def row_check(rules: plan.RowRules, guard: RowCheck | None = None) -> RowCheck:
@@ -104,4 +110,6 @@ def _null_found(table: Table, row: Row, ordinal: int) -> NotNullViolationError:
 
 
 def _shown(value: Value) -> str:
+    if type(value) in _CARRIED:
+        (value,) = decode_record(pack((value,)))
     return "null" if value is None else format_text(value)
