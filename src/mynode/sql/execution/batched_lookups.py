@@ -9,7 +9,7 @@ That join takes over the rest of a batch at the first row whose partners cannot 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from functools import cache
 from itertools import pairwise, takewhile
 from typing import Final, TypeAlias
@@ -26,8 +26,8 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.joins import Joining, Probed, inner_match, tested_match
-from mynode.sql.execution.scan import FEW_IN_LEAF, existing, without_records
-from mynode.sql.execution.vectors.choice import lookup_of
+from mynode.sql.execution.scan import FEW_IN_LEAF, existing, rechecked, without_records
+from mynode.sql.execution.vectors.choice import Lookup, lookup_of
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.plan.expressions import as_inner
 from mynode.sql.plan.parts import is_volatile_plan
@@ -40,9 +40,21 @@ _Find: TypeAlias = Callable[[Transaction, list[bytes | None]], list[list[Row]]]
 """The partners for the first of these keys, as far as they can be found quickly. The key None has no partners."""
 
 
-def batched(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_rows: Joining) -> Joining:
-    """A faster form of the join `by_rows`. It is compiled when the first batch needs it."""
-    at_once = cache(lambda: _at_once(node, tables, by_rows))
+def batched(
+    node: plan.LookupJoin,
+    tables: Mapping[RelationKey, TableRows],
+    by_rows: Joining,
+    carried: Mapping[int, Set[int]],
+    *,
+    is_read_whole: bool,
+) -> Joining:
+    """A faster form of the join `by_rows`. It is compiled when the first batch needs it.
+
+    Args:
+        carried: see `carried.carried_by`.
+        is_read_whole: only then does it read ahead in rows that the statement changes or locks.
+    """
+    at_once = cache(lambda: _at_once(node, lookup_of(node, with_keys=is_read_whole), tables, by_rows, carried))
 
     def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
         for batch in left:
@@ -51,8 +63,13 @@ def batched(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_r
     return run
 
 
-def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_rows: Joining) -> Joining:
-    lookup = lookup_of(node)
+def _at_once(
+    node: plan.LookupJoin,
+    lookup: Lookup | None,
+    tables: Mapping[RelationKey, TableRows],
+    by_rows: Joining,
+    carried: Mapping[int, Set[int]],
+) -> Joining:
     if lookup is None or (path := lookup.scan.path) is None or is_volatile_plan(node.right):
         return by_rows
     scan, own = lookup.scan, set(node.left.columns)
@@ -64,7 +81,13 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
         return by_rows
     rows = tables[scan.table.key]
     encode = rows.encode_key if path.is_primary else path.encoder()
-    find = _by_primary_key(rows, scan) if is_unique and path.is_primary else _by_items(rows, scan, path, is_unique)
+    if is_unique and path.is_primary:
+        find = _by_primary_key(rows, scan, carried.get(id(scan), scan.unused))
+    elif scan.key is None:
+        find = _by_items(rows, scan, path, is_unique)
+    else:
+        return by_rows
+    is_locked = scan.key is not None and scan.is_locked
     values_of = Compiler(node.left.columns).rows(None, [as_inner(value, own) for value, _ in lookup.keys])
     condition = as_inner(lookup.conditions[0], own) if lookup.conditions else None
     if node.kind is plan.JoinKind.INNER:
@@ -87,9 +110,9 @@ def _at_once(node: plan.LookupJoin, tables: Mapping[RelationKey, TableRows], by_
             if stops_early and context.transaction.for_scan().record_reads:  # The read set ends at the first partner.
                 yield from by_rows((batch,), context)
                 continue
-            keys, done = keys_of(batch, context), 0
+            keys, done, search = keys_of(batch, context), 0, context.transaction.for_scan(is_locked=is_locked)
             while done < len(batch):
-                if not (partners := find(context.transaction.for_scan(), keys[done : done + ROWS_PER_BATCH])):
+                if not (partners := find(search, keys[done : done + ROWS_PER_BATCH])):
                     yield from by_rows((batch[done:],), context)
                     break
                 pause_if_due()
@@ -104,8 +127,8 @@ def _most_partners(scan: plan.Scan, path: AccessPath) -> int:
     return FEW_IN_LEAF if path.is_primary or scan.bare else _MOST_PARTNERS
 
 
-def _by_primary_key(rows: TableRows, scan: plan.Scan) -> _Find:
-    decoder = scan_decoder(scan.table, scan.unused)
+def _by_primary_key(rows: TableRows, scan: plan.Scan, encoded: Set[int]) -> _Find:
+    decoder = scan_decoder(scan.table, encoded)
     arrange = (lambda found: [()] * len(found)) if scan.bare else rows.arrange
 
     def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
@@ -114,7 +137,11 @@ def _by_primary_key(rows: TableRows, scan: plan.Scan) -> _Find:
         answered = keys if len(found) == len(wanted) else keys[: keys.index(wanted[len(found)])]
         wanted, found = existing(wanted, found)
         pairs = zip(wanted, arrange(found) if arrange else found, strict=True)
-        by_key: dict[bytes | None, list[Row]] = {key: [row] for key, row in pairs}
+        if scan.key is None:
+            by_key: dict[object, list[Row]] = {key: [row] for key, row in pairs}
+        else:
+            keyed = [(*row, key) for key, row in pairs]
+            by_key = {row[-1]: [row] for row in (rechecked(keyed, transaction) if scan.is_locked else keyed)}
         return [by_key.get(key) or [] for key in answered]
 
     return find

@@ -777,10 +777,11 @@ class Builder:
         left = left if node.stake is None else staked(left, node.stake, knowledge_in(node))
         bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
         by_rows = lookup_joined(self.query(node.right), bindings, len(node.right.columns), node.kind)
+        is_read_whole = id(node) in self._read_whole
         if not (self._measures or self._calls_writers):
-            by_rows = batched_lookups.batched(node, self.tables, by_rows)
+            by_rows = batched_lookups.batched(node, self.tables, by_rows, self._carried, is_read_whole=is_read_whole)
         by_vectors = cache(lambda: vectors.joining_rows(node, self._fresh()))
-        may_change = id(node) in self._read_whole and not self.uses_routines
+        may_change = is_read_whole and not self.uses_routines
         return until_many(node, left, by_rows, by_vectors if may_change else None)
 
     def _join(self, node: plan.Join) -> Batches:

@@ -16,7 +16,7 @@ from typing import Final
 
 from mynode.relation.paths import AccessPath
 from mynode.sql import plan
-from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, has_statistics, keys_in
+from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, finds_single_rows, has_statistics, keys_in
 from mynode.sql.optimizer.memo import memo, memoized
 from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.optimizer.selectivity import are_known_at_start
@@ -61,6 +61,8 @@ _CALLED: Final = 10.0
 _READ_BLINDLY: Final = 2.5
 """Reading one row of a whole table without statistics. It is high, because the shares that are guessed for such a table
 are often far too great, and an index is the safer choice."""
+_READ_LOCKED: Final = 0.8
+"""Reading one row of a whole table in order to change or lock it. Such a scan makes keys, and has no vectors."""
 _MOST_ROWS: Final = 0.2
 """An index is not worth reading for this share of a table."""
 _SMALL_TABLE: Final = 1_000
@@ -76,6 +78,8 @@ def cost_of(node: plan.QueryNode) -> float:
             return RUN + estimated_rows(node) * FETCHED
         case plan.Scan(path=None) if not has_statistics(node):
             return RUN + node.table_rows * _READ_BLINDLY
+        case plan.Scan(path=None, is_locked=True) if node.key is not None and node.table.partitioning is None:
+            return RUN + node.table_rows * _READ_LOCKED
         case plan.Scan(access=plan.KeyGrid() as grid):
             return _cost_of_seeks(node) + _cost_of_sifting(node, grid) + estimated_rows(node) * row_cost(node.path)
         case plan.Scan():
@@ -111,8 +115,11 @@ def cost_of_lookup(kind: plan.JoinKind, right: plan.QueryNode) -> float:
     if kind in plan.ONE_SIDED:
         return max(RUN, _cost_of_part(right, UNEVEN))
     match below_filter(right):
-        case plan.Scan(access=plan.KeyPoints((_,), ()), key=None) as scan if scan.table.partitioning is None:
-            if has_statistics(scan):  # Otherwise `_READ_BLINDLY` favours look-ups enough.
+        case plan.Scan(access=plan.KeyPoints((_,), ()), path=AccessPath() as path) as scan:
+            can_batch = scan.table.partitioning is None and (
+                scan.key is None or (path.is_primary and finds_single_rows(scan))
+            )
+            if can_batch and has_statistics(scan):  # Otherwise `_READ_BLINDLY` favours look-ups enough.
                 return cost_of(right) - RUN + _BATCHED
     return cost_of(right)
 

@@ -400,8 +400,8 @@ class Lookup(Frozen):
         return _LOOKUP_US + estimated_rows(self.scan) * _FOUND_ROW_US
 
 
-def lookup_of(join: plan.LookupJoin) -> Lookup | None:
-    """What the right side does; None if it does more than a hash join could."""
+def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False) -> Lookup | None:
+    """What the right side does; None if it does more than a hash join could, or has keys but not `with_keys`."""
     node = join.right
     conditions: list[Expression] = []
     while isinstance(node, plan.Filter | plan.Project):
@@ -411,8 +411,8 @@ def lookup_of(join: plan.LookupJoin) -> Lookup | None:
             return None
         node = node.input
     match node:
-        case plan.Scan(path=path, access=plan.KeyPoints((key,), ()), key=None) if path and _is_stored(node):
-            if path in access_paths(node.table) and not node.is_ordered:
+        case plan.Scan(path=path, access=plan.KeyPoints((key,), ())) if path and _is_stored(node):
+            if path in access_paths(node.table) and not node.is_ordered and (with_keys or node.key is None):
                 columns = [ColumnValue(node.table_columns[column.ordinal]) for column in path.columns]
                 return Lookup(node, list(zip(key, columns, strict=False)), conditions)
     return None
