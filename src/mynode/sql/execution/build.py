@@ -36,6 +36,7 @@ from mynode.sql.execution import (
     carried,
     changes,
     copied,
+    foreign_keys,
     frames,
     function_rows,
     grouping,
@@ -65,7 +66,6 @@ from mynode.sql.execution.context import (
     letting_go,
     typed_if_deep,
 )
-from mynode.sql.execution.foreign_keys import CascadedTable, ForeignKeys
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, lookup_joined, tested_match
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
 from mynode.sql.execution.read_ahead import first_rows_below
@@ -267,8 +267,8 @@ class Builder:
                     ),
                 )
             case plan.Delete():
-                rows, foreign_keys = self.tables[node.table.key], self._foreign_keys(node.foreign_keys)
-                deleted = changes.delete(rows, foreign_keys, self._changed(node), self._returning(node))
+                rows, references = self.tables[node.table.key], self._foreign_keys(node.foreign_keys)
+                deleted = changes.delete(rows, references, self._changed(node), self._returning(node))
                 return _looking_back(node, deleted)
             case plan.WithChanges(common, statement):
                 self._among_changes = True
@@ -464,16 +464,16 @@ class Builder:
         """One of the plan's tables, ready to be written under these rules."""
         return changes.Target(self.tables[rules.table.key], row_check(rules), self._foreign_keys(foreign_keys))
 
-    def _foreign_keys(self, foreign_keys: plan.ForeignKeys | None) -> ForeignKeys | None:
-        if foreign_keys is None:
+    def _foreign_keys(self, node: plan.ForeignKeys | None) -> foreign_keys.ForeignKeys | None:
+        if node is None:
             return None
         cascaded = {
-            table.rules.table.id: CascadedTable(
+            table.rules.table.id: foreign_keys.CascadedTable(
                 self.tables[table.rules.table.key], row_check(table.rules), Compiler().values(table.defaults)
             )
-            for table in foreign_keys.cascaded
+            for table in node.cascaded
         }
-        return ForeignKeys(self.tables, cascaded, self._partitioned)
+        return foreign_keys.ForeignKeys(self.tables, cascaded, self._partitioned)
 
     def _changed(self, node: plan.Update | plan.Delete) -> Batches:
         rows = self._source(node, len(node.table.columns))

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
@@ -20,13 +20,15 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.rows import FEWEST_BATCHED, TableRows
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
-from mynode.sql.execution.foreign_keys import Consequences, ForeignKeys
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck
 from mynode.sql.execution.spool import Backlog
 from mynode.sql.plan.result import Completion
 from mynode.values.datetimes import MICROSECOND
 from mynode.values.types import Row, Value
+
+if TYPE_CHECKING:
+    from mynode.sql.execution.foreign_keys import Consequences, ForeignKeys
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
