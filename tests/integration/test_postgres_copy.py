@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
 from mynode.base.limits import MAX_APPEND_BYTES
+from mynode.postgres import replies
+from mynode.session import repeated
 from mynode.verification.simulation.in_process import InProcessCluster
 from tests.integration.test_postgres_pipelines import COPY_DONE, connected, message, query, run
 from tests.integration.test_postgres_pipelines import client as client
@@ -134,17 +138,27 @@ async def test_rows_with_a_condition_defaults_and_triggers_are_one_statement(cli
     assert await client.ask(run("TABLE t")) == [str(0 + 1 + 2 + 3 + 4), "SELECT 1", "ZI"]
 
 
-async def test_a_batch_that_is_undone_leaves_no_deferred_triggers(client) -> None:
+@pytest.mark.parametrize(
+    ("last", "code", "where"),
+    [("1", "23505", "COPY c, line 7"), ("x", "22P02", "line 7, column id"), ("0", "P0004", "None")],
+)
+async def test_triggers_run_once_before_an_error(client, monkeypatch, last, code, where) -> None:
     await client.ask(
         run(
-            "CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE NOTICE ''; RETURN NULL; END$$",
-            "CREATE CONSTRAINT TRIGGER tell AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION tell()",
-            "CREATE FUNCTION one() RETURNS trigger LANGUAGE plpgsql AS "
-            "'BEGIN ASSERT (SELECT count(*) FROM added) = 1; RETURN NULL; END'",
-            "CREATE TRIGGER one AFTER INSERT ON t REFERENCING NEW TABLE AS added EXECUTE FUNCTION one()",
+            "CREATE TABLE c (id int PRIMARY KEY)",
+            "CREATE SEQUENCE calls",
+            "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS "
+            "$$BEGIN ASSERT new.id > 0; PERFORM nextval('calls'); RETURN new; END$$",
+            "CREATE TRIGGER f BEFORE INSERT ON c FOR EACH ROW WHEN (new.id > 1) EXECUTE FUNCTION f()",
+            "CREATE TRIGGER g AFTER INSERT ON c FOR EACH ROW WHEN (new.id = 0) EXECUTE FUNCTION f()",
         )
     )
-    assert await copied(client, "COPY t FROM STDIN", range(3)) == ["N", "N", "N", "COPY 3"]
+    monkeypatch.setattr(repeated, "STAGED_PART_WRITES", 4)
+    monkeypatch.setattr(replies, "error", sent := Mock(wraps=replies.error))
+    assert await copied(client, "COPY c FROM STDIN", [*range(1, 7), last]) == [code]
+    assert where in str(sent.call_args.kwargs["where"])
+    assert "batch" not in str(sent.call_args.args[0].context)
+    assert (await client.ask(run("SELECT last_value FROM calls")))[0] == "5"
 
 
 @pytest.mark.parametrize(("condition", "reply"), [("id < 20", "COPY 20"), ("id < 19", "23503"), ("id < 0", "COPY 0")])

@@ -4,7 +4,7 @@
 
 All rows of a COPY FROM are one transaction: the client's, or one of their own. But if `copy_from_atomic_enabled` is
 off, each INSERT is committed at once. The node reports how many rows of an INSERT succeeded. So an error belongs to the
-next row, whose line is known.
+next row, whose line is known, unless it names another (`base.copy_errors`).
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from functools import cached_property, partial
 from itertools import chain, islice
 from typing import Final
 
+from mynode.base.copy_errors import without_copied_row
 from mynode.base.errors import MyNodeError, ProtocolViolationError, QueryCanceledError
 from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES
 from mynode.base.progress import CopyProgress
@@ -302,12 +303,7 @@ class _Insert:
             while (completion := (await self._session.next_reply()).completion) is None:
                 pass
         except StatementFailed as failed:
-            row, line = self._waiting[0], self._lines[0]
-            fault = field_at_fault(self._columns, row, failed.error.message)
-            column = (
-                "" if fault is None else f', column {self._columns[fault].name}: "{str(row[fault])[:_LONGEST_SHOWN]}"'
-            )
-            raise self._failed(failed.error, line, column) from None
+            raise self._located(failed.error) from None
         self._exchange.tell(completion.notices)
         await self._exchange.flush_if_large()
         del self._waiting[: completion.runs], self._lines[: completion.runs]
@@ -315,6 +311,16 @@ class _Insert:
         self.excluded += completion.runs - completion.rows_affected
         if not self._waiting or self._waiting_bytes < MAX_APPEND_BYTES:  # Otherwise long rows would pile up.
             self._waiting_bytes = 0
+
+    def _located(self, error: ErrorInfo) -> StatementFailed:
+        context, at = without_copied_row(error.context, len(self._waiting))
+        error = replace(error, context=context)
+        if at is None:
+            return StatementFailed(error).without_position()
+        row = self._waiting[at]
+        fault = field_at_fault(self._columns, row, error.message)
+        column = "" if fault is None else f', column {self._columns[fault].name}: "{str(row[fault])[:_LONGEST_SHOWN]}"'
+        return self._failed(error, self._lines[at], column)
 
     def _failed(self, error: ErrorInfo, line: int, column: str = "") -> StatementFailed:
         return StatementFailed(replace(error, position=None), where=f"COPY {self._table}, line {line}{column}")

@@ -9,7 +9,7 @@ again, beginning with the failed one. If the first run fails, its error is the e
 The node may also stop early for other reasons, for example when the request has written enough.
 
 A single-row INSERT is executed for many rows at once, which is much faster. If that fails, it is undone, and the rows
-are run one by one to find the row at fault.
+are run one by one to find the row at fault. A COPY with routines fails at once instead; see `copy_errors`.
 """
 
 from __future__ import annotations
@@ -19,9 +19,12 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Final
 
+from mynode.base.copy_errors import with_copied_row, without_copied_row
+from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_STORED_RESULT_BYTES, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
+from mynode.mvcc.writeset import WriteSet
 from mynode.session.api import Completion, Row
 from mynode.sql.execution.context import Execution, ExecutionContext, in_batches
 from mynode.sql.plan.result import Notice
@@ -59,13 +62,14 @@ def repeated(
     notices: tuple[Notice, ...] = ()
     while done < len(every) and not (done and (notices or is_enough())):
         portion = every[done : done + STAGED_PART_WRITES]
-        if (result := _run_all(begin_all, portion, context)) is None:
+        if (result := _run_all(begin_all, portion, done, writes)) is None:
             break
         done, count, notices = done + len(portion), count + result.rows_affected, result.notices
     if done:
         return Completion(f"INSERT 0 {count}", count, done, notices)
     if begin is None:
         return (yield from first)
+    end = clock() + LONGEST  # Otherwise a slow batch would fail again after each row.
     rows: list[Row] = []
     completion = _run(first, rows)
     size = estimated_bytes(rows) + _bytes_of_notices(completion)
@@ -96,19 +100,21 @@ def _bytes_of_notices(completion: Completion) -> int:
 
 
 def _run_all(
-    begin_all: Callable[[Sequence[Row]], Execution | None], portion: Sequence[Row], context: ExecutionContext
+    begin_all: Callable[[Sequence[Row]], Execution | None], portion: Sequence[Row], done: int, writes: WriteSet
 ) -> Completion | None:
-    """Run the statement for these rows at once. If this does not work, it returns None, and nothing has changed."""
-    writes, deferral = context.transaction.writes, context.deferral
-    savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
+    """Run the statement for these rows at once, after so many others. If it returns None, nothing has changed."""
+    savepoint = writes.savepoint()
     try:
         run = begin_all(portion)
         return None if run is None else _run(run, [])
-    except SqlError:
-        writes.rollback_to(savepoint)
-        if deferral and deferred:
-            deferral.restore(deferred)
-        return None
+    except MyNodeError as error:
+        context, at = without_copied_row(error.context, len(portion))
+        if context != error.context:
+            error.context = with_copied_row(context, None if at is None else done + at)
+        elif isinstance(error, SqlError):
+            writes.rollback_to(savepoint)
+            return None
+        raise
     finally:
         writes.release(savepoint)
 

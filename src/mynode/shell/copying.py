@@ -12,6 +12,7 @@ from typing import Final
 
 import trio
 
+from mynode.base.copy_errors import without_copied_row
 from mynode.base.errors import ConfigError, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import SqlError
@@ -246,7 +247,9 @@ class Incoming:
                 repetition.ran(await self._session.execute_call(call))
         except MyNodeError as error:
             done = repetition.result.runs
-            self._explain(error, lines[done], rows[done])
+            error.detail, at = without_copied_row(error.detail, len(rows) - done)
+            if at is not None:
+                self._explain(error, lines[done + at], rows[done + at])
             raise
         self._refuse(unreadable)
         self.count += repetition.result.rows_affected

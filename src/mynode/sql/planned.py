@@ -29,7 +29,7 @@ from mynode.sql.binding.parameters import (
 )
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
-from mynode.sql.execution import literal_casts
+from mynode.sql.execution import copied, literal_casts
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
@@ -243,7 +243,9 @@ def plan_statement(
 
 def _copy_all(builder: Builder, node: plan.Plan, wrap: Callable[[Execute], Execute] | None) -> Execute | None:
     execute = builder.copy_all(node)
-    return execute if execute is None or wrap is None else wrap(execute)
+    if execute is None or wrap is None:
+        return execute
+    return copied.naming_rows(wrap(execute)) if builder.uses_routines else wrap(execute)
 
 
 def _no_checks(_has_written: bool) -> tuple[literal_casts.Check, ...]:

@@ -2,21 +2,29 @@
 
 Those of `executemany` must act like separate statements, which triggers and foreign keys can tell apart from one. The
 rows of a COPY need not. So they all take the place of that row in the plan, and pass its WHERE and defaults together.
+
+Routines can have effects that no rollback undoes. So a batch with routines does not run again to find the row at fault.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
+from mynode.base.copy_errors import with_copied_row
+from mynode.base.errors import MyNodeError
 from mynode.sql import plan
 from mynode.sql.execution import numbered_rows
 from mynode.sql.execution.compiler import Compiler
-from mynode.sql.execution.context import Batches
+from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.plan.expressions import ParameterValue, walk
 from mynode.sql.plan.parts import expressions
+from mynode.values.types import Row
 
 COPIED: Final = object()
 """The key of the rows of parameters in `ExecutionContext.kept`."""
+_CURRENT: Final = object()
+"""That of the ordinal of the row that is being inserted."""
 
 
 def copied_row(node: plan.Plan) -> plan.ValueRows | None:
@@ -35,7 +43,25 @@ def copied_rows(row: plan.ValueRows, *, one_by_one: bool) -> Batches:
     """The operator that computes this row for each row of parameters."""
     (values,) = row.rows
     compute = Compiler(recalls=False).row_for_each(values)
-    if one_by_one:
-        return lambda context: (compute((each,), context) for each in context.kept[COPIED])
     compute_all = numbered_rows.for_parameters(values, compute)
-    return lambda context: iter([compute_all(context.kept[COPIED], context)])
+
+    def each(context: ExecutionContext) -> Iterator[list[Row]]:
+        for ordinal, parameters in enumerate(context.kept[COPIED]):
+            context.kept[_CURRENT] = ordinal
+            yield compute((parameters,), context)
+        context.kept[_CURRENT] = None
+
+    return each if one_by_one else lambda context: iter([compute_all(context.kept[COPIED], context)])
+
+
+def naming_rows(execute: Execute) -> Execute:
+    """For a batch with routines. Its errors say which row has failed; see `base.copy_errors`."""
+
+    def run(context: ExecutionContext) -> Execution:
+        try:
+            return (yield from execute(context))
+        except MyNodeError as error:
+            error.context = with_copied_row(error.context, context.kept.get(_CURRENT))
+            raise
+
+    return run
