@@ -277,6 +277,8 @@ class Builder:
                 return with_changes.with_changes(steps, self._step(statement), is_query=is_query)
             case plan.Merge(changes=merges):
                 self._among_changes = self._in_merge = True
+                # The triggers of one clause would miss the rows that `changes.update` places only at the end.
+                self.uses_routines |= any(_fires_triggers(each) for each in merges if isinstance(each, plan.ChangePlan))
                 return with_changes.merged(list(map(self._step, merges)))
             case plan.CreateTableAs():
                 self._carried = carried.carried_in(node.input, set())
