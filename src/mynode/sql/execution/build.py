@@ -963,7 +963,8 @@ def _after(guard: RowCheck | None, compute: PerRow) -> PerRow:
 
 def _fires_triggers(node: plan.ChangePlan) -> bool:
     cascaded = () if node.foreign_keys is None else node.foreign_keys.cascaded
-    if any(each.rules.table.triggers for each in cascaded):
+    is_view = any(each.timing == "INSTEAD OF" for each in node.table.triggers)  # It has no rows to write in batches.
+    if is_view or any(each.rules.table.triggers for each in cascaded):
         return True
     if isinstance(node, plan.Insert):
         return node.table.may_fire("INSERT") or (not _only_inserts(node) and node.table.may_fire("UPDATE"))
