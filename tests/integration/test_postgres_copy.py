@@ -165,3 +165,22 @@ async def test_triggers_run_once_before_an_error(client, monkeypatch, last, code
 async def test_copied_rows_can_refer_to_later_ones_that_pass_the_condition(client, condition, reply) -> None:
     await client.ask(run("CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree)"))
     assert await copied(client, f"COPY tree FROM STDIN WHERE {condition}", [f"{n}\t19" for n in range(30)]) == [reply]
+
+
+async def test_an_error_in_a_batch_with_triggers_quotes_no_unreadable_row(client, monkeypatch) -> None:
+    await client.ask(
+        run(
+            "CREATE TABLE log (secret text, id int CHECK (id < 2))",
+            "CREATE FUNCTION f() RETURNS trigger SECURITY DEFINER LANGUAGE plpgsql AS "
+            "$$BEGIN INSERT INTO log VALUES ('hidden', new.id); RETURN new; END$$",
+            "CREATE TABLE c (id int)",
+            "CREATE TRIGGER f BEFORE INSERT ON c FOR EACH ROW EXECUTE FUNCTION f()",
+            "CREATE ROLE ann",
+            "GRANT ALL ON c TO ann",
+            "SET ROLE ann",
+        )
+    )
+    monkeypatch.setattr(replies, "error", sent := Mock(wraps=replies.error))
+    assert await copied(client, "COPY c FROM STDIN", [1, 2]) == ["23514"]
+    assert sent.call_args.args[0].detail is None
+    assert "line 2" in sent.call_args.kwargs["where"]

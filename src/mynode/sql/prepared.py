@@ -177,7 +177,7 @@ class PreparedStatement:
             return None if converted is None else bulk.insert(bulk.compute(converted, context))(context)
         if context.deferral is not None and context.deferral.is_copying and (execute := self._copy_all()):
             converted = context.kept[copied.COPIED] = self._convert_all(rows, declared, prepared)
-            return None if converted is None else execute(context)
+            return None if converted is None else discreetly(execute, context)
         return None
 
     def _convert_all(
