@@ -60,6 +60,10 @@ class OrderedWrites:
         self._snapshots.append(ref(snapshot := Snapshot(self)))
         return snapshot
 
+    def release(self, snapshot: Snapshot) -> None:
+        """The snapshot has a dict of its own now."""
+        self._snapshots = [each for each in self._snapshots if each() is not snapshot]
+
     def before_put(self, keys: Collection[bytes]) -> None:
         """These keys are about to be written."""
         values = self.values
@@ -112,9 +116,12 @@ class OrderedWrites:
 
 
 class Snapshot(MutableMapping[bytes, bytes | None]):
-    """The writes of an earlier time. It stands in for the dict in the copy of a write set."""
+    """The writes of an earlier time. It stands in for the dict in the copy of a write set.
 
-    __slots__ = ("__weakref__", "_length", "_order", "_replaced", "_values")
+    Its scans skip the keys that are newer. Once that has cost as much as a copy, it makes one.
+    """
+
+    __slots__ = ("__weakref__", "_length", "_order", "_replaced", "_skipped", "_values")
 
     def __init__(self, order: OrderedWrites) -> None:
         self._begin(order)
@@ -122,6 +129,18 @@ class Snapshot(MutableMapping[bytes, bytes | None]):
     def _begin(self, order: OrderedWrites) -> None:
         self._order, self._values, self._length = order, order.values, len(order.values)
         self._replaced: dict[object, Before] = {}
+        self._skipped = 0
+
+    def _stop_sharing(self, values: dict[bytes, bytes | None]) -> None:
+        self._order.release(self)
+        self._begin(OrderedWrites(values, sorted))
+
+    def _own(self, keys: list[bytes]) -> list[bytes]:
+        own = list(filter(self.__contains__, keys))
+        self._skipped += len(keys) - len(own)
+        if self._skipped > len(self._values):
+            self._stop_sharing(dict(self))
+        return own
 
     def keep(self, keys: Iterable[bytes]) -> None:
         """Keep the values of these keys, which are about to change."""
@@ -148,15 +167,18 @@ class Snapshot(MutableMapping[bytes, bytes | None]):
         return self._length
 
     def __setitem__(self, key: bytes, value: bytes | None) -> None:
-        """Slow, but only a cursor does this, if a STABLE function advances a sequence of its own transaction."""
-        self._begin(OrderedWrites({**self, key: value}, sorted))
+        """Only a cursor does this, if a STABLE function advances a sequence of its own transaction."""
+        if key in self:
+            self._replaced[key] = (value,)
+        else:
+            self._stop_sharing({**self, key: value})
 
     def __delitem__(self, key: bytes) -> None:
         unreachable("a snapshot has no savepoints")
 
     def keys_in(self, low: bytes, high: bytes | None) -> list[bytes]:
         """See `OrderedWrites.keys_in`."""
-        return list(filter(self.__contains__, self._order.keys_in(low, high)))
+        return self._own(self._order.keys_in(low, high))
 
     def chunks(self, low: bytes, high: bytes | None, *, reverse: bool) -> Iterator[WriteChunk] | None:
         """See `WriteSet.chunks`."""
@@ -169,5 +191,5 @@ class Snapshot(MutableMapping[bytes, bytes | None]):
             size = min(2 * size, _LONGEST_CHUNK)
             if self._replaced.keys().isdisjoint(keys):
                 yield keys, list(map(self._values.__getitem__, keys))
-            elif keys := list(filter(self.__contains__, keys)):
+            elif keys := self._own(keys):
                 yield keys, list(map(self.__getitem__, keys))

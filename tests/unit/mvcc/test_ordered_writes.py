@@ -87,6 +87,18 @@ def test_a_copy_and_its_original_do_not_change_each_other():
     copy, changed = writes.copy(), writes.copy()
     changed.overwrite(key_of(0), b"c")
     writes.overwrite(key_of(1), b"b")
+    assert changed.values._values is writes.values
     assert [each.chunk(ROWS, key_of(2))[1] for each in (writes, changed)] == [[b"a", b"b"], [b"c", b"a"]]
     writes.forget(ROWS)
     assert copy.in_range(ROWS, None) == many_writes().in_range(ROWS, None)
+
+
+def test_a_copy_does_not_skip_the_same_newer_writes_again_and_again():
+    writes = many_writes()
+    copy = writes.copy()
+    writes.put_all(list(map(key_of, range(1_990, 5_000))), [b"b"] * 3_010)
+    expected = [(key_of(number), b"a") for number in range(1_999, 1_899, -1)]
+    for is_shared in (True, False, False):
+        assert list(flattened(copy.chunks(key_of(1_900), None, reverse=True), -1)) == expected
+        assert writes._order.is_shared() == is_shared
+    assert copy.chunks(key_of(2_000), None) is None
