@@ -222,7 +222,7 @@ class TableRows:
 
     def changing_indexes(self, assigned: Collection[int]) -> list[IndexEntries]:
         """The indexes whose entries an update of these columns may change."""
-        changing = {*assigned, *(ordinal for ordinal, column in enumerate(self.table.columns) if column.generated)}
+        changing = self.table.with_generated(assigned)
         return [each for each in self.indexes if not (each.index.is_ready and changing.isdisjoint(each.inputs))]
 
     def batches(

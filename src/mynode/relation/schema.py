@@ -419,12 +419,16 @@ class Table(Frozen):
                 return ordinal
         return None
 
+    def with_generated(self, assigned: Container[int]) -> set[int]:
+        """The ordinals of the assigned columns, and of the generated ones, which can change with them."""
+        return {ordinal for ordinal, column in enumerate(self.columns) if ordinal in assigned or column.generated}
+
     def may_fire(self, event: str, assigned: Container[int] | None = None) -> bool:
         """Whether it has an enabled trigger for the event. For UPDATE, `assigned` can name the ordinals after SET."""
         triggers = [each for each in self.triggers if event in each.events and each.enabled != "D"]
         if assigned is None or not triggers:
             return bool(triggers)
-        slots = {column.slot for at, column in enumerate(self.columns) if at in assigned or column.generated}
+        slots = {self.columns[ordinal].slot for ordinal in self.with_generated(assigned)}
         return any(not each.columns or not slots.isdisjoint(each.columns) for each in triggers)
 
     def constraint_names(self) -> Iterator[str]:

@@ -196,7 +196,7 @@ class _Writer:
     def takes_updates(self) -> bool:
         """Whether updated rows keep their partition, their unique keys and their references."""
         table, rows = self._table, self.leaf.rows
-        changing = {*self.assigned, *(at for at, column in enumerate(table.columns) if column.generated)}
+        changing = table.with_generated(self.assigned)
         if not self.assigned or not all(each.takes_changes for each in rows.changing_indexes(changing)):
             return False
         keys = *unique_ordinals(table), *(key.columns for key in table.foreign_keys), self.leaf.routed_by

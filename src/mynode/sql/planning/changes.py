@@ -542,7 +542,7 @@ def _with_generated(table: Table, assigned: Collection[int]) -> set[int]:
     """The ordinals of the assigned columns, and of the generated ones, which can change with them."""
     if table.may_fire("UPDATE", assigned):  # They can change any column.
         return set(range(len(table.columns)))
-    return {*assigned, *(ordinal for ordinal, column in enumerate(table.columns) if column.generated is not None)}
+    return table.with_generated(assigned)
 
 
 def _always(column: Column) -> str:

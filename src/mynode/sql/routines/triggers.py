@@ -185,7 +185,7 @@ def _triggers(table: Table, event: str, assigned: Collection[int], context: Exec
     if not table.triggers:
         return []
     catalog = context.unrecorded_catalog()
-    slots = {column.slot for ordinal, column in enumerate(table.columns) if ordinal in assigned or column.generated}
+    slots = {table.columns[ordinal].slot for ordinal in table.with_generated(assigned)}
     found: list[_Ready] = []
     for trigger in table.triggers:
         is_about_others = event == "UPDATE" and trigger.columns and slots.isdisjoint(trigger.columns)
