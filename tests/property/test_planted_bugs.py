@@ -19,7 +19,6 @@ import structlog
 
 import mynode.machine.machine
 import mynode.relation.number_keeper
-import mynode.session.short_statements
 import mynode.transactions.advisory
 import mynode.transactions.gate
 from mynode.actors.auxiliary.batcher import BatcherActor
@@ -45,6 +44,7 @@ from mynode.session.batch import Batch
 from mynode.session.data import SessionData
 from mynode.session.listeners import Listeners
 from mynode.session.short import Shortcut
+from mynode.session.short_statements import ShortStatements
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
 from mynode.transactions.advisory import AdvisoryLocks
@@ -171,10 +171,10 @@ BUGS = {
     "batches": [
         Bug(
             "a short read takes the node's own state",
-            mynode.session.short_statements,
-            "_on_fresh_view",
-            "_EARLY",
-            "_NEWEST",
+            ShortStatements,
+            "_read",
+            "(yield query)",
+            "(yield _NEWEST)",
             faulty("single registers", "set"),
         ),
         Bug(

@@ -57,7 +57,7 @@ from mynode.session.api import (
     StatementRequest,
 )
 from mynode.session.batch_messages import BatchAnswers
-from mynode.session.effects import Answer, AwaitFreshView, Lock, OpenEarlyView, OpenFreshView, OpenView
+from mynode.session.effects import Answer, EarlyQuery, Lock, OpenFreshView, OpenView
 from mynode.session.short import NeedsSessionError, Shared
 from mynode.session.short_statements import ShortSteps
 from mynode.session.statistics import StatementCounts
@@ -112,7 +112,7 @@ class _Slot:
 
 FEWEST_IN_STEP: Final = 4
 _NO_SLOTS: Final[Mapping[SessionId, _Slot]] = {}
-_FRESH_VIEWS: Final = frozenset((OpenFreshView, OpenEarlyView, AwaitFreshView))
+_FRESH_VIEWS: Final = frozenset((OpenFreshView, EarlyQuery))
 
 
 class ShortStatement(Struct, eq=False):
@@ -356,8 +356,16 @@ class RpcFrontActor:
             for statement, answer in ready:
                 if is_busy():
                     await self._pause()
-                if statement.slot.short is statement:
-                    if type(statement.session.effect) in _FRESH_VIEWS:
+                if statement.slot.short is not statement:
+                    continue
+                effect = statement.session.effect
+                if type(answer) is RunEarly and type(effect) is EarlyQuery:
+                    try:
+                        effect.run_early(answer.view)
+                    except Exception as error:
+                        self._continue(statement, error)
+                else:
+                    if type(effect) in _FRESH_VIEWS:
                         statement.session.took_view(now)
                     self._continue(statement, answer)
         if self._startable:
@@ -521,7 +529,7 @@ class RpcFrontActor:
         steps, session, slot = statement.steps, statement.session, statement.slot
         reply: StatementReply | None = None
         try:
-            effect = steps.throw(answer) if isinstance(answer, MyNodeError) else steps.send(answer)
+            effect = steps.throw(answer) if isinstance(answer, Exception) else steps.send(answer)
             while type(effect) is OpenView and (view := self._services.access.newest_view).version >= effect.at_least:
                 effect = steps.send(view)
         except StopIteration as stop:

@@ -32,14 +32,13 @@ from mynode.relation.counter_records import WriteState
 from mynode.session.api import ErrorInfo, StatementReply
 from mynode.session.effects import (
     Answer,
-    AwaitFreshView,
     Backoff,
     CollectMarks,
+    EarlyQuery,
     Emit,
     KeepStep,
     Limit,
     Lock,
-    OpenEarlyView,
     OpenFreshView,
     OpenView,
     Propose,
@@ -272,7 +271,7 @@ class _Statement:
                 return result
             case Backoff(attempt):
                 await back_off(attempt, services.random)
-            case RunInBatch() | OpenEarlyView() | AwaitFreshView() | KeepStep():
+            case RunInBatch() | EarlyQuery() | KeepStep():
                 unreachable("a statement that runs alone is not part of a batch")
             case _:
                 assert_never(effect)

@@ -42,7 +42,7 @@ _WAIT_EVENTS: Final = {
     "Sleep": ("Timeout", "PgSleep"),
     "Emit": ("Client", "ClientWrite"),
     "Propose": ("IPC", "SyncRep"),
-    **dict.fromkeys(("OpenView", "OpenFreshView", "OpenEarlyView", "AwaitFreshView"), ("IPC", "ReadIndex")),
+    **dict.fromkeys(("OpenView", "OpenFreshView", "EarlyQuery"), ("IPC", "ReadIndex")),
     **dict.fromkeys(("TakeNumbers", "ReadState", "WriteState"), ("IPC", "Sequence")),
 }
 """The type and name of the wait event, by the class of an effect. Its attribute `wait_event` can refine the name."""

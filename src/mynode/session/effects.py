@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, ProposalId
-from mynode.mvcc.view import ReadView
 from mynode.session.api import StatementReply
 from mynode.session.batch_messages import Job
+from mynode.session.early_query import EarlyQuery as EarlyQuery
 from mynode.transactions.effects import KeepStep as KeepStep
 from mynode.transactions.effects import Lock as Lock
 from mynode.transactions.effects import OpenFreshView as OpenFreshView
@@ -20,20 +20,6 @@ class RunInBatch(Frozen):
     """Hands a job to the batcher on the leader. Result: a `BatchAnswer`, within a bounded time."""
 
     job: Job
-
-
-class OpenEarlyView(Frozen):
-    """Like `OpenFreshView`, for a short query. The result can also be `Unconfirmed`; `AwaitFreshView` then follows."""
-
-
-class Unconfirmed(Frozen):
-    """The node's newest view. A result that is computed on it counts only if the fresh view has the same version."""
-
-    view: ReadView
-
-
-class AwaitFreshView(Frozen):
-    """Waits for the fresh view that `OpenEarlyView` has asked for. Result: a `ReadView`."""
 
 
 class Limit(Frozen):
@@ -72,7 +58,7 @@ class Emit(Frozen):
     reply: StatementReply
 
 
-ShortEffect: TypeAlias = RunInBatch | OpenEarlyView | AwaitFreshView | KeepStep
+ShortEffect: TypeAlias = RunInBatch | EarlyQuery[Any] | KeepStep
 """The effects that only short statements have."""
 SessionEffect: TypeAlias = (
     OpenView | OpenFreshView | Lock | Propose | ShortEffect | Limit | Backoff | CollectMarks | Emit

@@ -17,10 +17,9 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 from functools import lru_cache, partial
 from random import Random
-from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from mynode.base.errors import MyNodeError
-from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import (
     SHORT_PARAMETER_BYTES,
@@ -46,7 +45,7 @@ from mynode.session.batch_messages import (
     Returned,
     Settled,
 )
-from mynode.session.effects import AwaitFreshView, Emit, OpenEarlyView, OpenView, RunInBatch, Unconfirmed
+from mynode.session.effects import EarlyQuery, Emit, OpenView, RunInBatch
 from mynode.session.explicit import BEGUN, COMMITTED, ENCODED_COMMIT, ExplicitTransactions, lost_conflict
 from mynode.session.runner import Runner
 from mynode.session.settings import DATABASE, TRACE, shows_system
@@ -64,7 +63,6 @@ from mynode.values.sizes import has_long_value
 if TYPE_CHECKING:
     from mynode.session.data import SessionData
 
-T = TypeVar("T")
 ShortSteps: TypeAlias = Steps[StatementReply | None]
 
 _QUERIES: Final = frozenset(("select", "with", "values", "(select", "table", "call"))
@@ -92,8 +90,6 @@ SHORT_WORDS: Final = _QUERIES | _CONTROL | {"insert", "update", "delete", "merge
 _USUALLY_WRITES: Final = 4
 """Routines are VOLATILE by default, although many only read. So their queries try that first, until so many in a row
 have written."""
-_EARLY: Final = OpenEarlyView()
-_FRESH: Final = AwaitFreshView()
 _READ_COMMITTED: Final = Level.READ_COMMITTED
 _NEWEST: Final = OpenView(0)
 _decode_tag: Final = lru_cache(256)(decode_result)
@@ -190,7 +186,8 @@ class ShortStatements:
                 return None
 
         if data.block is None:
-            description, _ = yield from _on_fresh_view(self._data, describe)
+            query = EarlyQuery(data, describe)
+            description, _ = query.result((yield query))
         else:
             description = describe((yield from self._runner.source()))
         if description is None:
@@ -213,8 +210,8 @@ class ShortStatements:
         if self._data.temporary and self._shortcut.calls_writer(general):
             return None
         if tries_reading := counts.writes_in_a_row < _USUALLY_WRITES:
-            query = partial(self._query, general, general is not request)
-            result, version = yield from _on_fresh_view(self._data, query)
+            query = EarlyQuery(self._data, partial(self._query, general, general is not request))
+            result, version = query.result((yield query))
             if result is not None:
                 counts.writes_in_a_row = 0
                 return self._runner.reply(request, result, version)
@@ -327,11 +324,12 @@ class ShortStatements:
         if only_reads and coordinator is not None and coordinator.level is _READ_COMMITTED:
             transaction, block.has_snapshot = coordinator.transaction, True
 
-            def query(view: ReadView) -> WriteResult:
+            def run_on(view: ReadView) -> WriteResult:
                 self._runner.move_to(block, view)  # If it stays unconfirmed, the next statement moves on anyway.
                 return self._run(general, general is not request, counts, block, False, transaction)
 
-            return self._runner.reply(request, *(yield from _on_fresh_view(self._data, query)))
+            query = EarlyQuery(self._data, run_on)
+            return self._runner.reply(request, *query.result((yield query)))
         coordinator = yield from self._runner.opened(block)
         if only_reads:
             result = self._run(general, general is not request, counts, block, False, coordinator.transaction)
@@ -409,22 +407,6 @@ def _is_immediate(control: object) -> bool:
     if type(control) is ast.Show:
         return control.name not in (TRACE, "is_superuser") and not shows_system(control)
     return type(control) in (ast.Rollback, ast.Savepoint, ast.Release, ast.CloseCursor, ast.Unlisten, ast.Discard)
-
-
-def _on_fresh_view(data: SessionData, query: Callable[[ReadView], T]) -> Steps[tuple[T, Version]]:
-    """The result of a query on a fresh view, and the version of that view. The query may run twice."""
-    view = yield _EARLY
-    if type(view) is Unconfirmed:
-        before = data.state
-        early, version, after = query(view.view), view.view.version, data.state
-        data.state = before  # What it has set counts only if its view does.
-        view = yield _FRESH
-        if isinstance(view, ReadView) and view.version == version and data.state is before:
-            data.state = after
-            return early, version
-    if not isinstance(view, ReadView):
-        unreachable(f"a view was answered with {view}")
-    return query(view), view.version
 
 
 def _commit_of(submission: Submission, final: Transaction, took: timedelta) -> BatchedCommit:

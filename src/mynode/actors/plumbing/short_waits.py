@@ -33,15 +33,13 @@ from mynode.mvcc.view import ReadView
 from mynode.session.batch_messages import BatchAnswers, BatchRequests, Job, Returned
 from mynode.session.effects import (
     Answer,
-    AwaitFreshView,
+    EarlyQuery,
     KeepStep,
     Lock,
-    OpenEarlyView,
     OpenFreshView,
     OpenView,
     RunInBatch,
     SessionEffect,
-    Unconfirmed,
 )
 from mynode.transactions.lock_messages import Busy
 
@@ -58,7 +56,7 @@ class ShortWaits(Generic[T]):
     """The waits of short statements. Answers come through the front's inbox, and end up in `ready`.
 
     Attributes:
-        ready: statements that can continue, each with its answer or its error.
+        ready: statements that can continue, each with its answer or its error, and those that get `RunEarly`.
         is_gathering: whether statements wait for the next fresh view, which is asked for after `end_gathering`.
 
     Invariants: `_sent` has the jobs that the batcher of `_leader` has not answered, oldest first. `_early` is a part of
@@ -100,11 +98,11 @@ class ShortWaits(Generic[T]):
 
     def begin(self, statement: T, effect: SessionEffect) -> None:
         """Begin to wait for an effect. What can be shared leaves with `flush`."""
-        if type(effect) is RunInBatch:
-            self._jobs.append((statement, effect.job))
-        elif type(effect) is OpenEarlyView:
+        if type(effect) is EarlyQuery:
             self._readers.append(statement)
             self._early.append(statement)
+        elif type(effect) is RunInBatch:
+            self._jobs.append((statement, effect.job))
         elif type(effect) is KeepStep:
             self.ready.append((statement, None))
         elif type(effect) is OpenFreshView:
@@ -116,7 +114,7 @@ class ShortWaits(Generic[T]):
             view: Forwarded[ReadView] = Forwarded(self._front.post, waiting := [statement])
             self._asked[view] = waiting
             self._access.ask_view(effect.at_least, view)
-        elif type(effect) is not AwaitFreshView:
+        else:
             unreachable(f"a short statement cannot wait for {effect}")
 
     def flush(self, answered: int = 0) -> None:
@@ -169,7 +167,7 @@ class ShortWaits(Generic[T]):
 
     def run_early(self, message: RunEarly) -> None:
         """Let the statements run, and hold further requests for a fresh view back."""
-        self.ready += zip(message.statements, repeat(Unconfirmed(message.view)))
+        self.ready += zip(message.statements, repeat(message))
         if not message.fresh.abandoned:  # It may never be answered.
             self._fresh = message.fresh
 
