@@ -188,6 +188,14 @@ class Trigger(Frozen):
     enabled: str = "O"
     comment: str | None = None
 
+    @property
+    def mode(self) -> str:
+        """`enabled`, except that INSTEAD OF triggers are never off: changes of the view would be lost.
+
+        Earlier versions could store them as disabled.
+        """
+        return "O" if self.timing == "INSTEAD OF" and self.enabled in "DR" else self.enabled
+
 
 def encode_routine(routine: Routine) -> bytes:
     """The record of a routine."""

@@ -1,13 +1,15 @@
 """Functions and triggers in sessions: transactions, roles, notices, settings and cancellation."""
 
 import gc
+from dataclasses import replace
 
 import pytest
 
 from mynode.base.errors import QueryCanceledError
 from mynode.base.pausing import counted_turns, paced
 from mynode.relation.counters import Numbers
-from mynode.sql.routines import data_types, triggers
+from mynode.relation.catalog import put_object
+from mynode.sql.routines import data_types, trigger_definitions, triggers
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
 
@@ -43,6 +45,20 @@ def test_a_query_commits_what_its_function_writes(database, session):
 def test_a_read_only_transaction_stops_a_function_from_writing(session):
     session.execute("BEGIN READ ONLY")
     assert sqlstate(session, "SELECT put(1)") == "25006"
+
+
+@pytest.mark.parametrize("enabled", ["D", "R"])
+def test_an_instead_of_trigger_that_is_stored_as_off_fires(session, monkeypatch, enabled):
+    def put_turned_off(transaction, view):
+        put_object(transaction, replace(view, triggers=(replace(view.triggers[0], enabled=enabled),)))
+
+    session.execute("CREATE VIEW v AS TABLE t")
+    session.execute("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM put(7); RETURN new; END'")
+    monkeypatch.setattr(trigger_definitions, "put_object", put_turned_off)
+    session.execute("CREATE TRIGGER f INSTEAD OF INSERT ON v FOR EACH ROW EXECUTE FUNCTION f()")
+    session.execute("INSERT INTO v VALUES (1)")
+    assert session.execute("TABLE t") == [(7,)]
+    assert session.execute("SELECT tgenabled FROM pg_trigger") == [("O",)]  # Otherwise its dump could not be loaded.
 
 
 def test_notices_are_filtered_and_bounded(session):

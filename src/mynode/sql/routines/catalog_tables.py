@@ -129,7 +129,7 @@ def _triggers(objects: CatalogObjects) -> Iterator[Row]:
             trigger.name,
             FIRST_ID + trigger.function,
             kind,
-            trigger.enabled,
+            trigger.mode,
             trigger.deferrable,
             trigger.deferred,
             len(trigger.arguments),

@@ -61,6 +61,11 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
             return tag
         case syntax.DropTrigger():
             del triggers[_existing(statement.name, relation)]
+        case syntax.ChangeTriggers(tag="ALTER TABLE") if isinstance(relation, View):
+            raise WrongObjectTypeError(
+                f'cannot enable or disable triggers of view "{relation.name}"',
+                hint="Drop the trigger, or replace it with CREATE OR REPLACE TRIGGER.",
+            )
         case syntax.ChangeTriggers():
             if isinstance(relation, Table) and statement.ignores_references is not None:
                 relation = _with_references(relation, tables, are_ignored=statement.ignores_references)

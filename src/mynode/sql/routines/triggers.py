@@ -193,11 +193,7 @@ def _triggers(table: Table, event: str, assigned: Collection[int], context: Exec
         if event == "UPDATE" and is_for_vector:  # It runs only if one of its texts is set.
             texts = {column.slot for column in table.columns if column.name in trigger.arguments[2:]}
             is_about_others = is_about_others or slots.isdisjoint(texts)
-        if (
-            event in trigger.events
-            and trigger.enabled in ("RA" if context.is_replica() else "OA")
-            and not is_about_others
-        ):
+        if event in trigger.events and trigger.mode in ("RA" if context.is_replica() else "OA") and not is_about_others:
             key = (_Ready, trigger.id, trigger.condition and session_context())
             if (ready := plans_of(catalog).get(key)) is None:
                 plans_of(catalog).put(key, 0, ready := _Ready(trigger, table, catalog))
