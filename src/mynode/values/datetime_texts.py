@@ -23,6 +23,7 @@ from mynode.base.sql_errors import (
     InvalidTimeZoneOffsetError,
 )
 from mynode.values.datetimes import (
+    END_OF_DAY_HINT,
     DAYS,
     EPOCH,
     MONTHS,
@@ -191,8 +192,9 @@ def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[datetime, 
         reader = _Reader(local_now)
         reader.read(words)
         return reader.found(), reader.zone
-    except (ValueError, OverflowError):
+    except (ValueError, OverflowError) as error:
         hint = 'Perhaps you need a different "datestyle" setting.' if _DEPENDS_ON_ORDER.match(text) else None
+        hint = END_OF_DAY_HINT if isinstance(error, _EndOfDayError) else hint
         raise DatetimeOverflowError(f'date/time field value out of range: "{shown}"', hint=hint) from None
     except InvalidTimeZoneOffsetError:
         raise InvalidTimeZoneOffsetError(f'time zone displacement out of range: "{shown}"') from None
@@ -234,6 +236,10 @@ def _time_of_day(text: str, now: datetime | None) -> tuple[datetime, tzinfo | No
 
 class _WrongForm(Exception):
     """The text is not a date or time."""
+
+
+class _EndOfDayError(ValueError):
+    """The time of day is 24:00, which only PostgreSQL has."""
 
 
 # The parts that earlier fields have set. No part may be set twice.
@@ -281,7 +287,7 @@ class _Reader:
         if not self._known & _TIME or (self._has_date and isinstance(self.zone, ZoneInfo)):
             raise _WrongForm
         if self._time >= timedelta(days=1):
-            raise ValueError
+            raise _EndOfDayError if self._time == timedelta(days=1) else ValueError
 
     def read(self, text: str) -> None:
         offset = 0

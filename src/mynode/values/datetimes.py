@@ -29,6 +29,7 @@ MICROSECOND: Final = timedelta(microseconds=1)
 MICROSECOND_DIGITS: Final = 6
 SECOND: Final = timedelta(seconds=1)
 DAY: Final = timedelta(days=1)
+END_OF_DAY_HINT: Final = "MyNode has no time 24:00. Use 23:59:59.999999, or an interval."
 
 MONTHS: Final = (
     "January", "February", "March", "April", "May", "June",
@@ -168,7 +169,7 @@ def rounded_time(value: time, digits: int) -> time:
     """The time of day rounded to this many fractional digits. Raises `DatetimeOverflowError`."""
     rounded = rounded_to(datetime(2000, 1, 1) + since_midnight(value), digits)
     if rounded.day != 1:
-        raise DatetimeOverflowError("time out of range")
+        raise DatetimeOverflowError("time out of range", hint=END_OF_DAY_HINT)
     return with_offset(rounded.time(), value.offset) if isinstance(value, ZonedTime) else rounded.time()
 
 
