@@ -165,6 +165,31 @@ COPY t FROM stdin;
     ]
 
 
+async def test_copy_in_the_shell_needs_only_insert(tmp_path: Path) -> None:
+    (tmp_path / "script.sql").write_text(
+        r"""CREATE DOMAIN price AS numeric(5, 2); CREATE DOMAIN cheap AS price; CREATE ROLE ann;
+CREATE TABLE t (a cheap CHECK (a > 0), b price[], secret text DEFAULT 'hidden'); CREATE VIEW v AS SELECT a, b FROM t;
+SET ROLE ann;
+COPY t FROM stdin;
+\.
+RESET ROLE; GRANT INSERT ON t, v TO ann; SET ROLE ann;
+COPY v FROM stdin (DECIMAL ',') WHERE a > 2 AND b[1] > 2;
+10,5	{10}
+1,5	{10}
+\.
+COPY t (a) FROM stdin;
+-1
+\.
+COPY t (c) FROM stdin;
+\.
+"""
+    )
+    script = ("--keep-going", "-f", str(tmp_path / "script.sql"))
+    _, said = await run_mynode("sql", "--embedded", str(tmp_path / "data"), *script)
+    assert re.findall(r"^COPY \d+|(?<=SQLSTATE )\w+", said, re.MULTILINE) == ["42501", "COPY 1", "23514", "42703"]
+    assert "hidden" not in said
+
+
 async def test_files_as_people_save_them(tmp_path: Path) -> None:
     attempts = [
         (b"\xef\xbb\xbfAda,1,\r\n\r\n", "csv"),

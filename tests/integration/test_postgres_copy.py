@@ -98,7 +98,6 @@ async def test_a_copy_sends_its_notices(client, is_atomic) -> None:
     [
         (["BEGIN READ ONLY"], ["25006", "ZE"]),
         (["SET default_transaction_read_only = on", "SET copy_from_atomic_enabled = off"], ["25006", "ZI"]),
-        (["CREATE ROLE guest", "GRANT SELECT ON t TO guest", "SET ROLE guest"], ["42501", "ZI"]),
         (["CREATE DOMAIN known AS int NOT NULL", "ALTER TABLE t ADD k known"], ["COPY 0", "ZI"]),
         (
             [
@@ -108,7 +107,7 @@ async def test_a_copy_sends_its_notices(client, is_atomic) -> None:
             ["N", "COPY 0", "ZI"],
         ),
     ],
-    ids=["read-only transaction", "read-only session", "privilege", "domain", "trigger"],
+    ids=["read-only transaction", "read-only session", "domain", "trigger"],
 )
 async def test_a_copy_without_rows_is_a_write(client, before, expected) -> None:
     for sql in before:
@@ -165,6 +164,34 @@ async def test_triggers_run_once_before_an_error(client, monkeypatch, last, code
 async def test_copied_rows_can_refer_to_later_ones_that_pass_the_condition(client, condition, reply) -> None:
     await client.ask(run("CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree)"))
     assert await copied(client, f"COPY tree FROM STDIN WHERE {condition}", [f"{n}\t19" for n in range(30)]) == [reply]
+
+
+@pytest.mark.parametrize("privilege", ["SELECT", "TRIGGER"])
+async def test_a_copy_without_the_privilege_fails_before_its_data(client, privilege) -> None:
+    await client.ask(run("CREATE ROLE ann", f"GRANT {privilege} ON t TO ann", "SET ROLE ann"))
+    await client.send(query("COPY t FROM STDIN"))
+    assert await client.replies() == ["42501", "ZI"]
+
+
+@pytest.mark.parametrize("is_atomic", ["on", "off"])
+@pytest.mark.parametrize("condition", ["", "WHERE mood > 'sad'"])
+async def test_a_copy_needs_only_insert_and_quotes_no_row(client, monkeypatch, is_atomic, condition) -> None:
+    await client.ask(
+        run(
+            "CREATE TYPE mood AS ENUM ('sad', 'glad')",
+            "CREATE TABLE c (id int CHECK (id > 0), mood mood, secret text DEFAULT 'hidden', UNIQUE (id, secret))",
+            "CREATE ROLE ann",
+            "GRANT INSERT ON c TO ann",
+            "SET ROLE ann",
+        )
+    )
+    await client.ask(run(f"SET copy_from_atomic_enabled = {is_atomic}"))
+    sql = f"COPY c (id, mood) FROM STDIN {condition}"
+    assert await copied(client, sql, ["1\tglad", "2\tglad"]) == ["COPY 2"]
+    monkeypatch.setattr(replies, "error", sent := Mock(wraps=replies.error))
+    assert await copied(client, sql, ["3\tglad", "0\tglad"]) == ["23514"]
+    assert await copied(client, sql, ["4\tglad", "1\tglad"]) == ["23505"]
+    assert "hidden" not in str(sent.call_args_list)
 
 
 async def test_an_error_in_a_batch_with_triggers_quotes_no_unreadable_row(client, monkeypatch) -> None:

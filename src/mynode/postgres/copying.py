@@ -83,14 +83,14 @@ class Copying:
                 copy, size_bytes=copy.size_bytes + more_bytes, rows=rows, excluded=excluded
             )
 
-    async def _select(self, copy: ast.Copy) -> str:
-        """See `select_of`."""
-        return select_of(copy, () if copy.columns else (await self._session.run(columns_query(copy))).rows[0][0])
+    async def _names(self, copy: ast.Copy) -> Sequence[str]:
+        """See `names_of`."""
+        return names_of(copy, () if copy.columns else (await self._session.run(columns_query(copy))).rows[0][0])
 
     # --- TO ----------------------------------------------------------------------------------------------------------
 
     async def _give(self, copy: ast.Copy, *, is_last: bool) -> int:
-        query = copy.query or await self._select(copy)
+        query = copy.query or select_of(copy, await self._names(copy))
         await self._session.enter(query, is_last=is_last)
         self._session.start(query, takes_records=True)
         out, is_binary = self._exchange, copy.options.format is ast.CopyFormat.BINARY
@@ -144,10 +144,11 @@ class Copying:
     async def _take(self, copy: ast.Copy, *, is_last: bool) -> int:
         session = self._session
         try:
-            described = await session.describe(await self._select(copy))
+            names = await self._names(copy)
+            described = await session.describe(_plain_insert(copy, names))  # A query would need the privilege SELECT.
         except StatementFailed as failed:
             raise failed.without_position() from None
-        columns = described.columns or ()
+        columns = list(map(ColumnInfo.of, names, described.parameter_types))
         is_binary = copy.options.format is ast.CopyFormat.BINARY
         is_atomic = True
         if is_last and session.status is TransactionStatus.IDLE and not session.is_implicit:
@@ -165,7 +166,7 @@ class Copying:
             self._advance(len(data), insert.count, insert.excluded)
         count = await insert.end()
         if not count and not insert.excluded:  # It must still be allowed, and fire its statement triggers.
-            await insert.without_rows(copy)
+            await insert.without_rows(empty_insert_of(copy, names))
         self._advance(0, count, insert.excluded)
         if is_atomic:
             await session.run(CHECK_REFERENCES)
@@ -259,11 +260,10 @@ class _Insert:
             await self._insert()
         return self.count
 
-    async def without_rows(self, copy: ast.Copy) -> None:
-        """Run an INSERT of no rows. Raises `StatementFailed`."""
-        nulls = ", ".join(["NULL"] * len(self._columns))
+    async def without_rows(self, sql: str) -> None:
+        """Run this INSERT of no rows. Raises `StatementFailed`."""
         try:
-            done = await self._session.run(f"{_into(copy, self._columns)} SELECT {nulls} WHERE false")
+            done = await self._session.run(sql)
         except StatementFailed as failed:
             raise failed.without_position() from None
         self._exchange.tell(done.completion.notices if done.completion else ())
@@ -330,14 +330,25 @@ def columns_query(copy: ast.Copy) -> str:
     """A query for an array with the table's columns. COPY leaves out generated columns unless it names them."""
     return (
         "SELECT pg_catalog.array_agg(attname::text ORDER BY attnum) FROM pg_catalog.pg_attribute "
-        f"WHERE attrelid = pg_catalog.to_regclass({string_literal(_table(copy))}) "
+        f"WHERE {usual_columns(copy)}"
+    )
+
+
+def usual_columns(copy: ast.Copy) -> str:
+    """The condition on `pg_attribute` for the columns that a COPY FROM can fill."""
+    return (
+        f"attrelid = pg_catalog.to_regclass({string_literal(_table(copy))}) "
         "AND attnum > 0 AND NOT attisdropped AND attgenerated <> 's'"
     )
 
 
-def select_of(copy: ast.Copy, usual: object) -> str:
-    """The query for the columns that a COPY of a table reads or writes. `usual` is the result of `columns_query`."""
-    names = [column.name for column in copy.columns] or (usual if isinstance(usual, list | tuple) else ())
+def names_of(copy: ast.Copy, usual: object) -> Sequence[str]:
+    """The columns that a COPY of a table reads or writes. `usual` is the result of `columns_query`."""
+    return [column.name for column in copy.columns] or (usual if isinstance(usual, list | tuple) else ())
+
+
+def select_of(copy: ast.Copy, names: Sequence[str]) -> str:
+    """The query for these columns of the table."""
     return f"SELECT {', '.join(map(always_quoted, names))} FROM {_table(copy)}"
 
 
@@ -365,22 +376,33 @@ def insert_of(copy: ast.Copy, columns: Sequence[ColumnInfo], *, declares_types: 
     Args:
         declares_types: whether its sender declares the parameters of users' types. MyNode's own client cannot.
     """
-    return f"{_into(copy, columns)} {_source(copy, columns, declares_types) if columns else 'DEFAULT VALUES'}"
+    names = [column.name for column in columns]
+    if copy.condition and columns:
+        return f"{_into(copy, names)} {_filtered(copy, columns, declares_types)}"
+    return _plain_insert(copy, names)
 
 
-def _into(copy: ast.Copy, columns: Sequence[ColumnInfo]) -> str:
-    names = ", ".join(always_quoted(column.name) for column in columns)
-    return f"INSERT INTO {_table(copy)}" + (f" ({names}) OVERRIDING SYSTEM VALUE" if columns else "")
+def empty_insert_of(copy: ast.Copy, names: Sequence[str]) -> str:
+    """An INSERT of no rows into these columns."""
+    return f"{_into(copy, names)} SELECT {', '.join(['NULL'] * len(names))} WHERE false"
 
 
-def _source(copy: ast.Copy, columns: Sequence[ColumnInfo], declares_types: bool) -> str:
-    """What is inserted for one row of data.
+def _plain_insert(copy: ast.Copy, names: Sequence[str]) -> str:
+    values = ", ".join(f"${number}" for number in range(1, len(names) + 1))
+    return f"{_into(copy, names)} {f'VALUES ({values})' if names else 'DEFAULT VALUES'}"
+
+
+def _into(copy: ast.Copy, names: Sequence[str]) -> str:
+    listed = ", ".join(map(always_quoted, names))
+    return f"INSERT INTO {_table(copy)}" + (f" ({listed}) OVERRIDING SYSTEM VALUE" if names else "")
+
+
+def _filtered(copy: ast.Copy, columns: Sequence[ColumnInfo], declares_types: bool) -> str:
+    """The query that returns a row of data if it meets the condition.
 
     A condition sees the values with the types of their columns, but without length limits: a cast would truncate them
     silently.
     """
-    if not copy.condition:
-        return f"VALUES ({', '.join(f'${number}' for number in range(1, len(columns) + 1))})"
     values = ", ".join(_typed(f"${number}", column, copy, declares_types) for number, column in enumerate(columns, 1))
     names = ", ".join(always_quoted(column.name) for column in columns)
     row = f"(VALUES ({values})) AS {always_quoted(copy.table.name if copy.table else '')} ({names})"

@@ -25,10 +25,13 @@ from mynode.postgres.copying import (
     CHECK_REFERENCES,
     DEFER_REFERENCES,
     columns_query,
+    empty_insert_of,
     field_at_fault,
     insert_of,
+    names_of,
     number_columns,
     select_of,
+    usual_columns,
 )
 from mynode.postgres.formats import text_of
 from mynode.postgres.statements import is_copy
@@ -47,6 +50,16 @@ _COMMAND: Final = re.compile(
 )
 _CHUNK_BYTES: Final = 1024 * 1024
 _HAS_DATE_ORDER: Final = "SELECT source <> 'default' FROM pg_catalog.pg_settings WHERE name = 'DateStyle'"
+_TYPES: Final = """WITH RECURSIVE typed (number, name, type, modifier, brackets) AS (
+        SELECT attnum, attname::text, atttypid, atttypmod, '' FROM pg_catalog.pg_attribute
+        WHERE {} AND pg_catalog.has_table_privilege(attrelid, 'INSERT')
+    UNION ALL
+        SELECT number, name, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END, greatest(modifier, typtypmod),
+            CASE typtype WHEN 'd' THEN brackets ELSE '[]' END
+        FROM typed JOIN pg_catalog.pg_type ON oid = type WHERE typtype = 'd' OR typcategory = 'A')
+    SELECT name, pg_catalog.format_type(type, modifier) || brackets FROM typed JOIN pg_catalog.pg_type ON oid = type
+    WHERE typtype <> 'd' AND typcategory <> 'A' ORDER BY number"""
+"""The names and types of the columns that the user may fill. As in a query's result, a domain has its base type."""
 _NOT_SQL: Final = "!"
 """The node does not know of errors that the shell finds in the data. A syntax error fails the transaction for them."""
 _FAILING_S: Final = 2.0
@@ -103,16 +116,20 @@ def split_command(argument: str) -> tuple[ast.Copy, Path]:
     return copy, Path(file[1:-1].replace("''", "'") if file.startswith("'") else file)
 
 
+def _refuse_binary(copy: ast.Copy) -> None:
+    if copy.options.format is ast.CopyFormat.BINARY:
+        raise ConfigError("the shell cannot copy binary data", hint="Use the format text or csv.")
+
+
 # --- TO --------------------------------------------------------------------------------------------------------------
 
 
 async def query_of(execute: Callable[[str], Awaitable[Result]], copy: ast.Copy) -> str:
-    """The query for the rows that a COPY TO writes, or for the columns that a COPY FROM fills."""
-    if copy.options.format is ast.CopyFormat.BINARY:
-        raise ConfigError("the shell cannot copy binary data", hint="Use the format text or csv.")
-    if copy.query or copy.columns:
-        return copy.query or select_of(copy, ())
-    return select_of(copy, (await execute(columns_query(copy))).rows[0][0])
+    """The query for the rows that a COPY TO writes."""
+    _refuse_binary(copy)
+    if copy.query:
+        return copy.query
+    return select_of(copy, names_of(copy, () if copy.columns else (await execute(columns_query(copy))).rows[0][0]))
 
 
 class RowWriter:
@@ -135,6 +152,21 @@ class RowWriter:
 
 
 # --- FROM ------------------------------------------------------------------------------------------------------------
+
+
+async def _columns_to_fill(session: Session, copy: ast.Copy) -> list[ColumnInfo]:
+    """The types come from the catalog, since a query of the table would need the privilege SELECT."""
+    _refuse_binary(copy)
+    try:
+        found = await session.execute(_TYPES.format(usual_columns(copy)))
+        types = {str(name): str(type_name) for name, type_name in found.rows}
+        names = names_of(copy, list(types))
+        if not types or not types.keys() >= set(names):  # Let the node say what is missing.
+            await session.execute(f"EXPLAIN {empty_insert_of(copy, names)}")
+    except MyNodeError as error:
+        error.position = None  # The user has not written these statements.
+        raise
+    return [ColumnInfo(name, types.get(name, "text")) for name in names]
 
 
 class Incoming:
@@ -165,16 +197,12 @@ class Incoming:
 
     @classmethod
     async def begin(cls, session: Session, copy: ast.Copy, *, is_file: bool = False) -> Incoming:
-        """Prepare for the data. Raises the error of a table or column that does not exist.
+        """Prepare for the data. Raises the error of a missing table, column or privilege.
 
         Args:
             is_file: whether the data is a file that a person may have saved; see `file_layout`.
         """
-        try:
-            columns = (await session.execute(f"{await query_of(session.execute, copy)} LIMIT 0")).columns
-        except MyNodeError as error:
-            error.position = None  # The user has not written this query.
-            raise
+        columns = await _columns_to_fill(session, copy)
         incoming = cls(session, copy, columns, is_file=is_file)
         if is_file and (await session.execute(_HAS_DATE_ORDER)).rows[0] == (False,):
             incoming._dates = DateOrder(columns)
