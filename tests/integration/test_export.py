@@ -190,6 +190,26 @@ COPY t (c) FROM stdin;
     assert "hidden" not in said
 
 
+async def test_copy_in_the_shell_prints_notices(tmp_path: Path) -> None:
+    (tmp_path / "rows").write_text("1\n2\n")
+    (tmp_path / "script.sql").write_text(
+        rf"""CREATE TABLE t (a int);
+CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE NOTICE '% %', tg_name, new.a; RETURN new; END$$;
+CREATE FUNCTION tell() RETURNS int LANGUAGE plpgsql AS $$BEGIN RAISE NOTICE 'query'; RETURN 1; END$$;
+CREATE TRIGGER early BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f();
+CREATE TRIGGER once AFTER INSERT ON t EXECUTE FUNCTION f();
+CREATE CONSTRAINT TRIGGER late AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION f();
+\copy t from '{tmp_path}/rows'
+COPY t FROM stdin;
+\.
+\copy (SELECT tell()) to '{tmp_path}/rows'
+"""
+    )
+    said = await succeed("sql", "--embedded", str(tmp_path / "data"), "-f", str(tmp_path / "script.sql"))
+    notices = re.findall("NOTICE:  (.*)", said)
+    assert notices == ["early 1", "early 2", "once <NULL>", "late 1", "late 2", "once <NULL>", "query"]
+
+
 async def test_files_as_people_save_them(tmp_path: Path) -> None:
     attempts = [
         (b"\xef\xbb\xbfAda,1,\r\n\r\n", "csv"),

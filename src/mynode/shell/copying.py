@@ -180,30 +180,42 @@ class Incoming:
         warning: what is probably wrong with the file, although it was loaded.
     """
 
-    def __init__(self, session: Session, copy: ast.Copy, columns: Sequence[ColumnInfo], *, is_file: bool) -> None:
+    def __init__(
+        self,
+        session: Session,
+        copy: ast.Copy,
+        columns: Sequence[ColumnInfo],
+        tell: Callable[[Result], None],
+        *,
+        is_file: bool,
+    ) -> None:
         """Use `begin`."""
         self.warning: str | None = None
         self._session = session
+        self._tell = tell
         self._copy = copy
         self._columns = columns
         self._names = [column.name for column in columns]
         self._reader = reader_for(copy.options, self._names, number_columns(columns), skips_blank=is_file)
         self._insert = insert_of(copy, columns)
-        self._is_own_transaction = False
+        self._is_own_transaction = self._has_rows = False
         self._is_file = is_file
         self._layout: Layout | None = None
         self._dates = DateOrder(())
         self.count = 0
 
     @classmethod
-    async def begin(cls, session: Session, copy: ast.Copy, *, is_file: bool = False) -> Incoming:
+    async def begin(
+        cls, session: Session, copy: ast.Copy, tell: Callable[[Result], None], *, is_file: bool = False
+    ) -> Incoming:
         """Prepare for the data. Raises the error of a missing table, column or privilege.
 
         Args:
+            tell: gets each result that can have notices, such as those of triggers.
             is_file: whether the data is a file that a person may have saved; see `file_layout`.
         """
         columns = await _columns_to_fill(session, copy)
-        incoming = cls(session, copy, columns, is_file=is_file)
+        incoming = cls(session, copy, columns, tell, is_file=is_file)
         if is_file and (await session.execute(_HAS_DATE_ORDER)).rows[0] == (False,):
             incoming._dates = DateOrder(columns)
         if session.transaction_status is TransactionStatus.IDLE:
@@ -244,13 +256,15 @@ class Incoming:
         async with self.all_or_nothing():
             self._reader.end()
             await self._insert_rows()
+            if not self._has_rows:  # It must still be allowed, and fire its statement triggers.
+                self._tell(await self._session.execute(empty_insert_of(self._copy, self._names)))
             if self._session.transaction_status is not TransactionStatus.IDLE:
                 self._refuse(self._dates.problem)
                 await self._session.execute(CHECK_REFERENCES)
             elif (doubt := self._dates.problem) is not None:
                 self.warning = f"line {doubt.line}: {doubt.error.message}, and was read month first"
         if self._is_own_transaction:
-            await self._session.commit()
+            self._tell(await self._session.commit())
         return self.count
 
     async def _insert_rows(self) -> None:
@@ -272,7 +286,9 @@ class Incoming:
         repetition = Repetition(self._insert, rows)
         try:
             while (call := repetition.next_call()) is not None:
-                repetition.ran(await self._session.execute_call(call))
+                repetition.ran(result := await self._session.execute_call(call))
+                self._tell(result)
+                self._has_rows = True
         except MyNodeError as error:
             done = repetition.result.runs
             error.detail, at = without_copied_row(error.detail, len(rows) - done)

@@ -49,11 +49,16 @@ class Printer:
             self._errors.file.flush()
             self._has_status = bool(text)
 
-    async def result(self, result: Result) -> None:
-        """Print the result in parts, between which printing can be cancelled."""
+    def notices(self, result: Result) -> None:
+        """Print the notices of a result."""
         for notice in result.notices:
+            self.status("")
             lines = [f"{notice.severity}:  {notice.message}", *([f"DETAIL:  {notice.detail}"] if notice.detail else [])]
             self._errors.print(Text(visible("\n".join(lines))), soft_wrap=True)
+
+    async def result(self, result: Result) -> None:
+        """Print the result in parts, between which printing can be cancelled."""
+        self.notices(result)
         if not result.columns:
             if self.format == "table":
                 self.note(result.tag)

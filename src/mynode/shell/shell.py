@@ -126,13 +126,14 @@ class Shell:
             for notification in self.session.take_notifications():
                 self.printer.notification(notification)
         elif copy.is_from:
-            self._incoming = await Incoming.begin(self.session, copy)
+            self._incoming = await Incoming.begin(self.session, copy, self.printer.notices)
         else:
             self.printer.data((await self._data_of(copy))[0].decode(copy.options.encoding))
 
     async def _data_of(self, copy: ast.Copy) -> tuple[bytes, int]:
         """The data of a COPY TO, and the number of its rows."""
         result = await self._execute(await query_of(self._execute, copy))
+        self.printer.notices(result)
         writer = RowWriter(copy.options, result.columns, self.printer.formulas)
         data = writer.first + writer.data(result.rows)
         self.printer.warn_of_formulas()
@@ -144,7 +145,7 @@ class Shell:
         if copy.is_from:
             with closing(file_data(path, copy.options.encoding)) as pieces:
                 first = next(pieces, b"")
-                incoming = await Incoming.begin(self.session, copy, is_file=True)
+                incoming = await Incoming.begin(self.session, copy, self.printer.notices, is_file=True)
                 async with incoming.all_or_nothing():
                     for data in chain([first], pieces):
                         await self._feed(incoming, data)
