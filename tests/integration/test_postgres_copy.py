@@ -166,6 +166,33 @@ async def test_copied_rows_can_refer_to_later_ones_that_pass_the_condition(clien
     assert await copied(client, f"COPY tree FROM STDIN WHERE {condition}", [f"{n}\t19" for n in range(30)]) == [reply]
 
 
+@pytest.mark.parametrize(
+    ("target", "lines", "count"),
+    [
+        ("v FROM STDIN", [1, 2, 3], 3),
+        ("v FROM STDIN", [2], 1),
+        ("v FROM STDIN WHERE a > 1", [1, 2, 3], 2),
+        ("t FROM STDIN", [1, 2, 3], 2),
+    ],
+)
+async def test_a_copy_counts_skipped_rows_only_for_a_view(client, target, lines, count) -> None:
+    await client.ask(
+        run(
+            "CREATE VIEW v AS TABLE t",
+            "CREATE VIEW ignored AS TABLE t",
+            "CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'",
+            "CREATE TRIGGER skip INSTEAD OF INSERT ON ignored FOR EACH ROW EXECUTE FUNCTION skip()",
+            "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO ignored VALUES (0); "
+            "ASSERT NOT found; IF new.a = 2 THEN RETURN NULL; END IF; RETURN new; END'",
+            "CREATE TRIGGER f INSTEAD OF INSERT ON v FOR EACH ROW EXECUTE FUNCTION f()",
+            "CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()",
+        )
+    )
+    await client.ask(run("BEGIN"))
+    assert await copied(client, f"COPY {target}", lines) == [f"COPY {count}"]
+    assert await client.ask(run("INSERT INTO v VALUES (2)")) == ["INSERT 0 0", "ZT"]
+
+
 @pytest.mark.parametrize("privilege", ["SELECT", "TRIGGER"])
 async def test_a_copy_without_the_privilege_fails_before_its_data(client, privilege) -> None:
     await client.ask(run("CREATE ROLE ann", f"GRANT {privilege} ON t TO ann", "SET ROLE ann"))

@@ -29,6 +29,7 @@ from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.spool import Backlog, Spool
 from mynode.sql.plan.result import Completion
+from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.triggers import Firing
 from mynode.values.records import Record
 from mynode.values.types import Row
@@ -144,7 +145,7 @@ def change(
     def write(found: Iterable[Row], context: ExecutionContext) -> Execution:
         consequences = None if foreign_keys is None else foreign_keys.begin(context)
         if rows is None:
-            written = _instead(node, found, Firing(node.table, event, assigned, context))
+            written = _instead(node, found, Firing(node.table, event, assigned, context), _is_copy(context))
         elif isinstance(node, plan.Insert):
             written = _inserted(
                 node, found, rows, _Writer(rows, check, consequences, context, check_changed), on_conflict, context
@@ -220,8 +221,16 @@ def _key(row: Row, width: int) -> bytes:
     return key if isinstance(key := row[width], bytes) else unreachable("it is a key")
 
 
-def _instead(node: plan.ChangePlan, found: Iterable[Row], firing: Firing) -> Iterator[Row]:
-    """The rows that the INSTEAD OF triggers of a view return. A row has its old values in the place of a key."""
+def _is_copy(context: ExecutionContext) -> bool:
+    """Whether the statement is the INSERT of a COPY, and not a statement of one of its routines."""
+    return context.deferral is not None and context.deferral.is_copying and not running_in(context).activation.frames
+
+
+def _instead(node: plan.ChangePlan, found: Iterable[Row], firing: Firing, is_copy: bool) -> Iterator[Row]:
+    """The rows that the INSTEAD OF triggers of a view return. A row has its old values in the place of a key.
+
+    As in PostgreSQL, a COPY also counts the rows for which they return NULL.
+    """
     width = len(node.table.columns)
     for row in found:
         pause_if_due()
@@ -229,6 +238,8 @@ def _instead(node: plan.ChangePlan, found: Iterable[Row], firing: Firing) -> Ite
         new = None if isinstance(node, plan.Delete) else row[:width]
         if (returned := firing.before(old.values if isinstance(old, Record) else None, new)) is not None:
             yield returned + row[width:]
+        elif is_copy:
+            yield row
 
 
 def cascade(
