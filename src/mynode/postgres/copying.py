@@ -148,7 +148,7 @@ class Copying:
             described = await session.describe(_plain_insert(copy, names))  # A query would need the privilege SELECT.
         except StatementFailed as failed:
             raise failed.without_position() from None
-        columns = list(map(ColumnInfo.of, names, described.parameter_types))
+        columns = list(map(ColumnInfo.of, names, described.parameter_types or ()))
         is_binary = copy.options.format is ast.CopyFormat.BINARY
         is_atomic = True
         if is_last and session.status is TransactionStatus.IDLE and not session.is_implicit:

@@ -23,8 +23,8 @@ from mynode.base.sql_errors import (
     InvalidTimeZoneOffsetError,
 )
 from mynode.values.datetimes import (
-    END_OF_DAY_HINT,
     DAYS,
+    END_OF_DAY_HINT,
     EPOCH,
     MONTHS,
     ZonedTime,

@@ -7,8 +7,8 @@ import pytest
 
 from mynode.base.errors import QueryCanceledError
 from mynode.base.pausing import counted_turns, paced
-from mynode.relation.counters import Numbers
 from mynode.relation.catalog import put_object
+from mynode.relation.counters import Numbers
 from mynode.sql.routines import data_types, trigger_definitions, triggers
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
