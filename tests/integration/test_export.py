@@ -173,10 +173,12 @@ SET ROLE ann;
 COPY t FROM stdin;
 \.
 RESET ROLE; GRANT INSERT ON t, v TO ann; SET ROLE ann;
+BEGIN;
 COPY v FROM stdin (DECIMAL ',') WHERE a > 2 AND b[1] > 2;
 10,5	{10}
 1,5	{10}
 \.
+COMMIT;
 COPY t (a) FROM stdin;
 -1
 \.

@@ -15,7 +15,7 @@ import trio
 from mynode.base.copy_errors import without_copied_row
 from mynode.base.errors import ConfigError, MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.sql_errors import SqlError
+from mynode.base.sql_errors import InsufficientPrivilegeError, SqlError
 from mynode.client.execute_many import Repetition
 from mynode.client.plain_values import plain_value
 from mynode.client.result import Result
@@ -51,15 +51,14 @@ _COMMAND: Final = re.compile(
 _CHUNK_BYTES: Final = 1024 * 1024
 _HAS_DATE_ORDER: Final = "SELECT source <> 'default' FROM pg_catalog.pg_settings WHERE name = 'DateStyle'"
 _TYPES: Final = """WITH RECURSIVE typed (number, name, type, modifier, brackets) AS (
-        SELECT attnum, attname::text, atttypid, atttypmod, '' FROM pg_catalog.pg_attribute
-        WHERE {} AND pg_catalog.has_table_privilege(attrelid, 'INSERT')
+        SELECT attnum, attname::text, atttypid, atttypmod, '' FROM pg_catalog.pg_attribute WHERE {}
     UNION ALL
         SELECT number, name, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END, greatest(modifier, typtypmod),
             CASE typtype WHEN 'd' THEN brackets ELSE '[]' END
         FROM typed JOIN pg_catalog.pg_type ON oid = type WHERE typtype = 'd' OR typcategory = 'A')
     SELECT name, pg_catalog.format_type(type, modifier) || brackets FROM typed JOIN pg_catalog.pg_type ON oid = type
     WHERE typtype <> 'd' AND typcategory <> 'A' ORDER BY number"""
-"""The names and types of the columns that the user may fill. As in a query's result, a domain has its base type."""
+"""The names and types of columns. As in a query's result, a domain has its base type."""
 _NOT_SQL: Final = "!"
 """The node does not know of errors that the shell finds in the data. A syntax error fails the transaction for them."""
 _FAILING_S: Final = 2.0
@@ -116,17 +115,13 @@ def split_command(argument: str) -> tuple[ast.Copy, Path]:
     return copy, Path(file[1:-1].replace("''", "'") if file.startswith("'") else file)
 
 
-def _refuse_binary(copy: ast.Copy) -> None:
-    if copy.options.format is ast.CopyFormat.BINARY:
-        raise ConfigError("the shell cannot copy binary data", hint="Use the format text or csv.")
-
-
 # --- TO --------------------------------------------------------------------------------------------------------------
 
 
 async def query_of(execute: Callable[[str], Awaitable[Result]], copy: ast.Copy) -> str:
-    """The query for the rows that a COPY TO writes."""
-    _refuse_binary(copy)
+    """The query for the rows that a COPY TO writes, or for the columns that a COPY FROM fills."""
+    if copy.options.format is ast.CopyFormat.BINARY:
+        raise ConfigError("the shell cannot copy binary data", hint="Use the format text or csv.")
     if copy.query:
         return copy.query
     return select_of(copy, names_of(copy, () if copy.columns else (await execute(columns_query(copy))).rows[0][0]))
@@ -154,18 +149,30 @@ class RowWriter:
 # --- FROM ------------------------------------------------------------------------------------------------------------
 
 
-async def _columns_to_fill(session: Session, copy: ast.Copy) -> list[ColumnInfo]:
-    """The types come from the catalog, since a query of the table would need the privilege SELECT."""
-    _refuse_binary(copy)
+async def _columns_to_fill(session: Session, copy: ast.Copy) -> Sequence[ColumnInfo]:
+    """A query of the table has them, but needs the privilege SELECT.
+
+    The catalog is the second choice, since a transaction that reads it conflicts with every change of the schema.
+    """
+    query, is_open = await query_of(session.execute, copy), session.transaction_status is TransactionStatus.OPEN
+    if is_open:
+        await session.execute("SAVEPOINT mynode_copy")
     try:
-        found = await session.execute(_TYPES.format(usual_columns(copy)))
-        types = {str(name): str(type_name) for name, type_name in found.rows}
-        names = names_of(copy, list(types))
-        if not types or not types.keys() >= set(names):  # Let the node say what is missing.
-            await session.execute(f"EXPLAIN {empty_insert_of(copy, names)}")
-    except MyNodeError as error:
-        error.position = None  # The user has not written these statements.
-        raise
+        columns: Sequence[ColumnInfo] = (await session.execute(f"{query} LIMIT 0")).columns
+    except InsufficientPrivilegeError:
+        if is_open:
+            await session.execute("ROLLBACK TO mynode_copy")
+        columns = await _columns_in_catalog(session, copy)
+    if is_open:
+        await session.execute("RELEASE mynode_copy")
+    return columns
+
+
+async def _columns_in_catalog(session: Session, copy: ast.Copy) -> list[ColumnInfo]:
+    found = await session.execute(_TYPES.format(usual_columns(copy)))
+    types = {str(name): str(type_name) for name, type_name in found.rows}
+    names = names_of(copy, list(types))
+    await session.execute(f"EXPLAIN {empty_insert_of(copy, names)}")  # It checks the names and the privilege INSERT.
     return [ColumnInfo(name, types.get(name, "text")) for name in names]
 
 
@@ -208,13 +215,17 @@ class Incoming:
     async def begin(
         cls, session: Session, copy: ast.Copy, tell: Callable[[Result], None], *, is_file: bool = False
     ) -> Incoming:
-        """Prepare for the data. Raises the error of a missing table, column or privilege.
+        """Prepare for the data. Raises the error of a table or column that does not exist.
 
         Args:
             tell: gets each result that can have notices, such as those of triggers.
             is_file: whether the data is a file that a person may have saved; see `file_layout`.
         """
-        columns = await _columns_to_fill(session, copy)
+        try:
+            columns = await _columns_to_fill(session, copy)
+        except MyNodeError as error:
+            error.position = None  # The user has not written these statements.
+            raise
         incoming = cls(session, copy, columns, tell, is_file=is_file)
         if is_file and (await session.execute(_HAS_DATE_ORDER)).rows[0] == (False,):
             incoming._dates = DateOrder(columns)
