@@ -1,0 +1,695 @@
+"""Builds the operators of a query, or of the part of a statement that finds rows.
+
+Each plan node becomes an operator (`context.Batches`), a function that returns an iterator of row batches:
+
+    Filter(a = 1)          operators.computed(scan(...), rows function of `a = 1`)
+      Scan(t)
+
+Expressions become Python functions over batches (see `compiler`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence, Set
+from copy import copy
+from dataclasses import replace
+from functools import cache, partial
+from itertools import filterfalse
+from typing import TYPE_CHECKING, Final, Self, TypeGuard, assert_never
+
+from mynode.base.pausing import with_pauses
+from mynode.base.process.imports import LargeLateModule, LateModule
+from mynode.relation.paths import AccessPath
+from mynode.relation.records import scan_decoder
+from mynode.relation.routines import Routine
+from mynode.relation.rows import TableRows
+from mynode.relation.schema import Table
+from mynode.sql import plan
+from mynode.sql.binding.late import inverted
+from mynode.sql.execution import (
+    analyze,
+    batched_lookups,
+    copied,
+    frames,
+    function_rows,
+    grouping,
+    index_expressions,
+    kept_filter,
+    numbered_rows,
+    operators,
+    recursion,
+    set_operations,
+    subqueries,
+    windows,
+    with_queries,
+)
+from mynode.sql.execution.compiler import Compiler, RowsFunction
+from mynode.sql.execution.context import Batches, RowsOf
+from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, lookup_joined, tested_match
+from mynode.sql.execution.read_ahead import first_rows_below
+from mynode.sql.execution.scan import (
+    FEW_IN_LEAF,
+    FirstRows,
+    Given,
+    Limits,
+    Ranges,
+    Sieve,
+    key_points,
+    key_range,
+    key_ranges,
+    row_at,
+    scan,
+    united,
+    whole,
+    without_records,
+)
+from mynode.sql.execution.sort import limits_of, sort_passes, sorted_rows
+from mynode.sql.execution.variants import staked
+from mynode.sql.execution.vectors.choice import (
+    Counts,
+    Large,
+    chosen_parts,
+    counts_in,
+    fetches_many,
+    has_vector_form,
+    if_large,
+    if_many_entries,
+    ranges_of,
+    stored_scans,
+    until_many,
+    with_values_below,
+)
+from mynode.sql.functions.function import Aggregate
+from mynode.sql.functions.windows import RANGE_OFFSETS
+from mynode.sql.optimizer.bets import knowledge_in
+from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
+from mynode.sql.plan.expressions import (
+    AggregateCall,
+    Call,
+    Case,
+    ColumnValue,
+    Constant,
+    Expression,
+    PlanColumn,
+    WindowCall,
+    columns_in,
+    conjunction,
+    conjuncts,
+    is_volatile,
+    outer_columns_of,
+    walk,
+)
+from mynode.sql.plan.parts import (
+    expressions,
+    inputs,
+    is_volatile_plan,
+    looked_up,
+    nodes_read_whole,
+    outer_columns,
+    volatile_sources,
+)
+from mynode.sql.syntax.ast.windows import FrameMode
+from mynode.values.compare import has_equal_forms
+from mynode.values.types import BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
+
+if TYPE_CHECKING:
+    from mynode.sql.execution import grid_scan
+    from mynode.sql.execution.vectors import build as vectors
+else:
+    grid_scan = LateModule("mynode.sql.execution.grid_scan", "scans of several columns of an index")
+    vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
+
+
+_INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
+"""Types with values that are equal but not the same, such as 0.0 and -0.0, or 1.0 and 1.00."""
+_MANY_OPERATORS: Final = 100
+_MAY_RUN_AHEAD: Final = ("random", "clock_timestamp", "gen_random_uuid", "lock_row")
+"""Volatile functions for which it does no harm to get rows that the query will not return."""
+_COUNTED: Final = Constant(True, BOOLEAN)
+
+index_expressions.install()
+
+
+class QueryBuilder:
+    """Builds the operators of one plan. `build.Builder` adds the statement around them.
+
+    Attributes:
+        tables: access to the rows of each table that the plan uses, by name.
+        uses_routines: whether the plan calls user-defined functions or fires triggers.
+    """
+
+    __slots__ = (
+        "_built",
+        "_calls_writers",
+        "_carried",
+        "_chosen",
+        "_copied",
+        "_direct",
+        "_first_rows",
+        "_is_deep",
+        "_is_interleaved",
+        "_keeps_rows",
+        "_lazy",
+        "_measures",
+        "_read_whole",
+        "_stored_whole",
+        "tables",
+        "uses_routines",
+    )  # fmt: skip
+
+    def __init__(self, tables: Iterable[TableRows], called: Sequence[Routine] = ()) -> None:
+        self.uses_routines = bool(called)
+        self._calls_writers = any(routine.volatility == "v" for routine in called)
+        self.tables = {rows.table.key: rows for rows in tables}
+        self._built: dict[int, Batches] = {}
+        self._lazy: set[int] = set()
+        """See `_lazy_below`."""
+        self._first_rows: dict[int, FirstRows] = {}
+        """For scans, by `id()`."""
+        self._chosen: dict[int, list[Large]] = {}
+        """The nodes that may run on vectors, by `id()`, with their large scans."""
+        self._read_whole: set[int] = set()
+        """The nodes of a query that will run to their end, by `id()`."""
+        self._stored_whole: set[int] = set()
+        """Likewise for the rows of an INSERT, whose scans keep their small batches."""
+        self._carried: dict[int, frozenset[int]] = {}
+        """See `carried`."""
+        self._direct: set[int] = set()
+        """See `direct_scans`."""
+        self._copied: plan.ValueRows | None = None
+        """The row that stands for those of a COPY; see `copy_all`."""
+        self._is_interleaved = False
+        """Whether each row of a change is computed only after the one before is written; see `routines.changes`."""
+        self._is_deep = False
+        self._keeps_rows = False
+        self._measures = False
+
+    def query(self, node: plan.QueryNode) -> Batches:
+        """The operator of a node. The lowest nodes are built first, because a chain of joins can be hundreds deep."""
+        if id(node) in self._built:
+            return self._built.pop(id(node))
+        if not self.uses_routines:
+            self._chosen.update((id(top), scans) for top, scans in chosen_parts(node))
+        waiting = [node]
+        for each in waiting:  # the list grows during the loop
+            waiting += filterfalse(self._can_sift, self._sources(each))
+            self._first_rows.update(first_rows_below(each))
+            if isinstance(each, plan.Project):
+                self._lazy.update(_lazy_below(each))
+        self._is_deep |= len(waiting) > _MANY_OPERATORS
+        for each in reversed(waiting[1:]):
+            self._built[id(each)] = self._measured(each)
+        return self._measured(node)
+
+    def _at_once(self, node: plan.QueryNode) -> RowsOf | None:
+        """A fast path for one row by its key, perhaps with a filter and a projection; None for other queries."""
+        match node:
+            case plan.Scan(path=path, access=plan.KeyPoints((key,), ())) if path is not None and not self._measures:
+                if path.is_unique and len(key) == len(path.columns) and node.partitions is None:
+                    values = Compiler().value_rows((key,))
+                    return row_at(self.tables[node.table.key], path, values, _given(node))
+            case plan.Filter() | plan.Project():
+                source = self._at_once(node.input)
+                if source is not None:
+                    return operators.computed_at_once(source, rows_function(node))
+        return None
+
+    def _sources(self, node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
+        """The nodes whose operators feed this node's operator."""
+        if not isinstance(node, plan.Project) or self._is_on_demand(node):
+            return inputs(node)
+        source = self._below_filter(node.input)[0]
+        return inputs(source) if self._is_merged(source) else (source,)
+
+    def _can_sift(self, node: plan.QueryNode) -> TypeGuard[plan.Scan]:
+        """Whether the node is a scan that takes a `Sieve`. It is built together with the operator above it."""
+        if not isinstance(node, plan.Scan) or self._measures or self._calls_writers:
+            return False
+        return node.is_locked and node.key is not None and node.partitions is None
+
+    def _to_test(self, node: plan.QueryNode, condition: Expression | None) -> Batches:
+        """The operator of a node whose rows go to a filter with this condition."""
+        if condition is None or not self._can_sift(node):
+            return self.query(node)
+        if node.fetches and id(node) in self._read_whole:  # An index is sifted only if its scan is exact.
+            return self._scan(node)
+        return self._scan(node, _sieve(node, condition))
+
+    def _is_merged(self, node: plan.QueryNode) -> bool:
+        """Whether the operator of this node also does the filter and the projection directly above it."""
+        is_inner = isinstance(node, plan.Join) and node.kind is plan.JoinKind.INNER
+        return is_inner and not self._measures and id(node) not in self._chosen
+
+    def _below_filter(self, node: plan.QueryNode) -> tuple[plan.QueryNode, Expression | None]:
+        """For an ordinary filter, its input and its condition; for other nodes, the node and None."""
+        if isinstance(node, plan.Filter) and not (node.kept or id(node) in self._chosen or self._is_on_demand(node)):
+            return node.input, _tested(node)
+        return node, None
+
+    def _is_on_demand(self, node: plan.Filter | plan.Project) -> bool:
+        """Whether its functions must not see rows in advance: `WHERE pg_try_advisory_lock(id) LIMIT 1`."""
+        if not self._is_interleaved and (id(node) in self._read_whole or id(node) in self._stored_whole):
+            return False
+        functions = (part.function for each in expressions(node) for part in walk(each) if isinstance(part, Call))
+        return any(function.volatile and function.name not in _MAY_RUN_AHEAD for function in functions)
+
+    def _measured(self, node: plan.QueryNode) -> Batches:
+        operator = self._operator(node)
+        scans = self._chosen.get(id(node), [])
+        tables = [each for each in scans if isinstance(each, plan.Scan)]
+        if scans and fetches_many(scans[0]):
+            if not self._measures:  # EXPLAIN ANALYZE runs the plan that it shows.
+                by_vectors = cache(lambda: vectors.instead_of_index(node, self._fresh()))
+                operator = if_many_entries(tables[0], self.ranges(tables[0]), by_vectors, operator)
+        elif scans:
+            is_whole = any(isinstance(each.access, plan.FullScan) and not each.partitions for each in tables)
+            counts = [] if is_whole or len(tables) < len(scans) else list(map(self._counts, tables))
+            operator = if_large(counts, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
+        return self.measured(operator, node)
+
+    def _counts(self, scan: plan.Scan) -> Counts:
+        if scan.partitions is None:
+            return counts_in([self.ranges(scan)])
+        return scan.partitions.operator(
+            lambda node, table: counts_in(list(map(self.for_partition(table).ranges, stored_scans(node))))
+        )
+
+    def measured(self, operator: analyze.Source[analyze.B], node: plan.QueryNode) -> analyze.Source[analyze.B]:
+        """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
+        return analyze.measured(operator, node) if self._measures else operator
+
+    def _fresh(self) -> Self:
+        """A builder for more operators of the same statement, which may be built while it runs."""
+        builder = copy(self)
+        builder._built, builder._chosen, builder._lazy = {}, {}, set()
+        return builder
+
+    def ranges(self, node: plan.Scan) -> Ranges:
+        """The keys that a scan reads, if that is a whole path or `ranges_of` knows them."""
+        if node.path is None or isinstance(node.access, plan.FullScan):
+            rows = self.tables[node.table.key]
+            return united([whole((rows.low, rows.high) if node.path is None else node.path.limits)])
+        return united([_limits(node.path, each) for each in ranges_of(node.access)])
+
+    def _operator(self, node: plan.QueryNode) -> Batches:
+        match node:
+            case plan.ValueRows() if node is self._copied:
+                return copied.copied_rows(node, one_by_one=self._is_interleaved)
+            case plan.ValueRows() if self._is_interleaved and is_volatile_plan(node):
+                return each_row(node)
+            case plan.ValueRows():
+                compute = Compiler().value_rows(node.rows)
+                return operators.value_rows(numbered_rows.for_values(node.rows, compute) if node.rows[1:] else compute)
+            case plan.FunctionRows():
+                calls = [
+                    (function, Compiler().values(arguments))
+                    for function, arguments in zip(node.functions, node.arguments, strict=True)
+                ]
+                return function_rows.function_rows(calls, is_numbered=node.is_numbered)
+            case plan.CatalogRows(name, columns, (column, value)):
+                return operators.catalog_rows_with(
+                    name, node.unused, columns.index(column), Compiler().values((value,))
+                )
+            case plan.CatalogRows(name):
+                return operators.catalog_rows(name, node.unused)
+            case plan.Scan() if self._calls_writers:
+                rows = self._scan(node)
+                return lambda context: rows(context.before_statement())
+            case plan.Scan(stake=int() as stake):
+                return staked(self._scan(node), stake, node.knowledge)
+            case plan.Scan():
+                return self._scan(node)
+            case plan.Filter(kept=True):
+                return self._kept_filter(node)
+            case plan.Filter() | plan.Project() if self._is_on_demand(node):
+                return operators.computed(operators.row_by_row(self.query(node.input)), rows_function(node))
+            case plan.Filter():
+                return operators.computed(self._to_test(node.input, _tested(node)), rows_function(node))
+            case plan.Project():
+                return self._project(node)
+            case plan.Sort():
+                return self._sort(node)
+            case plan.Limit():
+                return operators.limited(self.query(node.input), Compiler().row_counts(node.limit, node.offset))
+            case plan.TiedLimit():
+                key_of = Compiler(node.columns).keys(node.keys)
+                limited = operators.limited_to_keys if node.is_dense else operators.limited_with_ties
+                return limited(self.query(node.input), Compiler().row_counts(node.limit, node.offset), key_of)
+            case plan.Aggregation():
+                return self._aggregation(node)
+            case plan.Windowed():
+                return self._windowed(node)
+            case plan.Join():
+                return self._join(node)
+            case plan.LookupJoin():
+                return self._lookup_join(node)
+            case plan.Apply():
+                return self._apply(node)
+            case plan.InitPlan():
+                return subqueries.on_demand(node, self.query(node.input), self.query(node.result))
+            case plan.With():
+                return self._with(node, self.query(node.input))
+            case plan.WithScan():
+                return with_queries.scanned(node)
+            case plan.SetOperation():
+                return self._set_operation(node)
+            case plan.Recursion():
+                return self._recursion(node)
+            case plan.Barrier():
+                return operators.behind(node, self.query(node.input))
+            case plan.Shared():
+                self._keeps_rows = True
+                return with_queries.shared(
+                    self.query(node.input), node.key, sorted(map(_id, outer_columns(node.input)))
+                )
+            case plan.Distinct():
+                key_of = Compiler(node.columns).keys(tuple(map(ColumnValue, node.columns)))
+                return grouping.distinct(self.query(node.input), key_of)
+            case plan.FirstOfEach():
+                return grouping.distinct(self.query(node.input), Compiler(node.columns).keys(node.keys))
+        assert_never(node)
+
+    def _with(self, node: plan.With, source: Batches) -> Batches:
+        self._keeps_rows = True
+        rows, scans = with_queries.shared(self.query(node.query), node.key, ()), self._chosen.get(id(node.query))
+        if scans and has_vector_form(node.query) and not (node.runs_once or fetches_many(scans[0])):
+            return with_queries.offering(node.key, cache(lambda: vectors.with_query(node, self._fresh())), source)
+        return with_queries.offering(node.key, partial(with_queries.WithQuery, node.query.columns, rows), source)
+
+    def _recursion(self, node: plan.Recursion) -> Batches:
+        left, right = self.query(node.left), self.query(node.right)
+        row_key = Compiler(node.columns).keys(tuple(map(ColumnValue, node.columns))) if node.distinct else None
+        return recursion.recursive(left, right, node.last.id, row_key)
+
+    def for_partition(self, table: Table) -> QueryBuilder:
+        """A builder for the plan of a partition."""
+        builder = QueryBuilder((TableRows(table),))
+        builder._measures = self._measures
+        return builder
+
+    def _of_partition(self, node: plan.QueryNode, table: Table, *, is_read_whole: bool) -> Batches:
+        builder = self.for_partition(table)
+        if is_read_whole:
+            builder._read_whole.update(map(id, nodes_read_whole(node)))
+        return builder.query(node)
+
+    def _scan(self, node: plan.Scan, sieve: Sieve | None = None) -> Batches:
+        is_read_whole = id(node) in self._read_whole
+        if node.partitions is not None:
+            return node.partitions.operator(partial(self._of_partition, is_read_whole=is_read_whole))
+        rows, path = self.tables[node.table.key], node.path
+        give = _given(node, self._carried.get(id(node)), is_read_whole=is_read_whole)
+        first_rows = self._first_rows.pop(id(node), give.first_rows)
+        give = replace(give, first_rows=first_rows, sieve=sieve, is_direct=id(node) in self._direct)
+        if path is None:
+            table = scan(rows, whole((rows.low, rows.high)), give)
+            return table if node.search is None else inverted.searched(rows, node, node.search, table, give)
+        match node.access:
+            case plan.FullScan():
+                return scan(rows, whole(path.limits), give)
+            case plan.KeyPoints(keys, null_ordinals):
+                few = node.bare and estimated_rows(node) <= FEW_IN_LEAF * len(keys)
+                values = Compiler().value_rows(keys)
+                return key_points(rows, path, values, len(keys[0]), null_ordinals, give, counts_few=few)
+            case plan.KeyRange():
+                return scan(rows, _limits(path, node.access), give)
+            case plan.KeyRanges():
+                return key_ranges(rows, self.ranges(node), give)
+            case plan.KeyGrid():
+                return grid_scan.grid_scan(rows, path, node.access, give)
+        assert_never(node.access)
+
+    def _kept_filter(self, node: plan.Filter) -> Batches:
+        self._keeps_rows = True
+        pairs, rest = looked_up(node.condition)
+        columns = node.input.columns
+        lookup = kept_filter.Lookup(
+            Compiler(columns).join_keys([inner for inner, _ in pairs]) if pairs else None,
+            Compiler().join_keys([outer for _, outer in pairs]) if pairs else None,
+            None if rest is None else Compiler(columns).rows(rest, None),
+        )
+        return kept_filter.kept_filter(self.query(node.input), rows_function(node), lookup, estimated_rows(node.input))
+
+    def _project(self, node: plan.Project) -> Batches:
+        """A projection, and the filter directly below it, as one operator."""
+        source, condition = self._below_filter(node.input)
+        if isinstance(source, plan.Join) and self._is_merged(source):
+            return self._inner_join(source, condition, node.values)
+        compiler = Compiler(source.columns)
+        if condition is None and compiler.is_identity(node.values):
+            return self.query(source)
+        return operators.computed(self._to_test(source, condition), compiler.rows(condition, node.values))
+
+    def _sort(self, node: plan.Sort) -> Batches:
+        return sorted_rows(self.query(node.input), sort_passes(node.keys, node.input.columns), limits_of(node))
+
+    def _lookup_join(self, node: plan.LookupJoin) -> Batches:
+        left, used = self.query(node.left), outer_columns(node.right)
+        left = left if node.stake is None else staked(left, node.stake, knowledge_in(node))
+        bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
+        by_rows = lookup_joined(self.query(node.right), bindings, len(node.right.columns), node.kind)
+        is_read_whole = id(node) in self._read_whole
+        if not (self._measures or self._calls_writers):
+            by_rows = batched_lookups.batched(node, self.tables, by_rows, self._carried, is_read_whole=is_read_whole)
+        by_vectors = cache(lambda: vectors.joining_rows(node, self._fresh()))
+        may_change = is_read_whole and not self.uses_routines
+        return until_many(node, left, by_rows, by_vectors if may_change else None)
+
+    def _join(self, node: plan.Join) -> Batches:
+        if node.kind is plan.JoinKind.INNER:
+            return self._inner_join(node, None, None)
+        left, right = self._sides(node)
+        pairs = (*node.left.columns, *node.right.columns) if node.kind in plan.ONE_SIDED else node.columns
+        test = None if node.condition is None else Compiler(pairs).rows(node.condition, None)
+        only_keys = test is None and node.kind in plan.ONE_SIDED
+        return hash_joined(left, right, node.kind, tested_match(node.kind, right.width, test), only_keys=only_keys)
+
+    def _inner_join(
+        self, node: plan.Join, condition: Expression | None, values: Sequence[Expression] | None
+    ) -> Batches:
+        """An inner join with the filter and projection directly above it, which read the pairs of rows directly."""
+        conditions = [part for part in (node.condition, condition) if part is not None]
+        compiler = Compiler(node.left.columns, node.right.columns)
+        make = compiler.pairs(conjunction(tuple(conditions)), values, short_keys=_has_short_keys(node))
+        return hash_joined(*self._sides(node), node.kind, inner_match(make))
+
+    def _sides(self, node: plan.Join) -> tuple[JoinSide, JoinSide]:
+        left, right = (
+            JoinSide(
+                self.query(side),
+                len(side.columns),
+                Compiler(side.columns).join_keys([pair[ordinal] for pair in node.keys]) if node.keys else None,
+                short_keys=_has_short_keys(node),
+            )
+            for ordinal, side in enumerate((node.left, node.right))
+        )
+        is_same = _stays_the_same(node)
+        self._keeps_rows |= is_same
+        return replace(left, goes_first=left_goes_first(node)), replace(right, same=is_same)
+
+    def _apply(self, node: plan.Apply) -> Batches:
+        match node.question:
+            case plan.OnlyValue():
+                asking = subqueries.only_value()
+            case plan.OnlyRow():
+                asking = subqueries.only_row()
+            case plan.AnyRow():
+                asking = subqueries.any_row()
+            case plan.Membership():
+                asking = subqueries.membership()
+            case plan.AnyMatch(operands, compare):
+                self._keeps_rows = True
+                operands_of = Compiler(node.input.columns).rows(None, operands)
+                if len(operands) > 1:
+                    asking = subqueries.member_row(operands_of)
+                elif compare[0].name == "=":
+                    asking = subqueries.member(operands_of)
+                elif compare[0].name == "<>":
+                    asking = subqueries.any_other(operands_of, compare[0].implementation)
+                else:
+                    asking = subqueries.any_beaten(operands_of, compare[0].implementation)
+                are_plain = all(isinstance(each, ColumnValue) and not each.column.deferred for each in operands)
+                asking = replace(asking, has_plain_operands=are_plain)
+        used = outer_columns(node.subquery)
+        ordinals = {column: ordinal for ordinal, column in enumerate(node.input.columns)}
+        bindings = subqueries.Bindings(
+            tuple((column.id, ordinals[column]) for column in sorted(used & ordinals.keys(), key=_id)),
+            tuple(column.id for column in sorted(used - ordinals.keys(), key=_id)),
+            repeatable=_is_repeatable(node, used),
+            has_equal_forms=any(has_equal_forms(column.type) for column in used),
+        )
+        source, subquery = self.query(node.input), self.query(node.subquery)
+        if self._is_interleaved and is_volatile_plan(node.subquery):
+            source = operators.row_by_row(source)
+        is_lazy = id(node) in self._lazy
+        self._lazy.discard(id(node))
+        return subqueries.with_subquery(
+            source, subquery, asking, bindings, deferred=node.column.deferred, is_lazy=is_lazy
+        )
+
+    def _set_operation(self, node: plan.SetOperation) -> Batches:
+        left, right = self.query(node.left), self.query(node.right)
+        if node.operator is plan.SetOperator.UNION:
+            return set_operations.appended(left, right)
+        keys = [Compiler(side.columns).keys(tuple(map(ColumnValue, side.columns))) for side in (node.left, node.right)]
+        is_intersect = node.operator is plan.SetOperator.INTERSECT
+        return set_operations.matched(left, right, keys[0], keys[1], keep=is_intersect)
+
+    def _aggregation(self, node: plan.Aggregation) -> Batches:
+        if not (self._measures or self.uses_routines) and (lifted := with_values_below(node)) is not None:
+            builder = self._fresh()
+            builder._chosen[id(lifted[0].input)] = lifted[1]
+            return builder.query(lifted[0])
+        columns = node.input.columns
+        steps = [_aggregate_step(call, columns) for call in node.aggregates]
+        all_keys = (node.keys, *node.more_keys) if node.keys else ()
+        keys = [
+            grouping.GroupKey(Compiler(columns).groups(each), Compiler(columns).accumulate(each, node.aggregates))
+            for each in all_keys
+        ]
+        return grouping.grouped(self.query(node.input), keys, steps, _groups_without_rows(node))
+
+    def _windowed(self, node: plan.Windowed) -> Batches:
+        columns, window = node.input.columns, node.calls[0].window
+        partition_of = Compiler(columns).keys(window.partition)
+        peers_of = Compiler(columns).keys([key.value for key in window.order])
+        return windows.windowed(
+            self.query(node.input), partition_of, peers_of, [_window_step(call, columns) for call in node.calls]
+        )
+
+
+def _groups_without_rows(node: plan.Aggregation) -> list[Row]:
+    """The keys of the empty grouping sets `()`, whose groups exist even if there are no rows."""
+    if not node.more_keys:
+        return [] if node.keys else [()]
+    return [
+        (*(None for _ in keys), number.value)
+        for *keys, number in (node.keys, *node.more_keys)
+        if isinstance(number, Constant) and all(key == Constant(None, key.type) for key in keys)
+    ]
+
+
+def _window_step(call: WindowCall, columns: Sequence[PlanColumn]) -> windows.WindowStep:
+    def values(*values: Expression) -> RowsFunction:
+        return Compiler(columns).rows(None, values)
+
+    arguments = [values(argument) for argument in call.arguments]
+    if isinstance(call.function, Aggregate):
+        counted = call.arguments or (_COUNTED,)
+        if call.filter is not None:  # rows with a NULL are ignored
+            first, *rest = counted
+            counted = (Case(None, 0, ((call.filter, first),), Constant(None, first.type), first.type), *rest)
+        arguments = [values(*counted)]
+    frame, order = call.frame, call.window.order
+    start, end = (
+        frames.BoundStep(bound.edge, None if bound.offset is None else values(bound.offset))
+        for bound in (frame.start, frame.end)
+    )
+    ordered = None
+    if frame.mode is FrameMode.RANGE and (start.offset or end.offset):
+        ordered = frames.OrderedValue(values(order[0].value), order[0].descending, RANGE_OFFSETS[order[0].value.type])
+    return windows.WindowStep(
+        call.function, arguments, frames.FrameStep(frame.mode, start, end, frame.exclusion, ordered)
+    )
+
+
+def each_row(node: plan.ValueRows) -> Batches:
+    """An operator that computes each row of VALUES only when it is asked for."""
+    each = [Compiler().value_rows((values,)) for values in with_pauses(node.rows)]
+    return lambda context: (list(row(context)) for row in each)
+
+
+def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
+    low, high = access.low, access.high
+    values = Compiler().values([*access.prefix, *(bound.value for bound in (low, high) if bound is not None)])
+    inclusive = (None if bound is None else bound.inclusive for bound in (low, high))
+    return key_range(path, values, len(access.prefix), *inclusive)
+
+
+def _aggregate_step(call: AggregateCall, columns: Sequence[PlanColumn]) -> grouping.AggregateStep:
+    if call.argument is None and call.filter is None:
+        return grouping.AggregateStep(call.aggregate, None, call.distinct)
+    passes = sort_passes(call.order, columns)
+    chosen = Compiler(columns).rows(call.filter, None) if passes and call.filter is not None else None
+    values = Compiler(columns).known_values(call.argument or _COUNTED, None if passes else call.filter, call.second)
+    return grouping.AggregateStep(call.aggregate, values, call.distinct, passes, chosen)
+
+
+def _given(node: plan.Scan, encoded: Set[int] | None = None, *, is_read_whole: bool = False) -> Given:
+    decoder, with_key = scan_decoder(node.table, encoded or node.unused), node.key is not None
+    return Given(
+        reverse=node.reverse,
+        with_key=with_key,
+        is_locked=with_key and node.is_locked,
+        fetches=node.fetches,
+        from_entries=without_records(node),
+        decoder=decoder,
+        is_read_whole=is_read_whole,
+        first_rows=lambda _: 0,
+    )
+
+
+def _sieve(node: plan.Scan, condition: Expression) -> Sieve | None:
+    """The parts of the condition that need only the table's columns, and can be tested early and twice."""
+
+    def fits(part: Expression) -> bool:
+        functions = (each.function for each in walk(part) if isinstance(each, Call))
+        return node.key not in columns_in(part) and not any(each.routine or each.is_query for each in functions)
+
+    early = None if is_volatile(condition) else conjunction(tuple(filter(fits, conjuncts(condition))))
+    return None if early is None else Compiler(node.table_columns).positions(early)
+
+
+def rows_function(node: plan.Filter | plan.Project) -> RowsFunction:
+    """The function that filters or projects a batch of the node's input."""
+    compiler = Compiler(node.input.columns)
+    return compiler.rows(_tested(node), None) if isinstance(node, plan.Filter) else compiler.rows(None, node.values)
+
+
+def _tested(node: plan.Filter) -> Expression | None:
+    """The condition, without what the search below has tested already."""
+    match node.input:
+        case plan.Scan(search=plan.IndexSearch(exactly=exactly, condition=done), partitions=None) if exactly:
+            return conjunction(tuple(each for each in conjuncts(node.condition) if each != done))
+    return node.condition
+
+
+def _lazy_below(project: plan.Project) -> Iterator[int]:
+    """The `id()` of the sub-queries that can wait until their values are used, because no row keeps these values."""
+    node, used_by_others = project.input, set[PlanColumn]()
+    while isinstance(node, plan.Apply | plan.Filter):
+        if node.kept if isinstance(node, plan.Filter) else isinstance(node.question, plan.AnyMatch):
+            return  # It can keep rows, or write them to a file.
+        if isinstance(node, plan.Apply):
+            if node.column.deferred and node.column not in used_by_others:
+                yield id(node)
+            used_by_others |= outer_columns(node.subquery)
+        node = node.input
+
+
+def _has_short_keys(node: plan.Join) -> bool:
+    return all(key.type in SHORT_TYPES for key, _ in node.keys)
+
+
+def _stays_the_same(node: plan.Join) -> bool:
+    """Whether a join runs for each outer row, but always with the same rows and keys on its right side."""
+    if node.kind is plan.JoinKind.FULL or not outer_columns(node) or outer_columns_of(key for _, key in node.keys):
+        return False
+    return not outer_columns(node.right) and not is_volatile_plan(node.right)
+
+
+def _id(column: PlanColumn) -> int:
+    return column.id
+
+
+def _is_repeatable(node: plan.Apply, used: Set[PlanColumn]) -> bool:
+    """Whether the result of the sub-query can be reused for outer rows with equal values."""
+    if not used:
+        return True
+    source = node.input
+    while isinstance(source, plan.Apply):
+        source = source.input
+    has_new_row = not source.columns or not used.isdisjoint(node.input.columns)  # RETURNING has only outer columns.
+    if has_new_row and not all(each.runs_once for each in volatile_sources(node.subquery)):
+        return False
+    return not any(column.type in _INEXACT for column in used) and not is_volatile_plan(node.subquery)
