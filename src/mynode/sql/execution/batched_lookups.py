@@ -28,6 +28,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.joins import Joining, Probed, inner_match, tested_match
 from mynode.sql.execution.scan import FEW_IN_LEAF, existing, rechecked, without_records
 from mynode.sql.execution.vectors.choice import Lookup, lookup_of
+from mynode.sql.optimizer.costs import can_batch
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.plan.expressions import as_inner
 from mynode.sql.plan.parts import is_volatile_plan
@@ -77,16 +78,14 @@ def _at_once(
     stops_early = node.kind in plan.ONE_SIDED and not is_unique
     is_plain = scan.stake is None and node.right.columns == scan.columns and len(lookup.conditions) <= 1
     has_many = has_statistics(scan) and estimated_rows(scan) > _most_partners(scan, path)
-    if not is_plain or has_many or (stops_early and not scan.bare):
+    if not (is_plain and can_batch(scan)) or has_many or (stops_early and not scan.bare):
         return by_rows
     rows = tables[scan.table.key]
     encode = rows.encode_key if path.is_primary else path.encoder()
     if is_unique and path.is_primary:
         find = _by_primary_key(rows, scan, carried.get(id(scan), scan.unused))
-    elif scan.key is None:
-        find = _by_items(rows, scan, path, is_unique)
     else:
-        return by_rows
+        find = _by_items(rows, scan, path, is_unique)
     is_locked = scan.key is not None and scan.is_locked
     values_of = Compiler(node.left.columns).rows(None, [as_inner(value, own) for value, _ in lookup.keys])
     condition = as_inner(lookup.conditions[0], own) if lookup.conditions else None

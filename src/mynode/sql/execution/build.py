@@ -51,7 +51,7 @@ from mynode.sql.execution.vectors.choice import is_large, picked_columns
 from mynode.sql.optimizer.costs import estimates_of
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn, is_volatile
-from mynode.sql.plan.parts import is_volatile_plan, nodes_read_whole
+from mynode.sql.plan.parts import is_volatile_plan, nodes_read_whole, only_inserts
 from mynode.values.types import Row
 
 if TYPE_CHECKING:
@@ -194,7 +194,7 @@ class Builder(QueryBuilder):
     def _routed(self, node: plan.ChangePlan) -> Execute:
         """A change of a partitioned table."""
         tables = [rows.table for rows in self.tables.values()]
-        self.uses_routines |= any(each.may_fire("INSERT") if _only_inserts(node) else each.triggers for each in tables)
+        self.uses_routines |= any(each.may_fire("INSERT") if only_inserts(node) else each.triggers for each in tables)
         source = self._source(node) if isinstance(node, plan.Insert) else self._changed(node)
         new_rows = self._upsert(node)
         return _looking_back(
@@ -410,14 +410,10 @@ def _fires_triggers(node: plan.ChangePlan) -> bool:
     if is_view or any(each.rules.table.triggers for each in cascaded):
         return True
     if isinstance(node, plan.Insert):
-        return node.table.may_fire("INSERT") or (not _only_inserts(node) and node.table.may_fire("UPDATE"))
+        return node.table.may_fire("INSERT") or (not only_inserts(node) and node.table.may_fire("UPDATE"))
     return (
         node.table.may_fire("UPDATE", node.assigned) if isinstance(node, plan.Update) else node.table.may_fire("DELETE")
     )
-
-
-def _only_inserts(node: plan.ChangePlan) -> bool:
-    return isinstance(node, plan.Insert) and (node.on_conflict is None or node.on_conflict.update is None)
 
 
 def _shown_tables(context: ExecutionContext) -> list[Row]:

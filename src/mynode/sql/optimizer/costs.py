@@ -114,14 +114,19 @@ def cost_of_lookup(kind: plan.JoinKind, right: plan.QueryNode) -> float:
     """The cost of one run of a join's right side. A semi or anti join stops at the first row."""
     if kind in plan.ONE_SIDED:
         return max(RUN, _cost_of_part(right, UNEVEN))
-    match below_filter(right):
-        case plan.Scan(access=plan.KeyPoints((_,), ()), path=AccessPath() as path) as scan:
-            can_batch = scan.table.partitioning is None and (
-                scan.key is None or (path.is_primary and finds_single_rows(scan))
-            )
-            if can_batch and has_statistics(scan):  # Otherwise `_READ_BLINDLY` favours look-ups enough.
-                return cost_of(right) - RUN + _BATCHED
+    scan = below_filter(right)
+    # Without statistics, `_READ_BLINDLY` favours look-ups enough.
+    if isinstance(scan, plan.Scan) and can_batch(scan) and has_statistics(scan):
+        return cost_of(right) - RUN + _BATCHED
     return cost_of(right)
+
+
+def can_batch(scan: plan.Scan) -> bool:
+    """Whether a join can do this scan's look-ups for many rows at once; see `execution.batched_lookups`."""
+    match scan:
+        case plan.Scan(access=plan.KeyPoints((_,), ()), path=AccessPath() as path) if scan.table.partitioning is None:
+            return scan.key is None or (path.is_primary and finds_single_rows(scan))
+    return False
 
 
 def _cost_of_part(node: plan.QueryNode, rows: float) -> float:

@@ -41,6 +41,7 @@ from mynode.sql.partitions.inheritance import counterpart, inherited_trigger, or
 from mynode.sql.partitions.tree import Node, converter, ordinals_in, read_definition
 from mynode.sql.partitions.tree import node_of as node_of
 from mynode.sql.plan.expressions import Call, ColumnValue, PlanColumn
+from mynode.sql.plan.parts import only_inserts
 from mynode.sql.plan.result import Completion
 from mynode.sql.planning import references
 from mynode.sql.planning.conflicts import arbiters
@@ -430,7 +431,7 @@ def change(
     event, width = type(node).__name__.upper(), len(node.table.columns)
     clause = node.on_conflict if isinstance(node, plan.Insert) else None
     setting = node if isinstance(node, plan.Update) else None if clause is None else clause.update
-    leaves = _Leaves(node_of(node.table, catalog), catalog, only_inserts=event == "INSERT" and setting is None)
+    leaves = _Leaves(node_of(node.table, catalog), catalog, only_inserts=only_inserts(node))
     leaves.guards = guards
     conflicts = None if clause is None else _Conflicts(clause.written, leaves.root, on_conflict)
 

@@ -166,6 +166,11 @@ def partition_columns(node: plan.Windowed | plan.FirstOfEach) -> set[PlanColumn]
     return {key.column for key in keys if isinstance(key, ColumnValue)}
 
 
+def only_inserts(node: plan.ChangePlan) -> bool:
+    """Whether the change is an INSERT without DO UPDATE."""
+    return isinstance(node, plan.Insert) and (node.on_conflict is None or node.on_conflict.update is None)
+
+
 def address_of(scan: plan.Scan) -> tuple[Expression, ...]:
     """The `ctid` of the scan's rows, if it has one by which they can be found."""
     return (Call(ROW_ADDRESS, (ColumnValue(scan.key),)),) if scan.key and scan.table.partitioning is None else ()
