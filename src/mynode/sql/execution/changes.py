@@ -15,7 +15,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
-from mynode.base.sql_errors import CardinalityError
+from mynode.base.sql_errors import CardinalityError, TriggeredDataChangeError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.rows import FEWEST_BATCHED, TableRows
@@ -242,6 +242,14 @@ def once_each(source: Batches, key_ordinal: int, *, in_merge: bool = False) -> B
             yield first
 
     return run
+
+
+def changed_by_routine(action: str = "updated or deleted") -> TriggeredDataChangeError:
+    """The error for a row that a trigger or function has changed since the statement began."""
+    return TriggeredDataChangeError(
+        f"tuple to be {action} was already modified by an operation triggered by the current command",
+        hint="Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
+    )
 
 
 def merged_twice() -> CardinalityError:

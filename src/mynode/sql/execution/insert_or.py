@@ -16,6 +16,7 @@ from mynode.relation.rows import FEWEST_BATCHED, TableRows
 from mynode.sql.execution.changes import Target, finish, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.execution.output import KeptBatches, Returning
+from mynode.sql.execution.with_changes import claim
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import value_bytes
 from mynode.values.types import Row
@@ -56,6 +57,7 @@ def insert_or(
         row_id = rows.row_ids(transaction, microseconds(context.now)) if rows.table.primary_key is None else None
         consequences = None if target.foreign_keys is None else target.foreign_keys.begin(context)
         touched = KeySet(transaction.writes)
+        claim(context, touched)
         count = 0
         returned = KeptBatches()
         for batch in source(context):

@@ -6,25 +6,28 @@ writes. Foreign keys are checked at the end.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeAlias
+from collections.abc import Iterable, Iterator, Sequence, Set
+from typing import Final, TypeAlias
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ExclusionViolationError, UniqueViolationError
-from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.writeset import KeySet
 from mynode.relation.indexes import IndexEntries
 from mynode.relation.rows import TableRows
-from mynode.sql.execution.changes import merged_twice
+from mynode.sql.execution.changes import changed_by_routine, merged_twice
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.execution.recursion import FoundRows
 from mynode.sql.plan import explain
 from mynode.sql.plan.result import Completion
-from mynode.values.types import Row, Value
+from mynode.values.types import Row
 
 Step: TypeAlias = tuple[int, Execute]
 """A change, and the `id()` of its plan node."""
+
+_CLAIMED: Final = "claimed"
+"""The key in `ExecutionContext.kept` for the sets of keys that `claim` was given."""
 
 
 def with_changes(changes: Sequence[tuple[int, Step]], statement: Step, *, is_query: bool) -> Execute:
@@ -129,21 +132,37 @@ def as_before(source: Batches, key_ordinal: int | None, *, in_merge: bool) -> Ba
     Args:
         key_ordinal: the ordinal of the key of the row to change, if there is one. A statement changes each row only
             once, as in PostgreSQL: rows that another change has written are left out, or raise an error in a MERGE.
+            A row that a trigger or function has written always raises an error.
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         before = context.before or unreachable("the state before the statement is known")
+        claimed = None if key_ordinal is None or context.routines is None else KeySet(context.transaction.writes)
+        if claimed is not None:
+            claim(context, claimed)
         for batch in source(context.before_statement()):
             if key_ordinal is None:
                 yield batch
                 continue
-            unchanged = [row for row in batch if _is_unchanged(row[key_ordinal], context.transaction, before)]
-            if in_merge and len(unchanged) < len(batch):
-                raise merged_twice()
+            unchanged: list[Row] = []
+            for row in batch:
+                key = row[key_ordinal]
+                if not isinstance(key, bytes):  # The row of a view with INSTEAD OF triggers has no key.
+                    unchanged.append(row)
+                elif not context.transaction.writes.has_written_since(before.writes, key):
+                    unchanged.append(row)
+                    if claimed is not None:
+                        claimed.add(key)
+                elif claimed is not None and not any(key in keys for keys in context.kept[_CLAIMED]):
+                    raise changed_by_routine()
+                elif in_merge:
+                    raise merged_twice()
             yield unchanged
 
     return run
 
 
-def _is_unchanged(key: Value, now: Transaction, before: Transaction) -> bool:
-    return isinstance(key, bytes) and not now.writes.has_written_since(before.writes, key)
+def claim(context: ExecutionContext, keys: KeySet | Set[bytes]) -> None:
+    """Tell `as_before` that the statement itself changes these rows, and not its routines. The set can still grow."""
+    if context.unsettled is not None:
+        context.kept.setdefault(_CLAIMED, []).append(keys)

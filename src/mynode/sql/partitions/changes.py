@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import CheckViolationError, FeatureNotSupportedError, TriggeredDataChangeError
+from mynode.base.sql_errors import CheckViolationError, FeatureNotSupportedError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
@@ -31,11 +31,12 @@ from mynode.sql.binding.names import TableNames, current_catalog
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import row_rules
 from mynode.sql.execution.build import Builder
-from mynode.sql.execution.changes import finish, microseconds
+from mynode.sql.execution.changes import changed_by_routine, finish, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow, in_batches
 from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck, failing_row
+from mynode.sql.execution.with_changes import claim
 from mynode.sql.functions.function import Function
 from mynode.sql.partitions.inheritance import counterpart, inherited_trigger, origin
 from mynode.sql.partitions.tree import Node, converter, ordinals_in, read_definition
@@ -243,6 +244,7 @@ class _Change:
         self._writers: dict[Node, _Writer] = {}
         self._statements: dict[str, Firing] = {}
         self._touched: set[bytes] = set()
+        claim(context, self._touched)
 
     def begin(self, event: str) -> None:
         """Fire the table's BEFORE statement triggers. Those of its partitions do not fire."""
@@ -346,10 +348,7 @@ class _Change:
         """The partition and the values of a row that had this record when the statement found it."""
         writer, transaction = self._writer(self._leaves.by_prefix[key[:ROW_PREFIX_BYTES]]), self._context.transaction
         if record is None or (self._context.routines and transaction.read_again(key) != record):
-            raise TriggeredDataChangeError(
-                "tuple to be updated or deleted was already modified by an operation triggered by the current command",
-                hint="Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
-            )
+            raise changed_by_routine()
         transaction.notes.need(key, FOR_NO_KEY_UPDATE)
         return writer, writer.leaf.rows.decode(record)
 

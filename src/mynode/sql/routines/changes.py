@@ -15,19 +15,19 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import TriggeredDataChangeError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.execution.changes import finish, microseconds
+from mynode.sql.execution.changes import changed_by_routine, finish, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.execution.foreign_keys import CascadedTable, Consequences, ForeignKeys
 from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.spool import Backlog, Spool
+from mynode.sql.execution.with_changes import claim
 from mynode.sql.plan.result import Completion
 from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.triggers import Firing
@@ -102,11 +102,7 @@ class _Writer:
     def _unchanged(self, key: bytes, record: bytes | None, new: Row | None) -> bytes:
         own = self._context.transaction.writes.find(key)  # The view cannot have changed.
         if record is None or (own and own[0] != record):
-            raise TriggeredDataChangeError(
-                f"tuple to be {'deleted' if new is None else 'updated'} was already modified by an operation "
-                "triggered by the current command",
-                hint="Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
-            )
+            raise changed_by_routine("deleted" if new is None else "updated")
         return record
 
 
@@ -176,6 +172,7 @@ def _inserted(
     updating = Firing(node.table, "UPDATE", clause.update.assigned, context) if clause and clause.update else None
     find = clause and conflict_finder(rows, clause.constraints, only_whether=on_conflict is None)
     touched = KeySet(transaction.writes)
+    claim(context, touched)
     for proposed in found:
         pause_if_due()
         row = inserting.before(None, proposed)
