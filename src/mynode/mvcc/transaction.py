@@ -119,6 +119,14 @@ class Transaction:
         frozen._reads, frozen._open_walks, frozen.notes = self._reads, self._open_walks, self.notes
         return frozen
 
+    def with_later_writes(self) -> Transaction:
+        """For a copy from `at_present`: the same with the writes of the original. Otherwise the transaction itself."""
+        if self.writes is self.lasting_writes:
+            return self
+        current = self._like(self.lasting_writes)
+        current._reads, current._open_walks, current.notes = self._reads, self._open_walks, self.notes
+        return current
+
     def for_statement(self, busy: Set[bytes]) -> Transaction:
         """The same view and writes, with a read set and notes of its own. For `busy`, see `LockNotes`."""
         statement = self._like(self.writes)

@@ -6,6 +6,7 @@ from typing import Any, Final, Protocol
 
 from mynode.base.limits import LONG_BYTES
 from mynode.base.sql_errors import (
+    FeatureNotSupportedError,
     InsufficientPrivilegeError,
     InvalidParameterValueError,
     NumericOutOfRangeError,
@@ -64,10 +65,15 @@ def next_number(column: Column) -> Function:
     return Function("next number", (), column.type, implementation, takes_context=True, volatile=True)
 
 
+def _current(context: _Context) -> Transaction:
+    """The transaction with all its writes. Sequences have no snapshots, not even in a cursor."""
+    return (context.writer or context.transaction).with_later_writes()
+
+
 def _next_value(context: _Context, of: int | str) -> int:
     sequence = _found(context, of, "USAGE, UPDATE")
     context.transaction.check_writable("nextval()", is_harmless=is_temporary(sequence.schema))
-    return context.numbers.next(sequence, context.writer or context.transaction)
+    return context.numbers.next(sequence, _current(context))
 
 
 def _current_value(context: _Context, of: int | str) -> int:
@@ -89,7 +95,7 @@ def _last_value(context: _Context) -> int:
 
 def _set_value(context: _Context, of: int | str, value: int, is_called: bool = True) -> int:
     """The next number is the one after `value`, or `value` itself if not `is_called`."""
-    sequence, transaction = _found(context, of, "UPDATE"), context.writer or context.transaction
+    sequence, transaction = _found(context, of, "UPDATE"), _current(context)
     context.transaction.check_writable("setval()", is_harmless=is_temporary(sequence.schema))
     context.must_stay_undoable()
     if not sequence.minimum <= value <= sequence.maximum:
@@ -97,6 +103,11 @@ def _set_value(context: _Context, of: int | str, value: int, is_called: bool = T
         raise NumericOutOfRangeError(f'setval: value {value} is out of bounds for sequence "{sequence.name}" {bounds}')
     if context.numbers.is_kept(sequence, transaction):
         context.numbers.store(sequence, SequenceState(value, is_called))
+    elif transaction is not (context.writer or context.transaction):  # A cursor may not know all users of the sequence.
+        raise FeatureNotSupportedError(
+            f'a cursor cannot call setval for sequence "{sequence.name}" in this transaction',
+            hint="Call setval in a statement of its own.",
+        )
     else:
         users = context.catalog().users(sequence)
         change_sequence(transaction, restarted(transaction, sequence, value, is_called=is_called), users)
@@ -134,11 +145,11 @@ def _found(context: _Context, of: int | str, privileges: str = "USAGE, SELECT") 
             context.facts()  # The error depends on the whole catalog.
             raise
         context.kept[_found, of, privileges] = found
-    return current_sequence(context.writer or context.transaction, found)
+    return current_sequence(_current(context), found)
 
 
 def _state(context: _Context, of: int | str) -> Row:
-    state = context.numbers.state(_found(context, of), context.writer or context.transaction)
+    state = context.numbers.state(_found(context, of), _current(context))
     return state.last_value, 0, state.is_called
 
 
