@@ -32,3 +32,13 @@ def test_only_its_own_address_finds_a_row(database):
     assert database.rows(f"SELECT id FROM t WHERE ctid IN ({listed}, NULL)") == []
     assert database.rows(f"SELECT id FROM t WHERE ctid IN ({listed}, '{own}', '{own}') ORDER BY ctid DESC") == [(7,)]
     assert database.rows("UPDATE t SET id = 0 WHERE ctid = $1 RETURNING n", (own,)) == [(7,)]
+
+
+def test_the_address_is_null_where_an_outer_join_has_no_row(database):
+    joined = "FROM t LEFT JOIN u ON u.id = t.id + 298"
+    (address,) = database.rows("SELECT ctid FROM u WHERE id = 300")[0]
+    assert database.rows(f"SELECT u.ctid {joined} WHERE t.id IN (2, 3) ORDER BY t.id") == [(address,), (None,)]
+    assert database.rows(f"SELECT count(*) {joined} WHERE u.ctid IS NULL") == [(298,)]
+    assert database.rows(f"SELECT count(t.ctid), count(u.ctid) {joined.replace('LEFT', 'FULL')}") == [(300, 300)]
+    assert database.rows(f"SELECT (SELECT count(u.ctid) {joined}) FROM u WHERE id = 1") == [(2,)]
+    assert database.rows(f"SELECT u.ctid {joined} WHERE t.id = 3 FOR UPDATE OF t") == [(None,)]

@@ -485,7 +485,7 @@ def _outer(sources: Sequence[Source], is_outer: bool) -> Sequence[Source]:
             source,
             columns=tuple(replace(column, nullable=True) for column in source.columns),
             row=tuple(replace(column, nullable=True) for column in source.row),
-            row_key=None,
+            row_key=source.row_key and replace(source.row_key, nullable=True),
             optional=True,
         )
         for source in sources

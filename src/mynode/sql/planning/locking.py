@@ -108,7 +108,7 @@ def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[Lock
     found: list[LockedRows] = []
     for source in scope.sources:
         clauses = clauses_for(query.locking, source.name)
-        if clauses and source.row_key is not None:
+        if clauses and source.row_key is not None and not source.optional:
             table = next(table for table in tables.used.values() if FIRST_ID + table.id == source.oid)
             if table.query is not None:
                 raise WrongObjectTypeError(f'cannot lock rows in materialized view "{table.name}"')
@@ -137,7 +137,9 @@ def key_outputs(locked: Sequence[LockedRows]) -> list[Output]:
 
 def keys_for_cursor(scope: Scope, locked: Sequence[LockedRows]) -> Output:
     """The column for `ast.Query.with_keys`: the keys of the locked tables, or else of all."""
-    keys = [rows.key for rows in locked] or [source.row_key for source in scope.sources if source.row_key]
+    keys = [rows.key for rows in locked] or [
+        each.row_key for each in scope.sources if each.row_key and not each.optional
+    ]
     return Output(ROW_KEY, Call(ROW_KEYS, tuple(map(ColumnValue, keys))) if keys else Constant((), ROW_KEYS.result))
 
 
