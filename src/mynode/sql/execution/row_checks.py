@@ -52,15 +52,14 @@ def completed(rules: plan.RowRules) -> RowsFunction:
 
 
 def _constraint_check(rules: plan.RowRules) -> RowCheck:
-    table = rules.table
-    ordinals = [ordinal for ordinal, column in enumerate(table.columns) if column.not_null]
+    ordinals = [ordinal for ordinal, column in enumerate(rules.table.columns) if column.not_null]
     if not rules.checks:
 
         def check_nulls(rows: Sequence[Row], _: ExecutionContext) -> Sequence[Row]:
             for row in rows:
                 for ordinal in ordinals:
                     if row[ordinal] is None:
-                        raise _null_found(table, row, ordinal)
+                        raise _null_found(rules, row, ordinal)
             return rows
 
         return check_nulls
@@ -80,14 +79,14 @@ def _with_conditions(rules: plan.RowRules, ordinals: Sequence[int]) -> RowCheck:
         for row in rows:
             for ordinal in ordinals:
                 if row[ordinal] is None:
-                    raise _null_found(table, row, ordinal)
+                    raise _null_found(rules, row, ordinal)
         failed = failing(rows, context)
         if failed:
             first = failed[0]
             name = next(name for name, test in each if test([first], context))
             raise CheckViolationError(
                 f'new row for relation "{table.name}" violates check constraint "{name}"',
-                detail=failing_row(table, first),
+                detail=failing_row(table, first, rules.shown),
                 subject=ErrorSubject(table.name, constraint=name),
             )
         return rows
@@ -95,16 +94,17 @@ def _with_conditions(rules: plan.RowRules, ordinals: Sequence[int]) -> RowCheck:
     return check
 
 
-def failing_row(table: Table, row: Row) -> str:
-    """The detail of an error about a row."""
-    return f"Failing row contains ({', '.join(map(_shown, row[: len(table.columns)]))})."
+def failing_row(table: Table, row: Row, ordinals: Sequence[int] = ()) -> str:
+    """The detail of an error about a row. For `ordinals`, see `RowRules.shown`."""
+    return f"Failing row contains ({', '.join(_shown(row[at]) for at in ordinals or range(len(table.columns)))})."
 
 
-def _null_found(table: Table, row: Row, ordinal: int) -> NotNullViolationError:
+def _null_found(rules: plan.RowRules, row: Row, ordinal: int) -> NotNullViolationError:
+    table = rules.table
     column = table.columns[ordinal].name
     return NotNullViolationError(
         f'null value in column "{column}" of relation "{table.name}" violates not-null constraint',
-        detail=failing_row(table, row),
+        detail=failing_row(table, row, rules.shown),
         subject=ErrorSubject(table.name, column),
     )
 

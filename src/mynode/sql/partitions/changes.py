@@ -66,11 +66,11 @@ def within_bounds(table: Table, columns: Sequence[PlanColumn]) -> plan.CheckRule
     return plan.CheckRule("", Call(function, tuple(map(ColumnValue, columns))))
 
 
-def _check_bounds(node: Node, row: Row) -> None:
+def _check_bounds(node: Node, row: Row, shown: Sequence[int] = ()) -> None:
     if not node.contains(row):
         raise CheckViolationError(
             f'new row for relation "{node.table.name}" violates partition constraint',
-            detail=failing_row(node.table, row),
+            detail=failing_row(node.table, row, shown),
             subject=ErrorSubject(node.table.name),
         )
 
@@ -81,11 +81,12 @@ class _Leaf:
     def __init__(self, node: Node, root: Node, catalog: Catalog, *, only_inserts: bool) -> None:
         table, tables, ids = node.table, TableNames(catalog), ColumnIds()
         tables.known(table.key)
+        self.ordinals = ordinals_in(table, root.table)
         token = CALLED.set([])
         try:
             keys = None if only_inserts else references.of_update(table, range(len(table.columns)), tables, ids)
             keys = keys or references.of_insert(table, tables, ids)
-            rules = row_rules(replace(table, partition=None), ids)
+            rules = replace(row_rules(replace(table, partition=None), ids), shown=tuple(self.ordinals))
             self.target = Builder(map(TableRows, tables.used.values()), (), catalog).target(rules, keys)
         finally:
             CALLED.reset(token)
@@ -94,7 +95,6 @@ class _Leaf:
         self.used = tuple(tables.used.values())
         self.to_root = converter(table, root.table)
         self.from_root = converter(root.table, table)
-        self.ordinals = ordinals_in(table, root.table)
 
     @cached_property
     def routed_by(self) -> set[int]:
@@ -159,7 +159,7 @@ class _Writer:
         changed = self.before("INSERT", None, row)
         if changed is not None and changed is not row and not self.leaf.node.contains(changed):
             if not any(inherited_trigger(each.name, self.leaf.node) for each in self._table.triggers):
-                _check_bounds(self.leaf.node, changed)
+                _check_bounds(self.leaf.node, changed, self.leaf.ordinals)
             raise FeatureNotSupportedError(
                 "moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported",
                 detail=f'Before its triggers, the row was to be in partition "{self._table.name}".',

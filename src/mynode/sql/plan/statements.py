@@ -57,12 +57,14 @@ class RowRules(Frozen):
         columns: the table's columns, as the expressions refer to them.
         generated: the value of each generated column, by its ordinal.
         checks: in the order in which they are tested, which is that of their names.
+        shown: for a partition, the ordinals of its columns in the order of the table that the statement names.
     """
 
     table: Table
     columns: tuple[PlanColumn, ...]
     generated: tuple[tuple[int, Expression], ...]
     checks: tuple[CheckRule, ...]
+    shown: tuple[int, ...] = ()
 
 
 class Moment(Enum):
