@@ -7,15 +7,16 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Iterator, Sequence
-from itertools import chain, repeat
+from itertools import chain, islice, pairwise, repeat
 from typing import Any
 
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidFrameOffsetError, NullValueNotAllowedError
 from mynode.sql.execution.compiler import RowsFunction
-from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.context import ExecutionContext, in_batches
 from mynode.sql.execution.runtime import nan_last
+from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.windows import RangeOffset, Span
 from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
 from mynode.values.types import Row
@@ -143,7 +144,7 @@ def _by_value(
     For the values 1, 3, 4, 8 and `3 PRECEDING`, the frames start at 1, 1, 1 and 8: the first values that are at least
     -2, 0, 1 and 5. NULLs are peers only of each other.
     """
-    offsets, groups = ordered.offsets, len(peers) - 1
+    offsets = ordered.offsets
     shifted = offsets.plus if (edge is FrameEdge.AFTER) != ordered.descending else offsets.minus
     is_before = {
         (False, False): operator.lt,
@@ -152,17 +153,15 @@ def _by_value(
         (True, True): operator.ge,
     }[ordered.descending, is_end]
 
-    def value_of(group: int) -> Any:
-        ((value,),) = ordered.value(rows[peers[group] : peers[group] + 1], context)
-        return value
+    def values() -> Iterator[Any]:
+        batches = rows.batches() if isinstance(rows, Spool) else in_batches(rows)
+        of_rows = chain.from_iterable(ordered.value(batch, context) for batch in batches)
+        for start, stop in with_pauses(pairwise(peers)):
+            yield next(islice(of_rows, stop - start - 1, None))[0]
 
-    def key_of(group: int) -> Any:
-        return nan_last(offsets.plus(value_of(group), offsets.none))
-
-    found = int(value_of(0) is None)
-    last = groups - (value_of(groups - 1) is None)
-    for group in range(groups):
-        value = value_of(group)
+    keys = (nan_last(offsets.plus(value, offsets.none)) for value in values() if value is not None)
+    found, key = int(ordered.value(rows[:1], context)[0][0] is None), next(keys, None)
+    for group, value in enumerate(values()):
         if value is None:
             yield group + is_end
             continue
@@ -170,9 +169,8 @@ def _by_value(
         if moved != moved and value == value:  # Infinity minus infinity: all numbers are within this end of the frame.
             moved = type(moved)("inf" if is_end != ordered.descending else "-inf")
         limit = nan_last(moved)
-        while found < last and is_before(key_of(found), limit):
-            pause_if_due()
-            found += 1
+        while key is not None and is_before(key, limit):
+            found, key = found + 1, next(keys, None)
         yield found
 
 

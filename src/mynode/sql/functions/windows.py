@@ -23,7 +23,7 @@ from mynode.values.datetimes import MICROSECOND, microseconds_of, midnight, sinc
 from mynode.values.infinite_times import (
     Infinite,
 )
-from mynode.values.intervals import Interval
+from mynode.values.intervals import MICROSECONDS_PER_DAY, Interval
 from mynode.values.reals import exact
 from mynode.values.types import (
     ANY,
@@ -204,10 +204,13 @@ class RangeOffset(Frozen):
 
 
 def _moved_on_calendar(sign: int, value: date, offset: Interval) -> float:
-    """The time before or after an interval, in microseconds; infinite if it is outside the calendar."""
+    """The time before or after an interval, in microseconds. Outside the calendar, it can be infinite."""
     if isinstance(value, Infinite):
         return value.sign * inf
     start = value if isinstance(value, datetime) else midnight(value)
+    months, days, microseconds = offset.parts
+    if not months and (not days or start.tzinfo is None):
+        return microseconds_of(start) + sign * (days * MICROSECONDS_PER_DAY + microseconds)
     try:
         return microseconds_of((plus if sign > 0 else minus)(start, offset).replace(tzinfo=None))
     except DatetimeOverflowError:
