@@ -110,9 +110,13 @@ def within_limits(array: Array) -> Array:
     return array
 
 
-def grown(array: Array, new: Value) -> Array:
-    """Like `within_limits`, if only this element is new. So a loop that fills an array seldom measures all of it."""
-    is_harmless = len(array) % _FEW and len(array) <= MAX_ELEMENTS and _length(new) <= _SHORT_LENGTH
+def grown(array: Array, new: Value, subscript: int | None = None) -> Array:
+    """Like `within_limits`, if only this element is new. So a loop that fills an array seldom measures all of it.
+
+    Args:
+        subscript: that of the element, unless it was added at an end.
+    """
+    is_harmless = (subscript or len(array)) % _FEW and len(array) <= MAX_ELEMENTS and _length(new) <= _SHORT_LENGTH
     return array if is_harmless else within_limits(array)
 
 

@@ -6,7 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTextRepresentationError
+from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTextRepresentationError, ProgramLimitExceededError
+from mynode.sql.functions.arrays import with_element
+from mynode.values import arrays
 from mynode.values.arrays import Array, Vector, format_array
 from mynode.values.compare import order_key
 from mynode.values.key_codec import encode_value
@@ -60,3 +62,13 @@ def test_arrays_begin_with_1() -> None:
 @pytest.mark.parametrize("array", [(), (1, -2), (True,), ("a", "", "null", 'b "c"'), ("a", None), Vector((1, 2))])
 def test_short_arrays_have_the_usual_text(array) -> None:
     assert format_text(array) == format_array(array, format_text)
+
+
+@pytest.mark.parametrize("length", [3_000, 3_001])
+def test_a_loop_that_replaces_short_elements_meets_the_size_limit(length, monkeypatch) -> None:
+    monkeypatch.setattr(arrays, "MAX_ROW_BYTES", 15_000)
+    array = ("",) * length
+    for subscript in range(1, 2_000):
+        array = with_element(array, "ten  chars", subscript)
+    with pytest.raises(ProgramLimitExceededError):
+        with_element(array, "ten  chars", 2_000)

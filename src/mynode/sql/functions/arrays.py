@@ -147,7 +147,9 @@ def with_element(array: Array | None, value: Value, subscript: int | None) -> Ar
     old = array or ()
     if subscript == len(old) + 1:
         return append(old, value)
-    return grown((*old[: subscript - 1], *(None,) * (subscript - 1 - len(old)), value, *old[subscript:]), value)
+    changed = [*old, *(None,) * (subscript - len(old))]
+    changed[subscript - 1] = value
+    return grown(tuple(changed), value, subscript)
 
 
 def with_element_at(array: Array | None, value: Value, *subscripts: int | None) -> Array:
@@ -466,7 +468,7 @@ def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool)
             pause_if_due()
             return decisive if left in right else None if None in right else with_all
         has_null = False
-        for element in elements(right):
+        for element in with_pauses(right) if is_flat else elements(right):
             if element is None:
                 has_null = True
             elif bool(test(left, element)) is decisive:
