@@ -59,6 +59,7 @@ from datetime import date, datetime, time
 from decimal import Decimal
 from functools import lru_cache
 from struct import Struct, pack
+from types import NoneType
 from typing import Any, Final
 
 from mynode.base.invariant import unreachable
@@ -137,54 +138,7 @@ _OFFSET_32: Final = 2**31
 
 def encode_value(value: Value) -> bytes:
     """The encoding of one value. Integers have at most 64 bits."""
-    match value:
-        case None:
-            return _NULL
-        case bool():
-            return _TRUE if value else _FALSE
-        case int():
-            return _TAGGED_WORD.pack(INTEGER_TAG, value + INTEGER_OFFSET)
-        case float():
-            return _encode_float(value)
-        case str():
-            return _TEXT + value.encode().replace(b"\0", b"\0\xff") + b"\0"
-        case uuid.UUID():
-            return _UUID + value.bytes
-        case Decimal():
-            return _NUMERIC + encode_numeric(value)
-        case bytes():
-            return _BYTEA + value.replace(b"\0", b"\0\xff") + b"\0"
-        case datetime():
-            tag = TIMESTAMP_TAG if value.tzinfo is None else TIMESTAMPTZ_TAG
-            count = extreme(value, 64) if isinstance(value, Infinite) else microseconds_of(value)
-            return _TAGGED_WORD.pack(tag, count + INTEGER_OFFSET)
-        case date():
-            day = extreme(value, 32) + _OFFSET_32 if isinstance(value, Infinite) else value.toordinal()
-            return _TAGGED_DAY.pack(DATE_TAG, day)
-        case ZonedTime():
-            west = -value.offset
-            moment = (since_midnight(value) + west) // MICROSECOND + INTEGER_OFFSET
-            return _TAGGED_ZONED_TIME.pack(TIMETZ_TAG, moment, west // SECOND + _OFFSET_32)
-        case time():
-            return _TAGGED_WORD.pack(TIME_TAG, since_midnight(value) // MICROSECOND)
-        case Interval():
-            of_day = value.seconds * MICROSECONDS_PER_SECOND + value.microseconds
-            return _TAGGED_INTERVAL.pack(INTERVAL_TAG, value.days + _OFFSET_32, of_day)
-        case Inet(size, network, bits, address):
-            return bytes((INET_TAG, size, *network, bits, *address))
-        case Citext():
-            return encode_value(value.folded)
-        case Jsonb():
-            return _JSONB + value.order
-        case Record():
-            return encode_value(value.values)
-        case Range(low, high):
-            return bytes((RANGE_TAG,)) + (low + high or b"\0")
-        case Multirange(parts):
-            return bytes((MULTIRANGE_TAG,)) + b"".join(map(encode_value, parts)) + bytes((_ARRAY_END,))
-        case tuple():
-            return _ARRAY + b"".join(map(encode_value, value)) + bytes((_ARRAY_END,))
-    unreachable(f"{type(value).__name__} cannot be a key")
+    return _ENCODERS[type(value)](value)
 
 
 def encode_key(values: Iterable[Value]) -> bytes:
@@ -259,8 +213,65 @@ def encode_columns(
     return list(map(b"".join, zip(first, *others, strict=True))) if others else first
 
 
+def _encode_timestamp(value: datetime) -> bytes:
+    count = extreme(value, 64) if isinstance(value, Infinite) else microseconds_of(value)
+    return _TAGGED_WORD.pack(TIMESTAMP_TAG if value.tzinfo is None else TIMESTAMPTZ_TAG, count + INTEGER_OFFSET)
+
+
+def _encode_date(value: date) -> bytes:
+    day = extreme(value, 32) + _OFFSET_32 if isinstance(value, Infinite) else value.toordinal()
+    return _TAGGED_DAY.pack(DATE_TAG, day)
+
+
+def _encode_zoned_time(value: ZonedTime) -> bytes:
+    west = -value.offset
+    moment = (since_midnight(value) + west) // MICROSECOND + INTEGER_OFFSET
+    return _TAGGED_ZONED_TIME.pack(TIMETZ_TAG, moment, west // SECOND + _OFFSET_32)
+
+
+def _encode_interval(value: Interval) -> bytes:
+    of_day = value.seconds * MICROSECONDS_PER_SECOND + value.microseconds
+    return _TAGGED_INTERVAL.pack(INTERVAL_TAG, value.days + _OFFSET_32, of_day)
+
+
 def _encode_float(value: float) -> bytes:
     if value != value:
         value = math.nan
     bits = _WORD.unpack(_FLOAT.pack(value + 0.0))[0]  # -0.0 + 0.0 is 0.0
     return _TAGGED_WORD.pack(FLOAT_TAG, bits ^ (_ALL_BITS if bits & _SIGN else _SIGN))
+
+
+class _Encoders(dict[type, Callable[[Any], bytes]]):
+    """By the class of the value. A `match` would take longer to find the later classes than to encode their values."""
+
+    def __missing__(self, class_: type) -> Callable[[Any], bytes]:
+        for base in class_.__mro__:
+            if base in self:
+                return self.setdefault(class_, self[base])
+        unreachable(f"{class_.__name__} cannot be a key")
+
+
+_ENCODERS: Final = _Encoders(
+    {
+        NoneType: lambda _: _NULL,
+        bool: lambda value: _TRUE if value else _FALSE,
+        int: lambda value: _TAGGED_WORD.pack(INTEGER_TAG, value + INTEGER_OFFSET),
+        float: _encode_float,
+        Decimal: lambda value: _NUMERIC + encode_numeric(value),
+        str: lambda value: _TEXT + value.encode().replace(b"\0", b"\0\xff") + b"\0",
+        Citext: lambda value: encode_value(value.folded),
+        bytes: lambda value: _BYTEA + value.replace(b"\0", b"\0\xff") + b"\0",
+        uuid.UUID: lambda value: _UUID + value.bytes,
+        datetime: _encode_timestamp,
+        date: _encode_date,
+        time: lambda value: _TAGGED_WORD.pack(TIME_TAG, since_midnight(value) // MICROSECOND),
+        ZonedTime: _encode_zoned_time,
+        Interval: _encode_interval,
+        Inet: lambda value: bytes((INET_TAG, value.size, *value.network, value.bits, *value.address)),
+        Jsonb: lambda value: _JSONB + value.order,
+        Record: lambda value: encode_value(value.values),
+        Range: lambda value: bytes((RANGE_TAG,)) + (value.low + value.high or b"\0"),
+        Multirange: lambda value: bytes((MULTIRANGE_TAG,)) + encode_key(value.parts) + bytes((_ARRAY_END,)),
+        tuple: lambda value: _ARRAY + encode_key(value) + bytes((_ARRAY_END,)),
+    }
+)
