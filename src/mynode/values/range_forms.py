@@ -28,7 +28,8 @@ _SPACES: Final = " \t\n\r\f\v"
 
 def between(lower: Value, upper: Value, brackets: str) -> Range:
     """The range with these bounds, as they are. None means no bound. Raises `DataExceptionError`."""
-    start, end = (None if value is None else encode_value(value) for value in (lower, upper))
+    start = None if lower is None else encode_value(lower)
+    end = None if upper is None else encode_value(upper)
     if start is not None and end is not None and start > end:
         raise DataExceptionError("range lower bound must be less than or equal to range upper bound")
     low = BELOW_ALL if start is None else start + (BEFORE if brackets[0] == "[" else AFTER)

@@ -22,7 +22,7 @@ BELOW_ALL: Final = b"\x01"
 ABOVE_ALL: Final = b"\xf0"
 
 
-@dataclass(frozen=True, slots=True, order=True)
+@dataclass(slots=True, order=True, unsafe_hash=True)  # It never changes, but a frozen one takes longer to create.
 class Range:
     """The values between two cuts. Ranges sort by their cuts, as in PostgreSQL; the empty range has none.
 

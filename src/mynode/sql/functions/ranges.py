@@ -50,9 +50,11 @@ def _contains(outer: _Ranges, inner: _Ranges) -> bool:
 
 
 def _has(ranges: _Ranges, value: Value) -> bool:
-    cut, parts = encode_value(value) + BEFORE, ranges.parts
-    ordinal = bisect_right(parts, cut, key=attrgetter("low"))
-    return ordinal > 0 and cut < parts[ordinal - 1].high
+    cut = encode_value(value) + BEFORE
+    if isinstance(ranges, Range):
+        return ranges.low <= cut < ranges.high
+    ordinal = bisect_right(ranges.parts, cut, key=attrgetter("low"))
+    return ordinal > 0 and cut < ranges.parts[ordinal - 1].high
 
 
 _TESTS: Final[Mapping[str, tuple[str, Callable[[_Ranges, _Ranges], bool]]]] = {
