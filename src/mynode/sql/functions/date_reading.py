@@ -10,12 +10,12 @@ from __future__ import annotations
 import calendar
 import re
 from bisect import bisect_left
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Sequence
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from itertools import accumulate
 from string import punctuation
-from typing import Final
+from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
@@ -89,6 +89,8 @@ _GREGORIAN: Final = frozenset(
 _BY_WEEKS, _BY_MONTHS = 1, 2
 """The calendar of a pattern: ISO years and weeks, or years and months. A template cannot mix them."""
 
+_Fields: TypeAlias = defaultdict[str, int]
+
 
 class _Reader:
     """Reads one text by a template.
@@ -106,7 +108,7 @@ class _Reader:
         """After FX, each character of the template skips exactly one character of the text."""
         self._skipped = 0
         """The number of extra spaces and separators skipped. Later template characters are matched against them."""
-        self.fields: Counter[str] = Counter()
+        self.fields: _Fields = defaultdict(int)
 
     @property
     def at_end(self) -> bool:
@@ -345,7 +347,7 @@ _OF_TIME: Final = frozenset(
 )  # fmt: skip
 
 
-def _fields_of(text: str, template: str, *, whole: bool = False) -> Counter[str]:
+def _fields_of(text: str, template: str, *, whole: bool = False) -> _Fields:
     """The fields. With `whole`, the text must have all of them, and nothing after them."""
     if len(text) > _MOST_CHARS:
         raise ProgramLimitExceededError(f"input for a template can have at most {_MOST_CHARS} characters")
@@ -363,7 +365,7 @@ def _field_error(text: str) -> DatetimeOverflowError:
     return DatetimeOverflowError(f'date/time field value out of range: "{shortened(text)}"')
 
 
-def _time_of(fields: Counter[str], text: str) -> time:
+def _time_of(fields: _Fields, text: str) -> time:
     rest, second = divmod(fields["second of day"], 60)
     hour, minute = divmod(rest, 60)
     hour, minute, second = fields["hour"] or hour, fields["minute"] or minute, fields["second"] or second
@@ -380,7 +382,7 @@ def _time_of(fields: Counter[str], text: str) -> time:
         raise _field_error(text) from None
 
 
-def _offset_of(fields: Counter[str], text: str) -> timedelta:
+def _offset_of(fields: _Fields, text: str) -> timedelta:
     """The offset of the time zone in the text from UTC, positive to the east."""
     hours, minutes = fields["zone hour"], fields["zone minute"]
     if not (0 <= hours <= MAX_ZONE_HOURS and 0 <= minutes < 60):
@@ -388,7 +390,7 @@ def _offset_of(fields: Counter[str], text: str) -> timedelta:
     return fields["zone sign"] * timedelta(hours=hours, minutes=minutes)
 
 
-def _year_of(fields: Counter[str]) -> int:
+def _year_of(fields: _Fields) -> int:
     """The year; 0 for all years before 1, and if the text has no year."""
     sign = -1 if fields["before Christ"] else 1
     year, century = fields["year"], sign * fields["century"]
@@ -398,7 +400,7 @@ def _year_of(fields: Counter[str]) -> int:
     return max(100 * (century - 1) + (in_century or 100), 0)
 
 
-def _date_of(fields: Counter[str], text: str) -> date:
+def _date_of(fields: _Fields, text: str) -> date:
     """The date from all fields. Fields are applied in the order below, so the day of a week overrides a Julian day."""
     year, month, day = _year_of(fields), 1, 1
     by_weeks = fields["calendar"] == _BY_WEEKS

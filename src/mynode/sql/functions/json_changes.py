@@ -166,7 +166,7 @@ def _without_nulls(document: Jsonb) -> Jsonb:
     def kept(found: list[tuple[str, str]]) -> str:
         return written_object((unquoted(key), value) for key, value in found if value != "null")
 
-    return Jsonb(fold(document.text, str, written_array, kept))
+    return Jsonb(fold(document.text, str, written_array, kept)) if "null" in document.text else document
 
 
 def _without_nulls_and_spaces(document: Json) -> Json:

@@ -47,7 +47,7 @@ def _weight(value: Decimal) -> int:
     """The approximate power of ten of the natural logarithm's first digit, as PostgreSQL's `estimate_ln_dweight`."""
     if Decimal("0.9") <= value <= Decimal("1.1"):
         return EXACT.subtract(value, Decimal(1)).adjusted() if value != 1 else 0
-    return int(math.log10(abs(float(transcendental.logarithm(value, _ROUGHLY)))))
+    return int(math.log10(abs(transcendental.rough_logarithm(value))))
 
 
 def natural_logarithm(value: Decimal) -> Decimal:

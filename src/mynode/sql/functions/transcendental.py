@@ -62,16 +62,21 @@ def logarithm(value: Decimal, digits: int) -> Decimal:
     """The natural logarithm of a positive value with this many significant digits."""
     context = with_digits(digits + _GUARD_DIGITS, ROUND_HALF_EVEN)
     if digits <= _FEW_DIGITS and context.plus(value) == value:
-        return context.ln(value)
+        return with_digits(digits + 2, ROUND_HALF_EVEN).ln(value)
     rest = EXACT.subtract(value, Decimal(1))
     nearly = Decimal(0)
     if rest.copy_abs() > _NEAR_ONE:
-        nearly = Decimal(math.log(value.scaleb(-value.adjusted(), EXACT)) + value.adjusted() * math.log(10))
+        nearly = Decimal(rough_logarithm(value))
         rest = context.subtract(context.multiply(value, exponential(nearly.copy_negate(), context.prec)), Decimal(1))
     if not rest:
         return nearly
     ratio = context.divide(rest, context.add(rest, Decimal(2)))
     return context.add(nearly, context.multiply(context.add(ratio, ratio), _series(ratio, context.prec)))
+
+
+def rough_logarithm(value: Decimal) -> float:
+    """The natural logarithm of a positive value, which may be outside the range of floats."""
+    return math.log(value.scaleb(-value.adjusted(), EXACT)) + value.adjusted() * math.log(10)
 
 
 def _series(ratio: Decimal, digits: int) -> Decimal:
