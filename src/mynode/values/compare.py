@@ -14,7 +14,7 @@ from collections.abc import Callable, Hashable
 from decimal import Decimal
 from typing import Any, Final, TypeAlias
 
-from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.pausing import MOST_AT_ONCE, pause_if_due, with_pauses
 from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.intervals import Interval
@@ -72,7 +72,7 @@ def _numbered(value: Value, type_: SqlType) -> Value:
 class ArrayKey:
     """The sort key for an array. The first elements that differ decide, and then the length.
 
-    It can pause between two elements.
+    It can pause between its elements.
     """
 
     __slots__ = ("value",)
@@ -100,7 +100,9 @@ class ArrayKey:
 
     def _compared(self, other: ArrayKey) -> int:
         """-1, 0 or 1 if the array is less than, equal to or greater than the other one."""
-        for mine, theirs in with_pauses(zip(self.value, other.value, strict=False)):
+        pause_if_due()
+        pairs = zip(self.value, other.value, strict=False)
+        for mine, theirs in pairs if len(self.value) <= MOST_AT_ONCE else with_pauses(pairs):
             if mine == theirs:
                 continue
             left, right = order_key(mine), order_key(theirs)
