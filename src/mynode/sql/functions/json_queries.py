@@ -12,10 +12,10 @@ array, a step for arrays takes other items as arrays of one element, and parts t
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, Decimal
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from typing import Final, TypeAlias, TypeVar
 
 from msgspec.structs import replace
@@ -120,6 +120,10 @@ def _number(item: _Item) -> Decimal | None:
     return Decimal(item) if isinstance(item, str) and kind_of(item) == "number" else None
 
 
+def _as_elements(item: _Item) -> Iterable[_Item]:
+    return elements(item) if isinstance(item, str) and item[0] == "[" else (item,)
+
+
 class _Search:
     """One evaluation of a path over a document."""
 
@@ -136,46 +140,44 @@ class _Search:
         self._objects = 0
         """How many objects `.keyvalue()` has seen."""
 
-    def items(self, node: Node, scope: _Scope) -> Iterator[_Item]:
+    def items(self, node: Node, scope: _Scope) -> Iterable[_Item]:
         """What an expression yields."""
-        values = self._values(node, scope)
-        if not node.steps:
-            return values
-        return (found for item in values for found in self._after(node.steps, 0, item, scope, unwraps=self._lax))
+        if node.kind in ("sign +", "sign -"):
+            signed = self._signed(node, scope)
+            return (found for item in signed for found in self._after(node.steps, 0, item, scope, unwraps=self._lax))
+        item = self._value(node, scope)
+        return self._after(node.steps, 0, item, scope, unwraps=self._lax) if node.steps else (item,)
 
-    def _values(self, node: Node, scope: _Scope) -> Iterator[_Item]:
-        """What an expression yields without its steps."""
+    def _value(self, node: Node, scope: _Scope) -> _Item:
+        """What an expression without a sign yields before its steps."""
         match node.kind:
-            case "$":
-                yield self._document
             case "@":
-                yield scope.current
-            case "last":
-                yield str(scope.length - 1)
-            case "string":
-                yield quoted(node.text or "")
+                return scope.current
+            case "$":
+                return self._document
             case "number" | "word":
-                yield node.text or ""
+                return node.text or ""
+            case "string":
+                return quoted(node.text or "")
+            case "last":
+                return str(scope.length - 1)
             case "variable":
                 value = member(self._variables, node.text or "")
                 if value is None:
                     raise UndefinedObjectError(f'could not find jsonpath variable "{node.text}"')
-                yield value
-            case "sign +" | "sign -":
-                yield from self._signed(node, scope)
+                return value
             case kind if kind in _ARITHMETIC:
                 left, right = (self._operand(node, ordinal, scope) for ordinal in (0, 1))
-                yield format_numeric(_ARITHMETIC[kind](left, right))
+                return format_numeric(_ARITHMETIC[kind](left, right))
             case _:
-                yield {True: "true", False: "false", None: "null"}[self._truth(node, scope)]
+                return {True: "true", False: "false", None: "null"}[self._truth(node, scope)]
 
-    def _unwrapped(self, node: Node, scope: _Scope) -> Iterator[_Item]:
+    def _unwrapped(self, node: Node, scope: _Scope) -> Iterable[_Item]:
         """The items of an operand: in `lax` mode, the elements of arrays instead of the arrays."""
-        for item in self.items(node, scope):
-            if self._lax and isinstance(item, str) and item[0] == "[":
-                yield from elements(item)
-            else:
-                yield item
+        found = self.items(node, scope)
+        if not self._lax:
+            return found
+        return _as_elements(found[0]) if isinstance(found, tuple) else chain.from_iterable(map(_as_elements, found))
 
     def _operand(self, node: Node, ordinal: int, scope: _Scope) -> Decimal:
         found = list(islice(self._unwrapped(node.operands[ordinal], scope), 2))
@@ -221,6 +223,9 @@ class _Search:
             for part in elements(item):
                 yield from self._after(steps, ordinal, part, scope, unwraps=False)
             return
+        if ordinal + 1 == len(steps):
+            yield from self._next(step, item, scope)
+            return
         after = scope if step.kind != "**" or scope.forgives else replace(scope, forgives=True)
         for found in self._next(step, item, scope):
             yield from self._after(steps, ordinal + 1, found, after, unwraps=self._lax)
@@ -252,7 +257,7 @@ class _Search:
             case "**":
                 yield from self._descendants(item, *step.levels)
             case "?":
-                if self._truth(step.operands[0], replace(scope, current=item)) is True:
+                if self._truth(step.operands[0], _Scope(item, scope.length, scope.forgives)) is True:
                     yield item
             case "type":
                 yield quoted(kind)
