@@ -73,6 +73,7 @@ def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
 def select_at_once(rows_of: RowsOf, long: list[int]) -> Execute:
     """Like `select`, for an operator that returns at most one row."""
     can_be_too_large = len(long) > MAX_RESULT_ROW_BYTES // MAX_ROW_BYTES
+    completions = Completion("SELECT 0", 0), Completion("SELECT 1", 1)
 
     def run(context: ExecutionContext) -> Execution:
         rows = rows_of(context)
@@ -80,7 +81,7 @@ def select_at_once(rows_of: RowsOf, long: list[int]) -> Execute:
             if can_be_too_large:
                 sized(rows, long)
             yield rows
-        return Completion(f"SELECT {len(rows)}", len(rows))
+        return completions[len(rows)]
 
     return run
 
