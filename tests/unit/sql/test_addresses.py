@@ -42,3 +42,4 @@ def test_the_address_is_null_where_an_outer_join_has_no_row(database):
     assert database.rows(f"SELECT count(t.ctid), count(u.ctid) {joined.replace('LEFT', 'FULL')}") == [(300, 300)]
     assert database.rows(f"SELECT (SELECT count(u.ctid) {joined}) FROM u WHERE id = 1") == [(2,)]
     assert database.rows(f"SELECT u.ctid {joined} WHERE t.id = 3 FOR UPDATE OF t") == [(None,)]
+    assert database.rows(f"SELECT count(ctid) {joined}") == [(300,)]

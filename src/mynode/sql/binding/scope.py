@@ -191,8 +191,12 @@ class Scope(Frozen):
         return found[0] if found else None
 
     def row_key(self, name: str | None, position: int) -> PlanColumn | None:
-        """The `row_key` of the source with this name, or of the only table. Raises `AmbiguousColumnError`."""
-        found = [each.row_key for each in self.sources if each.row_key and (name is None or each.is_called(name))]
+        """The `row_key` of the source with this name, or of the only table that no outer join can leave out.
+
+        Raises `AmbiguousColumnError`.
+        """
+        sources = [each for each in self.sources if (not each.optional if name is None else each.is_called(name))]
+        found = [each.row_key for each in sources if each.row_key]
         if len(found) > 1:
             raise AmbiguousColumnError('column reference "ctid" is ambiguous', position=position)
         return found[0] if found else None
