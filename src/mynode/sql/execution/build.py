@@ -128,9 +128,8 @@ class Builder(QueryBuilder):
                 return _looking_back(node, deleted)
             case plan.WithChanges(common, statement):
                 self._among_changes = True
-                steps = [(change.returned.id, self._step(change.change)) for change in common]
-                is_query = isinstance(statement, plan.Select)
-                return with_changes.with_changes(steps, self._step(statement), is_query=is_query)
+                steps, main = [self._step(change.change) for change in common], self._step(statement)
+                return with_changes.with_changes(node, steps, main, uses_routines=self.uses_routines)
             case plan.Merge(changes=merges):
                 self._among_changes = self._in_merge = True
                 # The triggers of one clause would miss the rows that `changes.update` places only at the end.

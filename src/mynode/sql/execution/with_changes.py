@@ -2,6 +2,10 @@
 
 All of them read the tables as they were before. A statement can use another's RETURNING rows, but does not see its
 writes. Foreign keys are checked at the end.
+
+They run in the order of the text, on which released programs can rely. Triggers and functions do see those writes, so
+with them the order is PostgreSQL's: the changes whose rows the main statement needs, then the main statement, and then
+the others from the last to the first, each after those whose rows it needs.
 """
 
 from __future__ import annotations
@@ -15,11 +19,15 @@ from mynode.base.sql_errors import ExclusionViolationError, UniqueViolationError
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.indexes import IndexEntries
 from mynode.relation.rows import TableRows
+from mynode.sql import plan
 from mynode.sql.execution.changes import changed_by_routine, merged_twice
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.execution.recursion import FoundRows
+from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.plan import explain
+from mynode.sql.plan.expressions import PlanColumn
+from mynode.sql.plan.parts import outer_columns
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
 
@@ -30,28 +38,49 @@ _CLAIMED: Final = "claimed"
 """The key in `ExecutionContext.kept` for the sets of keys that `claim` was given."""
 
 
-def with_changes(changes: Sequence[tuple[int, Step]], statement: Step, *, is_query: bool) -> Execute:
-    """Runs the changes, and then the statement, which returns its rows.
+def with_changes(node: plan.WithChanges, changes: Sequence[Step], statement: Step, *, uses_routines: bool) -> Execute:
+    """Runs the changes and the main statement, and returns the rows of the latter. A query streams, so it runs last."""
+    is_query = isinstance(node.statement, plan.Select)
+    steps = [(each.returned, step) for each, step in zip(node.changes, changes, strict=True)]
+    turns = _turns(node) if uses_routines else {column: 0 for column, _ in steps}
+    earlier: list[tuple[int, Step]] = []
+    later: list[tuple[int, Step]] = []
+    for column, step in sorted(steps, key=lambda each: turns[each[0]]):
+        (later if turns[column] and not is_query else earlier).append((column.id, step))
 
-    Args:
-        changes: each with the id of the outer column for the rows that it returns.
-    """
-
-    def run(context: ExecutionContext) -> Execution:
-        _begin(context)
+    def run_all(changes: Sequence[tuple[int, Step]], context: ExecutionContext) -> None:
         for column, step in changes:
             returned, _ = _finished(step, context)
             context.memory.take(returned.size_bytes)
             context.outer[column] = (FoundRows([row for batch in returned for row in batch]),)
+
+    def run(context: ExecutionContext) -> Execution:
+        _begin(context)
+        run_all(earlier, context)
         if is_query:
             _settle(context)
             return (yield from statement[1](context.before_statement()))
         returned, completion = _finished(statement, context)
+        run_all(later, context)
         _settle(context)
         yield from returned
         return completion
 
     return run
+
+
+def _turns(node: plan.WithChanges) -> dict[PlanColumn, int]:
+    """When PostgreSQL runs each change, by the column for its rows. Turn 0 is before the main statement."""
+
+    def needs(statement: plan.Select | plan.ChangePlan) -> Iterator[PlanColumn]:
+        return (column for top in tops_of(statement) for column in outer_columns(top))
+
+    turns = dict.fromkeys(needs(node.statement), 0)
+    for own_turn, each in enumerate(reversed(node.changes), 1):
+        turn = turns.setdefault(each.returned, own_turn)
+        for column in needs(each.change):
+            turns[column] = min(turn, turns.get(column, turn))
+    return turns
 
 
 def merged(changes: Sequence[Step]) -> Execute:

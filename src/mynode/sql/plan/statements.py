@@ -280,7 +280,7 @@ class CommonChange(Frozen):
 
 
 class WithChanges(Frozen):
-    """Runs all changes, and then the statement. None of them sees what the others write."""
+    """Runs all changes and the statement. None of them sees what the others write."""
 
     changes: tuple[CommonChange, ...]
     statement: Select | ChangePlan
