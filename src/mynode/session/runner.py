@@ -7,7 +7,6 @@ commits. All of them use a `Runner` for the statement itself.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import closing
 from copy import copy
 from dataclasses import replace
 from datetime import datetime
@@ -62,7 +61,7 @@ from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.late import policies
 from mynode.sql.binding.privileges import current_role, hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
-from mynode.sql.execution.context import Execution, ExecutionContext, Export
+from mynode.sql.execution.context import Execution, ExecutionContext, Export, map_batches
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
@@ -473,20 +472,12 @@ class Runner:
         prepared = self._prepared(request, parsed, transaction)
         context = self._context(transaction, request.parameters, now)
 
-        def resuming(execution: Execution) -> Execution:
+        def resume() -> None:
             """Between two batches, other statements can change the settings and take numbers."""
-            with closing(execution):
-                while True:
-                    context.numbers.last = self.data.last_numbers
-                    try:
-                        batch = next(execution)
-                    except StopIteration as ended:
-                        completion: Completion = ended.value
-                        return completion
-                    context.forget_results()
-                    yield batch
+            context.forget_results()
+            context.numbers.last = self.data.last_numbers
 
-        return Cursor(resuming(prepared.run(context)), prepared.columns, context.memory)
+        return Cursor(map_batches(prepared.run(context), before=resume), prepared.columns, context.memory)
 
     def only_reads(self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction) -> bool:
         """Whether the statement neither writes nor locks, not even through a view. Raises its `SqlError`."""

@@ -312,10 +312,13 @@ def in_batches(rows: Sequence[Row]) -> Iterator[list[Row]]:
         yield list(rows[start : start + ROWS_PER_BATCH])
 
 
-def map_batches(execution: Execution, change: Callable[[list[Row]], list[Row]]) -> Execution:
-    """The execution with each of its batches passed through `change`."""
+def map_batches(
+    execution: Execution, change: Callable[[list[Row]], list[Row]] = list, *, before: Callable[[], None] = lambda: None
+) -> Execution:
+    """The execution with each of its batches passed through `change`. It calls `before` whenever it goes on."""
     with closing(execution):
         while True:
+            before()
             try:
                 batch = next(execution)
             except StopIteration as ended:
