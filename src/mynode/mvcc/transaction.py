@@ -115,17 +115,16 @@ class Transaction:
     def at_present(self) -> Transaction:
         """A copy that does not see this transaction's later writes. What is read through it enters the same read
         set."""
-        frozen = self._like(self.writes.copy())
-        frozen._reads, frozen._open_walks, frozen.notes = self._reads, self._open_walks, self.notes
-        return frozen
+        return self._sharing_reads(self.writes.copy())
 
     def with_later_writes(self) -> Transaction:
         """For a copy from `at_present`: the same with the writes of the original. Otherwise the transaction itself."""
-        if self.writes is self.lasting_writes:
-            return self
-        current = self._like(self.lasting_writes)
-        current._reads, current._open_walks, current.notes = self._reads, self._open_walks, self.notes
-        return current
+        return self if self.writes is self.lasting_writes else self._sharing_reads(self.lasting_writes)
+
+    def _sharing_reads(self, writes: WriteSet) -> Transaction:
+        other = self._like(writes)
+        other._reads, other._open_walks, other.notes = self._reads, self._open_walks, self.notes
+        return other
 
     def for_statement(self, busy: Set[bytes]) -> Transaction:
         """The same view and writes, with a read set and notes of its own. For `busy`, see `LockNotes`."""
