@@ -14,9 +14,9 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidFrameOffsetError, NullValueNotAllowedError
 from mynode.sql.execution.compiler import RowsFunction
-from mynode.sql.execution.context import ExecutionContext, in_batches
+from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.runtime import nan_last
-from mynode.sql.execution.spool import Spool
+from mynode.sql.execution.spool import batches_of
 from mynode.sql.functions.windows import RangeOffset, Span
 from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
 from mynode.values.types import Row
@@ -154,8 +154,7 @@ def _by_value(
     }[ordered.descending, is_end]
 
     def values() -> Iterator[Any]:
-        batches = rows.batches() if isinstance(rows, Spool) else in_batches(rows)
-        of_rows = chain.from_iterable(ordered.value(batch, context) for batch in batches)
+        of_rows = chain.from_iterable(ordered.value(batch, context) for batch in batches_of(rows))
         for start, stop in with_pauses(pairwise(peers)):
             yield next(islice(of_rows, stop - start - 1, None))[0]
 

@@ -16,7 +16,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from decimal import Decimal
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, overload
+from typing import Any, Final, Self, TypeVar, overload
 
 from msgspec import Struct, field
 
@@ -24,13 +24,11 @@ from mynode.base import intake
 from mynode.base.disk.temporary import Block
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
+from mynode.sql.execution.context import Memory, in_batches
 from mynode.values.nans import canonical
 from mynode.values.records import Record
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
-
-if TYPE_CHECKING:
-    from mynode.sql.execution.context import Memory
 
 T = TypeVar("T")
 
@@ -210,6 +208,11 @@ class Spool(Sequence[T]):
             if len(self._loaded) > self._loads:
                 del self._loaded[next(iter(self._loaded))]
         return items, self._starts[number]
+
+
+def batches_of(rows: Sequence[Row]) -> Iterator[list[Row]]:
+    """Like `in_batches`, but a spool reads each of its blocks once, and keeps none."""
+    return rows.batches() if isinstance(rows, Spool) else in_batches(rows)
 
 
 class Backlog(Struct, eq=False):

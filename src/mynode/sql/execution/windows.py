@@ -28,10 +28,10 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import MOST_AT_ONCE, between_pauses, empty, pause_if_due, with_pauses
 from mynode.sql.execution.compiler import RowsFunction
-from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
+from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.frames import FrameStep, frame_ends, frames
 from mynode.sql.execution.partitions import small_bytes
-from mynode.sql.execution.spool import Spool
+from mynode.sql.execution.spool import Spool, batches_of
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.windows import Span, WindowFunction
 from mynode.values.sizes import estimated_bytes
@@ -181,7 +181,7 @@ def _aggregated(partition: _Partition, aggregate: Aggregate) -> Iterator[Value]:
     cells: Spool[Any] = Spool(context.memory, spills=isinstance(rows, Spool))
     older: Spool[Any] = Spool(context.memory, _states_bytes, spills=cells.spills)
     with cells, older:
-        for batch in rows.batches() if isinstance(rows, Spool) else in_batches(rows):
+        for batch in batches_of(rows):
             computed = arguments(batch, context)
             cells.add(_cells(aggregate, computed), estimated_bytes(computed) // 2)
         if frame.starts_first:
