@@ -30,6 +30,7 @@ from mynode.values.sizes import estimated_bytes, value_bytes
 from mynode.values.types import BYTEA, JSON, JSONB, NUMERIC, TEXTS, Row, SqlType, Value
 
 _size_of: Final = methodcaller("__sizeof__")
+_SELECTED: Final = Completion("SELECT 0", 0), Completion("SELECT 1", 1)
 
 
 def long_ordinals(columns: Sequence[PlanColumn]) -> list[int]:
@@ -73,7 +74,6 @@ def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
 def select_at_once(rows_of: RowsOf, long: list[int]) -> Execute:
     """Like `select`, for an operator that returns at most one row."""
     can_be_too_large = len(long) > MAX_RESULT_ROW_BYTES // MAX_ROW_BYTES
-    completions = Completion("SELECT 0", 0), Completion("SELECT 1", 1)
 
     def run(context: ExecutionContext) -> Execution:
         rows = rows_of(context)
@@ -81,7 +81,7 @@ def select_at_once(rows_of: RowsOf, long: list[int]) -> Execute:
             if can_be_too_large:
                 sized(rows, long)
             yield rows
-        return completions[len(rows)]
+        return _SELECTED[len(rows)]
 
     return run
 

@@ -175,9 +175,7 @@ class _Search:
     def _unwrapped(self, node: Node, scope: _Scope) -> Iterable[_Item]:
         """The items of an operand: in `lax` mode, the elements of arrays instead of the arrays."""
         found = self.items(node, scope)
-        if not self._lax:
-            return found
-        return _as_elements(found[0]) if isinstance(found, tuple) else chain.from_iterable(map(_as_elements, found))
+        return chain.from_iterable(map(_as_elements, found)) if self._lax else found
 
     def _operand(self, node: Node, ordinal: int, scope: _Scope) -> Decimal:
         found = list(islice(self._unwrapped(node.operands[ordinal], scope), 2))
