@@ -160,6 +160,39 @@ async def test_triggers_run_once_before_an_error(client, monkeypatch, last, code
     assert (await client.ask(run("SELECT last_value FROM calls")))[0] == "5"
 
 
+@pytest.mark.parametrize("condition", ["", "WHERE a > '1 minute'"])
+@pytest.mark.parametrize("target", ["c", "shown"])
+async def test_a_bare_number_gets_the_unit_of_its_interval_column(client, target, condition) -> None:
+    await client.ask(run("CREATE TABLE c (b interval minute)", "CREATE VIEW shown AS SELECT b AS a FROM c"))
+    condition = condition.replace(" a ", " b ") if target == "c" else condition
+    assert await copied(client, f"COPY {target} FROM STDIN {condition}", [30, "1:30:20"]) == ["COPY 2"]
+    assert await client.ask(run("SELECT b FROM c ORDER BY b")) == ["00:30:00", "01:30:00", "SELECT 2", "ZI"]
+
+
+@pytest.mark.parametrize(
+    ("type_", "condition", "kept", "left_out"),
+    [
+        ("numeric(3, 1)", "a = 1.3", "1.26", "12345"),
+        ("numeric(3, 1)[]", "a = '{1.3}'", "{1.26}", "{12345}"),
+        ("timestamp(0)", "a = '2026-01-01'", "2025-12-31 23:59:59.9", "2026-01-01 00:00:00.5"),
+        ("varchar(2)", "a LIKE '__'", "ab", "too long"),
+        ("bit(3)", "a = '101'", "101", "100"),
+    ],
+)
+async def test_a_condition_sees_rounded_values_and_can_leave_out_long_ones(
+    client, type_, condition, kept, left_out
+) -> None:
+    await client.ask(run(f"CREATE TABLE c (a {type_})"))
+    assert await copied(client, f"COPY c FROM STDIN WHERE {condition}", [left_out, kept]) == ["COPY 1"]
+    assert await client.ask(run(f"SELECT {condition} FROM c")) == ["t", "SELECT 1", "ZI"]
+
+
+@pytest.mark.parametrize(("condition", "reply"), [("true", "COPY 2"), ("false", "COPY 0")])
+async def test_a_table_without_columns_obeys_the_condition(client, condition, reply) -> None:
+    await client.ask(run("CREATE TABLE c ()"))
+    assert await copied(client, f"COPY c FROM STDIN WHERE {condition}", ["", ""]) == [reply]
+
+
 @pytest.mark.parametrize(("condition", "reply"), [("id < 20", "COPY 20"), ("id < 19", "23503"), ("id < 0", "COPY 0")])
 async def test_copied_rows_can_refer_to_later_ones_that_pass_the_condition(client, condition, reply) -> None:
     await client.ask(run("CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree)"))

@@ -1,6 +1,6 @@
 """Runs COPY: the client's data becomes INSERTs with many rows each, and the rows of a query become data.
 
-    client ── CopyData ─► TextReader ── rows ─► INSERT … VALUES ($1, $2), for 4,096 rows at a time ─► the session
+    client ── CopyData ─► TextReader ── rows ─► INSERT … FOR COPY ($1, $2), for 4,096 rows at a time ─► the session
 
 All rows of a COPY FROM are one transaction: the client's, or one of their own. But if `copy_from_atomic_enabled` is
 off, each INSERT is committed at once. The node reports how many rows of an INSERT succeeded. So an error belongs to the
@@ -36,7 +36,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
 from mynode.values.sizes import estimated_bytes, has_long_value
-from mynode.values.types import Category, SqlType, Value, is_later_name, is_user_defined, type_from_text
+from mynode.values.types import Category, Value
 
 ROWS_AT_ONCE: Final = 4_096
 _LONGEST_SHOWN: Final = 100
@@ -213,8 +213,7 @@ class _Insert:
         self._reader = reader_for(copy.options, [column.name for column in columns], number_columns(columns))
         self._types = [column.sql_type for column in columns]
         self._is_binary = copy.options.format is ast.CopyFormat.BINARY
-        self._sql = insert_of(copy, columns, declares_types=True)
-        self._declared = tuple(map(_declared, self._types)) if copy.condition else ()
+        self._sql = insert_of(copy, [column.name for column in columns])
         self._waiting: list[Row] = []
         self._lines: list[int] = []
         """The line on which each of them ends."""
@@ -224,7 +223,7 @@ class _Insert:
     async def check_condition(self) -> None:
         """Raises `StatementFailed` if the condition is invalid."""
         try:
-            await self._session.describe(self._sql, self._declared)
+            await self._session.describe(self._sql)
         except StatementFailed as failed:
             raise failed.without_position() from None
 
@@ -298,7 +297,7 @@ class _Insert:
         """Insert the rows that wait. If the node stops before the last of them, the others keep waiting."""
         self._session.check_cancelled()
         more = tuple(self._waiting[1:ROWS_AT_ONCE])
-        self._session.start(self._sql, self._waiting[0], more=more, types=self._declared)
+        self._session.start(self._sql, self._waiting[0], more=more)
         try:
             while (completion := (await self._session.next_reply()).completion) is None:
                 pass
@@ -370,16 +369,9 @@ def field_at_fault(columns: Sequence[ColumnInfo], row: Row, message: str) -> int
     return None
 
 
-def insert_of(copy: ast.Copy, columns: Sequence[ColumnInfo], *, declares_types: bool = False) -> str:
-    """The INSERT for one row of data of a COPY FROM.
-
-    Args:
-        declares_types: whether its sender declares the parameters of users' types. MyNode's own client cannot.
-    """
-    names = [column.name for column in columns]
-    if copy.condition and columns:
-        return f"{_into(copy, names)} {_filtered(copy, columns, declares_types)}"
-    return _plain_insert(copy, names)
+def insert_of(copy: ast.Copy, names: Sequence[str]) -> str:
+    """The INSERT for one row of data of a COPY FROM; see `ast.CopiedRow`."""
+    return f"{_into(copy, names)} FOR COPY ({_parameters(names)})" + f" WHERE {copy.condition}" * bool(copy.condition)
 
 
 def empty_insert_of(copy: ast.Copy, names: Sequence[str]) -> str:
@@ -388,42 +380,17 @@ def empty_insert_of(copy: ast.Copy, names: Sequence[str]) -> str:
 
 
 def _plain_insert(copy: ast.Copy, names: Sequence[str]) -> str:
-    values = ", ".join(f"${number}" for number in range(1, len(names) + 1))
-    return f"{_into(copy, names)} {f'VALUES ({values})' if names else 'DEFAULT VALUES'}"
+    """Its parameters have the types of the columns."""
+    return f"{_into(copy, names)} {f'VALUES ({_parameters(names)})' if names else 'DEFAULT VALUES'}"
+
+
+def _parameters(names: Sequence[str]) -> str:
+    return ", ".join(f"${number}" for number in range(1, len(names) + 1))
 
 
 def _into(copy: ast.Copy, names: Sequence[str]) -> str:
     listed = ", ".join(map(always_quoted, names))
     return f"INSERT INTO {_table(copy)}" + (f" ({listed}) OVERRIDING SYSTEM VALUE" if names else "")
-
-
-def _filtered(copy: ast.Copy, columns: Sequence[ColumnInfo], declares_types: bool) -> str:
-    """The query that returns a row of data if it meets the condition.
-
-    A condition sees the values with the types of their columns, but without length limits: a cast would truncate them
-    silently.
-    """
-    values = ", ".join(_typed(f"${number}", column, copy, declares_types) for number, column in enumerate(columns, 1))
-    names = ", ".join(always_quoted(column.name) for column in columns)
-    row = f"(VALUES ({values})) AS {always_quoted(copy.table.name if copy.table else '')} ({names})"
-    return f"SELECT * FROM {row} WHERE {copy.condition}"
-
-
-def _declared(type_: SqlType) -> str | None:
-    """The oid of a user's type. A cast cannot name it, because its schema is not known here."""
-    return str(type_.oid) if is_user_defined(type_.element or type_) else None
-
-
-def _typed(parameter: str, column: ColumnInfo, copy: ast.Copy, declares_types: bool) -> str:
-    """Unless a user's type is declared, the table's column stands for it. That needs the table's row type."""
-    if declares_types and _declared(column.sql_type):
-        return parameter
-    single = (column.sql_type.element or column.sql_type).base
-    is_unknown = column.type is None and type_from_text(column.type_name) is None  # A client gets only the name.
-    if is_unknown or is_user_defined(single):
-        return f"coalesce({parameter}, (NULL::{_table(copy)}).{always_quoted(column.name)})"
-    name = column.sql_type.base.name if column.type is None else "text"
-    return f"{parameter}::{'pg_catalog.' * is_later_name(single.name)}{name}"
 
 
 def _table(copy: ast.Copy) -> str:

@@ -204,7 +204,7 @@ class Incoming:
         self._columns = columns
         self._names = [column.name for column in columns]
         self._reader = reader_for(copy.options, self._names, number_columns(columns), skips_blank=is_file)
-        self._insert = insert_of(copy, columns)
+        self._insert = insert_of(copy, self._names)
         self._is_own_transaction = self._has_rows = False
         self._is_file = is_file
         self._layout: Layout | None = None

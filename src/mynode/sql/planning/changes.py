@@ -41,7 +41,7 @@ from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import Pending, parted, per_row, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of, is_nullable
-from mynode.sql.planning import conflicts, plain_rows, references
+from mynode.sql.planning import conflicts, copied_values, plain_rows, references
 from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
@@ -172,6 +172,8 @@ class ChangePlanner:
         source = statement.source
         if isinstance(source, ast.DefaultValues):
             return plan.ValueRows((tuple(default_of(column, self._ids) for column in table.columns),), columns)
+        if isinstance(source, ast.CopiedRow):
+            return self._copied_row(table, columns, statement, source)
         if isinstance(source, ast.ConstantRows) and not _stay_in_text(source, statement, table):
             return self._inserted_rows(table, columns, replace(statement, source=parse_each_value(source)))
         if statement.paths:
@@ -207,6 +209,29 @@ class ChangePlanner:
             given[ordinal] if ordinal in given else default_of(column, self._ids)
             for ordinal, column in enumerate(table.columns)
         )
+
+    def _copied_row(
+        self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert, source: ast.CopiedRow
+    ) -> plan.QueryNode:
+        targets = {at: table.columns[at] for at in _target_columns(table, statement.columns or ())}
+        binder, values = self._queries.binder(Scope(), "VALUES"), []
+        for column, node in zip(targets.values(), source.values, strict=True):
+            _refuse_generated(column, statement, node.position)
+            values.append(copied_values.read(binder, node, column, for_condition=source.where is not None))
+        if source.where is None:
+            row = self._full_row(table, dict(zip(targets, values, strict=True)))
+            return value_rows([(row, binder.take_pending())], columns, self._ids)
+        named = zip(source.names, values, strict=True)
+        seen = tuple(self._ids.column(name, value.type, nullable=True) for name, value in named)
+        rows = value_rows([(tuple(values), binder.take_pending())], seen, self._ids)
+        binder = self._queries.binder(Scope((Source(statement.table.table.name, seen),)), "WHERE")
+        condition = binder.row_filter(source.where, "WHERE")
+        rows = plan.Filter(with_subqueries(rows, binder.take_pending()), condition)
+        given = {
+            at: self._assigned_column(column, ColumnValue(value), source.position)
+            for (at, column), value in zip(targets.items(), seen, strict=True)
+        }
+        return plan.Project(rows, self._full_row(table, given), columns)
 
     def _given_rows(
         self,

@@ -32,6 +32,15 @@ class ConstantRows(Located):
     position: int
 
 
+class CopiedRow(Located):
+    """`FOR COPY (values) [WHERE where]`: one row of a COPY FROM. `where` knows the values by their `names`."""
+
+    values: tuple[Expression, ...]
+    names: tuple[str, ...]
+    where: Expression | None
+    position: int
+
+
 PathStep: TypeAlias = ArrayPart | Identifier
 """A subscript, or the name of a field."""
 
@@ -88,14 +97,14 @@ class Insert(Located):
 
     Attributes:
         columns: None without a list, which means all columns in their order.
-        source: VALUES, another query, or DEFAULT VALUES.
+        source: VALUES, another query, DEFAULT VALUES, or the row of a COPY.
         paths: for each of the columns, the part of it that gets the value; empty if no column has a path.
     """
 
     table: NamedTable
     columns: tuple[Identifier, ...] | None
     overriding: Overriding | None
-    source: Values | ConstantRows | Query | DefaultValues
+    source: Values | ConstantRows | Query | DefaultValues | CopiedRow
     on_conflict: OnConflict | None
     returning: tuple[SelectItem, ...]
     common_tables: tuple[CommonTable, ...]

@@ -31,7 +31,8 @@ def parse_insert(cursor: Cursor) -> ast.Insert:
     columns = tuple(column for column, _ in targets) or None
     paths = tuple(path for _, path in targets) if any(path for _, path in targets) else ()
     overriding = parse_overriding(cursor) if cursor.accept("OVERRIDING") else None
-    source = _parse_insert_source(cursor)
+    is_copy = cursor.symbol == "FOR" and cursor.following.value == "copy" and not paths
+    source = _parse_copied_row(cursor, columns or ()) if is_copy else _parse_insert_source(cursor)
     conflict_position = cursor.token.position
     on_conflict = _parse_on_conflict(cursor, conflict_position) if cursor.accept_words("ON", "CONFLICT") else None
     table = ast.NamedTable(name, alias, (), name.position)
@@ -58,6 +59,20 @@ def _parse_insert_source(cursor: Cursor) -> ast.Values | ast.ConstantRows | ast.
         return parse_query(cursor)
     rows = _parse_constant_rows(cursor) if len(cursor.text) > SHORT_STATEMENT_CHARS else None
     return rows or parse_insert_values(cursor)
+
+
+def _parse_copied_row(cursor: Cursor, columns: tuple[ast.Identifier, ...]) -> ast.CopiedRow:
+    """`FOR COPY (values) [WHERE condition]`, with a value for each of the columns."""
+    position = cursor.advance().position
+    cursor.advance()
+    cursor.expect("(")
+    values: list[ast.Expression] = []
+    for _ in columns:
+        if values:
+            cursor.expect(",")
+        values.append(parse_expression(cursor))
+    cursor.expect(")")
+    return ast.CopiedRow(tuple(values), tuple(column.name for column in columns), _parse_where(cursor), position)
 
 
 def _parse_constant_rows(cursor: Cursor) -> ast.ConstantRows | None:

@@ -1,0 +1,34 @@
+"""The values in a row of COPY FROM. As in PostgreSQL, they are read with the modifiers of their columns.
+
+But only the modifiers that round apply before the WHERE. So it can leave out a value that is too long for its column.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from mynode.base.invariant import unreachable
+from mynode.relation.schema import Column
+from mynode.sql.binding.binder import Binder
+from mynode.sql.functions.function import Function
+from mynode.sql.plan.expressions import Call, Expression
+from mynode.sql.syntax import ast
+from mynode.values.interval_texts import parse_interval
+from mynode.values.types import INTERVAL, MAX_PRECISION, NUMERIC, TEXT, UNKNOWN, Category, SqlType, array_of, type_named
+
+
+def read(binder: Binder, node: ast.Expression, column: Column, *, for_condition: bool) -> Expression:
+    """The value for a column, or as the condition sees it. Raises an `SqlError`."""
+    value, type_ = binder.bind(node), column.type
+    if value.type is UNKNOWN and type_.base is INTERVAL and type_.modifiers:  # They give a bare number its unit.
+        with_unit = Function("interval_in", (TEXT,), INTERVAL, partial(parse_interval, fields=type_.modifiers[0]))
+        value = Call(with_unit, (binder.assigned_value(value, TEXT, column.name, node.position),))
+    return binder.assigned_value(value, _rounding(type_) if for_condition else type_, column.name, node.position)
+
+
+def _rounding(type_: SqlType) -> SqlType:
+    if type_.element is not None and type_.element.modifiers:
+        return array_of(_rounding(type_.element)) or unreachable("types with modifiers have arrays")
+    if type_.base is NUMERIC and type_.modifiers:
+        return type_named("NUMERIC", (MAX_PRECISION, type_.modifiers[1])) or unreachable("it is built in")
+    return type_ if type_.base is INTERVAL or type_.category is Category.TIME else type_.base
