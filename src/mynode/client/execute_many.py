@@ -37,7 +37,7 @@ class Repetition:
     """The requests for one `execute_many`, and their combined result.
 
     Attributes:
-        result: the combined result so far: all returned rows, and the total of `rows_affected`.
+        result: the combined result so far: all returned rows and notices, and the total of `rows_affected`.
 
     Invariant: `_waiting` holds the rows of parameters that were taken from the iterator and did not run yet, in order.
     """
@@ -84,6 +84,7 @@ class Repetition:
             rows_affected=before.rows_affected + max(0, result.rows_affected),
             attempts=max(before.attempts, result.attempts),
             runs=before.runs + result.runs,
+            notices=before.notices + result.notices,
         )
         del self._waiting[: result.runs]
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 import pytest
 
@@ -12,6 +13,7 @@ from mynode.base.sql_errors import DatatypeMismatchError, NotRepeatableError, Un
 from mynode.client.execute_many import ROWS_PER_REQUEST, Repetition
 from mynode.client.result import Result
 from mynode.session.api import ColumnInfo
+from mynode.sql.plan.result import Notice
 
 
 def done(runs: int) -> Result:
@@ -32,6 +34,14 @@ def test_requests_are_full() -> None:
     assert sizes(repetition) == [1_000, 1_000, 500]
     assert repetition.result == Result(done(1).columns, [(1_000,), (1_000,), (500,)], "UPDATE 1000", 5_000, 7, 1, 2_500)
     assert sizes(Repetition("UPDATE", [])) == []
+
+
+def test_the_notices_of_all_requests_are_kept() -> None:
+    repetition, notices = Repetition("UPDATE", [()] * 2), (Notice("first", "00000"), Notice("second", "00000"))
+    for notice in notices:
+        repetition.next_call()
+        repetition.ran(replace(done(1), notices=(notice,)))
+    assert repetition.result.notices == notices
 
 
 def test_what_a_node_did_not_run_goes_first_in_the_next_request() -> None:
