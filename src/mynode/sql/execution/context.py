@@ -313,7 +313,10 @@ def in_batches(rows: Sequence[Row]) -> Iterator[list[Row]]:
 
 
 def map_batches(
-    execution: Execution, change: Callable[[list[Row]], list[Row]] = list, *, before: Callable[[], None] = lambda: None
+    execution: Execution,
+    change: Callable[[list[Row]], list[Row]] = lambda batch: batch,
+    *,
+    before: Callable[[], None] = lambda: None,
 ) -> Execution:
     """The execution with each of its batches passed through `change`. It calls `before` whenever it goes on."""
     with closing(execution):
