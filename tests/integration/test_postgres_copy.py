@@ -160,13 +160,11 @@ async def test_triggers_run_once_before_an_error(client, monkeypatch, last, code
     assert (await client.ask(run("SELECT last_value FROM calls")))[0] == "5"
 
 
-@pytest.mark.parametrize("condition", ["", "WHERE a > '1 minute'"])
-@pytest.mark.parametrize("target", ["c", "shown"])
-async def test_a_bare_number_gets_the_unit_of_its_interval_column(client, target, condition) -> None:
-    await client.ask(run("CREATE TABLE c (b interval minute)", "CREATE VIEW shown AS SELECT b AS a FROM c"))
-    condition = condition.replace(" a ", " b ") if target == "c" else condition
-    assert await copied(client, f"COPY {target} FROM STDIN {condition}", [30, "1:30:20"]) == ["COPY 2"]
-    assert await client.ask(run("SELECT b FROM c ORDER BY b")) == ["00:30:00", "01:30:00", "SELECT 2", "ZI"]
+@pytest.mark.parametrize("target", ["c FROM STDIN", "c FROM STDIN WHERE a > '1 min'", "v FROM STDIN WHERE b > '1 min'"])
+async def test_a_bare_number_gets_the_unit_of_its_interval_column(client, target) -> None:
+    await client.ask(run("CREATE TABLE c (a interval minute, b interval hour[])", "CREATE VIEW v (b, a) AS TABLE c"))
+    assert await copied(client, f"COPY {target}", ["30\t{2}"]) == ["COPY 1"]
+    assert await client.ask(run("SELECT a || ' ' || b[1] FROM c")) == ["00:30:00 02:00:00", "SELECT 1", "ZI"]
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ from mynode.sql.binding.binder import Binder
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, Expression
 from mynode.sql.syntax import ast
+from mynode.values.arrays import parse_array
 from mynode.values.interval_texts import parse_interval
 from mynode.values.types import INTERVAL, MAX_PRECISION, NUMERIC, TEXT, UNKNOWN, Category, SqlType, array_of, type_named
 
@@ -20,9 +21,13 @@ from mynode.values.types import INTERVAL, MAX_PRECISION, NUMERIC, TEXT, UNKNOWN,
 def read(binder: Binder, node: ast.Expression, column: Column, *, for_condition: bool) -> Expression:
     """The value for a column, or as the condition sees it. Raises an `SqlError`."""
     value, type_ = binder.bind(node), column.type
-    if value.type is UNKNOWN and type_.base is INTERVAL and type_.modifiers:  # They give a bare number its unit.
-        with_unit = Function("interval_in", (TEXT,), INTERVAL, partial(parse_interval, fields=type_.modifiers[0]))
-        value = Call(with_unit, (binder.assigned_value(value, TEXT, column.name, node.position),))
+    single = type_.element or type_
+    if value.type is UNKNOWN and single.base is INTERVAL and single.modifiers:  # They give a bare number its unit.
+        parse = partial(parse_interval, fields=single.modifiers[0])
+        reader = Function(
+            "input", (TEXT,), type_.base, partial(parse_array, parse_element=parse) if type_.element else parse
+        )
+        value = Call(reader, (binder.assigned_value(value, TEXT, column.name, node.position),))
     return binder.assigned_value(value, _rounding(type_) if for_condition else type_, column.name, node.position)
 
 
