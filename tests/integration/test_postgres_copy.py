@@ -171,6 +171,7 @@ async def test_a_bare_number_gets_the_unit_of_its_interval_column(client, target
     ("type_", "condition", "kept", "left_out"),
     [
         ("numeric(3, 1)", "a = 1.3", "1.26", "12345"),
+        ("numeric(3, 1)", "a < 10", "1", "Infinity"),
         ("numeric(3, 1)[]", "a = '{1.3}'", "{1.26}", "{12345}"),
         ("timestamp(0)", "a = '2026-01-01'", "2025-12-31 23:59:59.9", "2026-01-01 00:00:00.5"),
         ("varchar(2)", "a LIKE '__'", "ab", "too long"),

@@ -36,7 +36,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
 from mynode.values.sizes import estimated_bytes, has_long_value
-from mynode.values.types import INTERVAL, Category, SqlType, Value
+from mynode.values.types import Category, Value
 
 ROWS_AT_ONCE: Final = 4_096
 _LONGEST_SHOWN: Final = 100
@@ -214,7 +214,6 @@ class _Insert:
         self._types = [column.sql_type for column in columns]
         self._is_binary = copy.options.format is ast.CopyFormat.BINARY
         self._sql = insert_of(copy, [column.name for column in columns])
-        self._declared = tuple(map(_declared, self._types)) if self._is_binary else ()
         self._waiting: list[Row] = []
         self._lines: list[int] = []
         """The line on which each of them ends."""
@@ -298,7 +297,7 @@ class _Insert:
         """Insert the rows that wait. If the node stops before the last of them, the others keep waiting."""
         self._session.check_cancelled()
         more = tuple(self._waiting[1:ROWS_AT_ONCE])
-        self._session.start(self._sql, self._waiting[0], more=more, types=self._declared)
+        self._session.start(self._sql, self._waiting[0], more=more)
         try:
             while (completion := (await self._session.next_reply()).completion) is None:
                 pass
@@ -372,7 +371,8 @@ def field_at_fault(columns: Sequence[ColumnInfo], row: Row, message: str) -> int
 
 def insert_of(copy: ast.Copy, names: Sequence[str]) -> str:
     """The INSERT for one row of data of a COPY FROM; see `ast.CopiedRow`."""
-    return f"{_into(copy, names)} FOR COPY ({_parameters(names)})" + f" WHERE {copy.condition}" * bool(copy.condition)
+    insert = f"{_into(copy, names)} FOR COPY ({_parameters(names)})"
+    return f"{insert} WHERE {copy.condition}" if copy.condition else insert
 
 
 def empty_insert_of(copy: ast.Copy, names: Sequence[str]) -> str:
@@ -381,7 +381,7 @@ def empty_insert_of(copy: ast.Copy, names: Sequence[str]) -> str:
 
 
 def _plain_insert(copy: ast.Copy, names: Sequence[str]) -> str:
-    """Its parameters have the types of the columns."""
+    """An INSERT whose parameters have the types of the columns."""
     return f"{_into(copy, names)} {f'VALUES ({_parameters(names)})' if names else 'DEFAULT VALUES'}"
 
 
@@ -392,11 +392,6 @@ def _parameters(names: Sequence[str]) -> str:
 def _into(copy: ast.Copy, names: Sequence[str]) -> str:
     listed = ", ".join(map(always_quoted, names))
     return f"INSERT INTO {_table(copy)}" + (f" ({listed}) OVERRIDING SYSTEM VALUE" if names else "")
-
-
-def _declared(type_: SqlType) -> str | None:
-    """The planner would take a NULL for the text of an interval, so that its row could not share the others' plan."""
-    return type_.name if (type_.element or type_) is INTERVAL else None
 
 
 def _table(copy: ast.Copy) -> str:

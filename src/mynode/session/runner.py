@@ -473,7 +473,7 @@ class Runner:
         context = self._context(transaction, request.parameters, now)
 
         def resume() -> None:
-            """Between two batches, other statements can change the settings and take numbers."""
+            """Other statements may have changed the settings and taken numbers meanwhile."""
             context.forget_results()
             context.numbers.last = self.data.last_numbers
 

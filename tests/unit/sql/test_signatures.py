@@ -29,6 +29,7 @@ STATEMENTS = [
     "INSERT INTO t (s, b) VALUES (json_build_array({}, {}), NULL) RETURNING *",
     "INSERT INTO t (s, b) VALUES (ROW({}, 1)::text, 1 IN ({}, {})) RETURNING *",
     "INSERT INTO t (s) SELECT pg_typeof(a) || a::text FROM (VALUES ({}, 1), ({}, 2), ({}, 3)) v (a) RETURNING s",
+    "INSERT INTO t (i, s, n) FOR COPY ({}, {}, {}) WHERE s IS NULL OR i > 0 RETURNING *",
     "UPDATE t SET s = {}, small = {} WHERE i = {} RETURNING *",
     "UPDATE t SET s = {}::bit(20), n = {} * 20000::smallint WHERE s IS NULL RETURNING *",
     "UPDATE t SET s = (CASE WHEN (i = 1) THEN {} WHEN (i = 7) THEN {} WHEN (i = 8) THEN {} ELSE NULL END) RETURNING s",
@@ -83,6 +84,7 @@ def test_earlier_literals_do_not_change_an_outcome(database, statement):
     "text",
     [
         "INSERT INTO t (i, n, d) VALUES ($1, $2, $3) RETURNING i, n, d",
+        "INSERT INTO t (i, n, d) FOR COPY ($1, $2, $3) WHERE true RETURNING i, n, d",
         "UPDATE t SET i = $1::INTEGER, n = $2, d = $3::DATE WHERE small = 7 RETURNING i, n, d",
     ],
 )

@@ -318,7 +318,7 @@ def map_batches(
     *,
     before: Callable[[], None] = lambda: None,
 ) -> Execution:
-    """The execution with each of its batches passed through `change`. It calls `before` whenever it goes on."""
+    """The execution with each of its batches passed through `change`. It calls `before` ahead of each batch."""
     with closing(execution):
         while True:
             before()

@@ -214,7 +214,8 @@ class ChangePlanner:
         self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert, source: ast.CopiedRow
     ) -> plan.QueryNode:
         targets = {at: table.columns[at] for at in _target_columns(table, statement.columns or ())}
-        binder, values = self._queries.binder(Scope(), "VALUES"), []
+        binder = self._queries.binder(Scope(), "VALUES")
+        values: list[Expression] = []
         for column, node in zip(targets.values(), source.values, strict=True):
             _refuse_generated(column, statement, node.position)
             values.append(copied_values.read(binder, node, column, for_condition=source.where is not None))
@@ -224,14 +225,14 @@ class ChangePlanner:
         named = zip(source.names, values, strict=True)
         seen = tuple(self._ids.column(name, value.type, nullable=True) for name, value in named)
         rows = value_rows([(tuple(values), binder.take_pending())], seen, self._ids)
-        binder = self._queries.binder(Scope((Source(statement.table.table.name, seen),)), "WHERE")
-        condition = binder.row_filter(source.where, "WHERE")
-        rows = plan.Filter(with_subqueries(rows, binder.take_pending()), condition)
+        where = self._queries.binder(Scope((Source(statement.table.table.name, seen),)), "WHERE")
+        condition = where.row_filter(source.where, "WHERE")
+        kept = plan.Filter(with_subqueries(rows, where.take_pending()), condition)
         given = {
             at: self._assigned_column(column, ColumnValue(value), source.position)
             for (at, column), value in zip(targets.items(), seen, strict=True)
         }
-        return plan.Project(rows, self._full_row(table, given), columns)
+        return plan.Project(kept, self._full_row(table, given), columns)
 
     def _given_rows(
         self,

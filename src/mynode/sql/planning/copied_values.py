@@ -5,35 +5,35 @@ But only the modifiers that round apply before the WHERE. So it can leave out a 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 
-from mynode.base.invariant import unreachable
 from mynode.relation.schema import Column
 from mynode.sql.binding.binder import Binder
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, Expression
 from mynode.sql.syntax import ast
-from mynode.values.arrays import parse_array
+from mynode.values.arrays import change_elements, parse_array
 from mynode.values.interval_texts import parse_interval
-from mynode.values.types import INTERVAL, MAX_PRECISION, NUMERIC, TEXT, UNKNOWN, Category, SqlType, array_of, type_named
+from mynode.values.numeric import with_scale
+from mynode.values.types import INTERVAL, NUMERIC, TEXT, UNKNOWN, Category, Value
 
 
 def read(binder: Binder, node: ast.Expression, column: Column, *, for_condition: bool) -> Expression:
     """The value for a column, or as the condition sees it. Raises an `SqlError`."""
-    value, type_ = binder.bind(node), column.type
-    single = type_.element or type_
-    if value.type is UNKNOWN and single.base is INTERVAL and single.modifiers:  # They give a bare number its unit.
-        parse = partial(parse_interval, fields=single.modifiers[0])
-        reader = Function(
-            "input", (TEXT,), type_.base, partial(parse_array, parse_element=parse) if type_.element else parse
-        )
-        value = Call(reader, (binder.assigned_value(value, TEXT, column.name, node.position),))
-    return binder.assigned_value(value, _rounding(type_) if for_condition else type_, column.name, node.position)
-
-
-def _rounding(type_: SqlType) -> SqlType:
-    if type_.element is not None and type_.element.modifiers:
-        return array_of(_rounding(type_.element)) or unreachable("types with modifiers have arrays")
-    if type_.base is NUMERIC and type_.modifiers:
-        return type_named("NUMERIC", (MAX_PRECISION, type_.modifiers[1])) or unreachable("it is built in")
-    return type_ if type_.base is INTERVAL or type_.category is Category.TIME else type_.base
+    type_, single = column.type, column.type.element or column.type
+    assigned = partial(binder.assigned_value, column_name=column.name, position=node.position)
+    value = binder.bind(node)
+    change: Callable[..., Value]
+    if value.type is UNKNOWN and single.base is INTERVAL and single.modifiers:  # `5` means five of the last field.
+        change = partial(parse_interval, fields=single.modifiers[0])
+        change = partial(parse_array, parse_element=change) if type_.element else change
+        value = Call(Function("input", (TEXT,), type_.base, change), (assigned(value, TEXT),))
+    if not for_condition or single.base is INTERVAL or single.category is Category.TIME:
+        return assigned(value, type_)
+    value = assigned(value, type_.base)
+    if single.base is NUMERIC and single.modifiers:
+        change = partial(with_scale, scale=single.modifiers[1])
+        change = partial(change_elements, change=change) if type_.element else change
+        value = Call(Function("rounded", (type_.base,), type_.base, change), (value,))
+    return value

@@ -101,6 +101,8 @@ def whole_values(node: object) -> Iterable[object]:
             return items
         case ast.Assignment(value=value):
             return (value,)
+        case ast.Insert(source=ast.CopiedRow(values)):
+            return values
         case ast.Insert(source=ast.Values(rows=rows)):
             return [value for row in rows for value in row]
     return ()

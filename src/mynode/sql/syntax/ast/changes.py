@@ -33,7 +33,11 @@ class ConstantRows(Located):
 
 
 class CopiedRow(Located):
-    """`FOR COPY (values) [WHERE where]`: one row of a COPY FROM. `where` knows the values by their `names`."""
+    """`FOR COPY (values) [WHERE where]`: one row of a COPY FROM.
+
+    Attributes:
+        names: the columns as `where` calls them. For a view, the planner renames those of the `Insert`.
+    """
 
     values: tuple[Expression, ...]
     names: tuple[str, ...]

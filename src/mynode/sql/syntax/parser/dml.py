@@ -31,7 +31,8 @@ def parse_insert(cursor: Cursor) -> ast.Insert:
     columns = tuple(column for column, _ in targets) or None
     paths = tuple(path for _, path in targets) if any(path for _, path in targets) else ()
     overriding = parse_overriding(cursor) if cursor.accept("OVERRIDING") else None
-    is_copy = cursor.symbol == "FOR" and cursor.following.value == "copy" and not paths
+    is_plain = not paths and alias is None and overriding is not ast.Overriding.USER_VALUE
+    is_copy = is_plain and cursor.symbol == "FOR" and cursor.following.text.upper() == "COPY"
     source = _parse_copied_row(cursor, columns or ()) if is_copy else _parse_insert_source(cursor)
     conflict_position = cursor.token.position
     on_conflict = _parse_on_conflict(cursor, conflict_position) if cursor.accept_words("ON", "CONFLICT") else None
