@@ -390,6 +390,73 @@ def test_a_scan_instead_of_look_ups_conflicts_as_they_would(tenants, decodings, 
     assert tenants.commit(transaction) != matters
 
 
+@pytest.fixture
+def readings(monkeypatch):
+    """Twenty devices with a hundred readings each, of which `chosen` names four."""
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice._FEW_LOOKUPS", 3)
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_ROW_US", 0.1)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE chosen (device) AS VALUES (3), (NULL), (5), (5), (99), (0), (7)")
+    database.execute("CREATE TABLE reading (device INT, n INT, at TIMESTAMP, value INT)")
+    database.execute(
+        "INSERT INTO reading SELECT g % 20, nullif(g / 20, 60), DATE '2026-01-01' + nullif(g / 20, 60), g"
+        " FROM generate_series(0, 1999) g"
+    )
+    database.execute("CREATE INDEX ON reading (device, n)")
+    database.execute("CREATE INDEX ON reading (device, at DESC)")
+    database.execute("ANALYZE")
+    return database
+
+
+@pytest.mark.parametrize("join", ["JOIN", "LEFT JOIN"])
+@pytest.mark.parametrize(
+    "bounds",
+    [
+        "n > 10 AND n <= 90",
+        "n >= 10 AND n < 90::bigint AND value % 3 = chosen.device % 3",
+        "n < 90 AND n < 80",
+        "at > '2026-01-20'",
+        "at::date BETWEEN '2026-01-20' AND '2026-04-01'",
+        "at <= TIMESTAMPTZ '2026-04-01Z'",
+    ],
+)
+def test_a_scan_can_replace_look_ups_of_a_range(readings, monkeypatch, join, bounds):
+    sql = f"SELECT chosen.device, value FROM chosen {join} reading ON reading.device = chosen.device AND {bounds}"
+    assert "Lookups Replaced by a Scan" in str(readings.rows(f"EXPLAIN ANALYZE {sql}"))
+    found = readings.rows(sql)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 10**6)
+    assert Counter(found) == Counter(twin(readings).rows(sql))
+
+
+@pytest.mark.parametrize("bounds", ["n > chosen.device", "n > (SELECT 98)", "n > (SELECT NULL::int)"])
+def test_ranges_that_vary_or_turn_out_narrow_are_looked_up(readings, monkeypatch, bounds):
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_ROW_US", 0.2)
+    sql = f"SELECT sum(value) FROM chosen JOIN reading ON reading.device = chosen.device AND {bounds}"
+    shown = str(readings.rows(f"EXPLAIN ANALYZE {sql}"))
+    assert "AND n >" in shown
+    assert "Lookups Replaced by a Scan" not in shown
+
+
+@pytest.mark.parametrize(
+    ("change", "matters"),
+    [
+        ("UPDATE reading SET value = 0 WHERE device = 4 AND n = 50", False),
+        ("UPDATE reading SET value = 0 WHERE device = 5 AND n = 10", False),
+        ("INSERT INTO reading VALUES (5, 91), (5, NULL)", False),
+        ("UPDATE reading SET value = 0 WHERE device = 5 AND n = 11", True),
+        ("INSERT INTO reading VALUES (99, 90)", True),
+    ],
+)
+def test_a_scan_instead_of_ranges_conflicts_as_they_would(readings, decodings, change, matters):
+    transaction = Transaction(readings.view)
+    readings.run(transaction, "SELECT sum(value) FROM chosen JOIN reading USING (device) WHERE n > 10 AND n <= 90")
+    assert sum(decodings) >= 2000
+    readings.execute(change)
+    assert readings.commit(transaction) != matters
+
+
 def test_the_columns_of_a_key_prefix_are_kept(decodings, monkeypatch):
     monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)

@@ -600,10 +600,9 @@ def each_row(node: plan.ValueRows) -> Batches:
 
 
 def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
-    low, high = access.low, access.high
-    values = Compiler().values([*access.prefix, *(bound.value for bound in (low, high) if bound is not None)])
-    inclusive = (None if bound is None else bound.inclusive for bound in (low, high))
-    return key_range(path, values, len(access.prefix), *inclusive)
+    given, limits = key_range(path, access)
+    values = Compiler().values(given)
+    return lambda context: limits(values(context))
 
 
 def _aggregate_step(call: AggregateCall, columns: Sequence[PlanColumn]) -> grouping.AggregateStep:

@@ -25,6 +25,7 @@ from mynode.relation.records import record_decoder
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
+from mynode.sql.plan.expressions import Expression
 from mynode.values.types import Row, Value
 
 Limits: TypeAlias = Callable[[ExecutionContext], KeyLimits]
@@ -263,35 +264,22 @@ def whole(limits: KeyLimits) -> Limits:
     return lambda _: limits
 
 
-def key_range(
-    path: AccessPath,
-    values: Callable[[ExecutionContext], Row],
-    prefix_length: int,
-    low: bool | None,
-    high: bool | None,
-) -> Limits:
-    """The limits of a range of a path.
+def key_range(path: AccessPath, access: plan.KeyRange) -> tuple[list[Expression], Callable[[Row], KeyLimits]]:
+    """The expressions on which a range of a path depends, and a function that turns their values into its limits."""
+    encode, length, low, high = path.encoder(), len(access.prefix), access.low, access.high
+    column = path.columns[length]
 
-    Args:
-        values: computes the prefix, then the low bound if there is one, then the high bound if there is one.
-        low, high: whether the bound is inclusive; None if there is no bound.
-    """
-    encode = path.encoder()
-    column = path.columns[prefix_length]
-
-    def limits(context: ExecutionContext) -> KeyLimits:
-        found = values(context)
-        if None in found:
+    def limits(values: Row) -> KeyLimits:
+        if None in values:
             return b"", b""
-        bounds = iter(found[prefix_length:])
         return path.between(
-            encode(found[:prefix_length]),
+            encode(values[:length]),
             column,
-            None if low is None else Bound(next(bounds), low),
-            None if high is None else Bound(next(bounds), high),
+            None if low is None else Bound(values[length], low.inclusive),
+            None if high is None else Bound(values[-1], high.inclusive),
         )
 
-    return limits
+    return [*access.prefix, *(bound.value for bound in (low, high) if bound is not None)], limits
 
 
 def united(ranges: Sequence[Limits]) -> Ranges:

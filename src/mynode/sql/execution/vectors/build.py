@@ -23,10 +23,10 @@ from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining, lookup_joined
 from mynode.sql.execution.operators import behind
-from mynode.sql.execution.scan import Ranges
+from mynode.sql.execution.scan import Ranges, key_range
 from mynode.sql.execution.sort import limits_of, rows_wanted, sort_passes, sorted_rows
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
-from mynode.sql.execution.vectors.choice import Instead, has_vector_form, lookup_of
+from mynode.sql.execution.vectors.choice import Instead, Lookup, has_vector_form, lookup_of
 from mynode.sql.execution.vectors.columns import (
     PYTHON_ROWS,
     Batch,
@@ -330,18 +330,27 @@ class _Builder:
         def look_up(batch: Batch, context: ExecutionContext) -> Iterator[Batch]:
             return _from_rows(by_rows(_rows([batch], columns), context), result, wanted)
 
-        keys_of = Compiler(columns).rows(None, [value for value, _ in keys])
-        encode = (lookup.scan.path or unreachable("a look-up has a path")).encoder()
+        given, limits = _range_of(lookup)
+        keys_of = Compiler(columns).rows(None, [as_inner(each, own) for each in given])
 
         def ranges_for(batch: Batch, context: ExecutionContext) -> Iterator[KeyLimits]:
             seen: set[Row] = set()
             for rows in _rows([batch], columns):
                 new = [key for key in dict.fromkeys(keys_of(rows, context)) if key not in seen and None not in key]
                 seen.update(new)
-                yield from ((low, low + ABOVE) for low in map(encode, new))
+                yield from ((low, high) for low, high in map(limits, new) if low < high)
 
-        scan = self._scan(lookup.scan, needed, by_path=False)
+        scan = self._scan(lookup.scan, needed | columns_of(lookup.bounds), by_path=False)
         return scanned_or_looked_up(join, scan, lookup, look_up, ranges_for, id(node)), set(columns)
+
+
+def _range_of(lookup: Lookup) -> tuple[list[Expression], Callable[[Row], KeyLimits]]:
+    """Like `key_range`, for the keys that one look-up reads."""
+    path, access = lookup.scan.path or unreachable("a look-up has a path"), lookup.scan.access
+    if isinstance(access, plan.KeyRange):
+        return key_range(path, access)
+    encode = path.encoder()
+    return [value for value, _ in lookup.keys], lambda key: (low := encode(key), low + ABOVE)
 
 
 def _later(source: Vectors, context: ExecutionContext) -> Iterator[Batch]:

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
-from itertools import accumulate, chain, product, starmap
+from itertools import accumulate, chain, islice, product, starmap
 from math import inf, prod
 from typing import Final, TypeAlias, TypeGuard
 
@@ -32,10 +32,11 @@ from mynode.sql.execution.scan import Ranges
 from mynode.sql.execution.vectors.kinds import kind_of
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
+from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.barriers import computes_keys
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import column_for
-from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Expression, columns_of
+from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Expression, columns_of, outer_columns_of
 from mynode.sql.plan.parts import are_read_whole, expressions, inputs, is_volatile_plan, nodes, outer_columns
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import NUMERIC, Row, has_rows
@@ -389,15 +390,24 @@ class Lookup(Frozen):
 
     Attributes:
         keys: pairs of a value of the outer row, and the column that must equal it.
+        bounds: if it reads a range of the next column, the same for all outer rows: the comparisons with its ends.
     """
 
     scan: plan.Scan
     keys: list[tuple[Expression, ColumnValue]]
     conditions: list[Expression]
+    bounds: list[Expression]
 
     def cost_us(self) -> float:
         """About how long it takes for one outer row."""
         return _LOOKUP_US + estimated_rows(self.scan) * _FOUND_ROW_US
+
+    def sampled_us(self, transaction: Transaction, ranges: Iterable[KeyLimits]) -> float:
+        """The same, given the ranges of some outer rows. Statistics can be far off for bounds, as for a recent time."""
+        if not self.bounds:
+            return self.cost_us()
+        sample = list(islice(ranges, _FEW_LOOKUPS))
+        return _LOOKUP_US + _count(transaction, sample) / max(1, len(sample)) * _FOUND_ROW_US
 
 
 def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False) -> Lookup | None:
@@ -410,9 +420,25 @@ def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False) -> Lookup | Non
         elif node.values != tuple(map(ColumnValue, node.columns)):
             return None
         node = node.input
-    match node:
-        case plan.Scan(path=path, access=plan.KeyPoints((key,), ())) if path and _is_stored(node):
-            if path in access_paths(node.table) and not node.is_ordered and (with_keys or node.key is None):
-                columns = [ColumnValue(node.table_columns[column.ordinal]) for column in path.columns]
-                return Lookup(node, list(zip(key, columns, strict=False)), conditions)
+    if not isinstance(node, plan.Scan) or node.path is None or node.path not in access_paths(node.table):
+        return None
+    if not _is_stored(node) or node.is_ordered or (node.key is not None and not with_keys):
+        return None
+    columns = [ColumnValue(node.table_columns[column.ordinal]) for column in node.path.columns]
+    match node.access:
+        case plan.KeyPoints((key,), ()):
+            return Lookup(node, list(zip(key, columns, strict=False)), conditions, [])
+        case plan.KeyRange(key) if key and (bounds := _bounds(node.access, columns[len(key)])):
+            return Lookup(node, list(zip(key, columns, strict=False)), conditions, bounds)
     return None
+
+
+def _bounds(access: plan.KeyRange, column: ColumnValue) -> list[Expression]:
+    """Empty unless vectors can test them quickly, and before the rows are paired."""
+    ends = [(side, end) for side, end in ((">", access.low), ("<", access.high)) if end is not None]
+    if kind_of(column.type) is None or outer_columns_of(end.value for _, end in ends):
+        return []
+    return [
+        Call(resolve_operator(side + "=" * end.inclusive, (column.type, end.value.type), 0), (column, end.value))
+        for side, end in ends
+    ]

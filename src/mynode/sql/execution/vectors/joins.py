@@ -24,7 +24,7 @@ from mynode.sql.execution.vectors.columns import (
     joined,
     only_nulls,
 )
-from mynode.sql.execution.vectors.expressions import Evaluate, Test
+from mynode.sql.execution.vectors.expressions import Evaluate, Test, tester
 from mynode.sql.execution.vectors.keys import KeyIndex
 from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice
@@ -40,6 +40,7 @@ from mynode.sql.execution.vectors.spilling import (
     without_numbers,
 )
 from mynode.sql.plan import ONE_SIDED, JoinKind
+from mynode.sql.plan.expressions import conjunction
 from mynode.values.types import BOOLEAN, SqlType
 
 
@@ -263,18 +264,23 @@ def scanned_or_looked_up(
         ranges_for: the ranges that `look_up` would read. They enter the read set instead of the table.
         measure: the join's key in `ExecutionContext.measures`.
     """
-    choice, lookup_us = ScanChoice(right, lookup.scan.table_rows), lookup.cost_us()
-    right.is_recorded, record = False, recorder(lookup.scan)
+    choice, bounds = ScanChoice(right, lookup.scan.table_rows), conjunction(tuple(lookup.bounds))
+    right.is_recorded, record, is_within = False, recorder(lookup.scan), bounds and tester(bounds)
+
+    def partners(left: Batch, context: ExecutionContext) -> Iterator[Batch]:
+        rows = right.batches(right.whole, context)
+        if is_within:
+            rows = filter(None, (each.where(is_within(each, context)) for each in rows))
+        return join.narrowed(left, rows, context)
 
     def run(left: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         for batch in enlarged(left, rows=4 * BATCH_ROWS):
+            lookup_us = lookup.sampled_us(context.transaction, ranges_for(batch, context))
             if choice.is_worth(len(batch) * lookup_us, context):
                 record(context.transaction.for_scan(), ranges_for(batch, context))
                 if measure in context.measures:
                     context.measures[measure].saved_lookups += len(batch)
-                yield from join.run(
-                    [batch], join.narrowed(batch, right.batches(right.whole, context), context), context
-                )
+                yield from join.run([batch], partners(batch, context), context)
             else:
                 yield from look_up(batch, context)
 
