@@ -20,7 +20,7 @@ from mynode.values.compare import (
     numeric_less_or_equal,
     order_key,
 )
-from mynode.values.key_codec import column_encoder, encode_key, encode_value
+from mynode.values.key_codec import column_encoder, encode_columns, encode_key, encode_value
 from mynode.values.packing import pack_value, unpack_value
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import (
@@ -100,6 +100,13 @@ def test_a_prefix_of_the_values_bounds_all_keys_that_begin_with_it(keys: tuple[t
         prefix = encode_key(left[:length])
         inside = prefix <= encode_key(right) < prefix + b"\xff"
         assert inside == all(map(same, left[:length], right[:length]))
+
+
+@given(st.one_of([st.lists(values, min_size=1, max_size=4) for values in TYPES]), st.booleans(), st.booleans())
+def test_the_keys_of_a_batch_are_those_of_its_rows(values, descending, nulls_first):
+    encode = column_encoder(descending=descending, nulls_first=nulls_first)
+    found = encode_columns(b"prefix", [(value,) for value in values], [(0, encode), (0, encode)])
+    assert found == [b"prefix" + encode(value) * 2 for value in values]
 
 
 @given(KEYS, st.lists(st.tuples(st.booleans(), st.booleans()), min_size=4, max_size=4))

@@ -57,7 +57,7 @@ import uuid
 from collections.abc import Callable, Iterable, Sequence
 from datetime import date, datetime, time
 from decimal import Decimal
-from functools import lru_cache
+from functools import cache, lru_cache
 from struct import Struct, pack
 from types import NoneType
 from typing import Any, Final
@@ -153,6 +153,8 @@ def encode_values(values: Sequence[Value]) -> list[bytes]:
 
 def _encode_all(prefix: bytes, values: Sequence[Any], encode: Callable[[Value], bytes]) -> list[bytes]:
     """The prefix followed by each of the values, as a `column_encoder` encodes it. Faster for the usual types."""
+    if encode in _DESCENDING and None not in values:
+        return [prefix + (key + _VALUE_END).translate(INVERTED) for key in encode_values(values)]
     types = set(map(type, values)) if encode is encode_value else None
     if types == {int}:
         return _encode_integers(prefix + bytes((INTEGER_TAG,)), values)
@@ -193,6 +195,7 @@ def null_encoding(*, descending: bool, nulls_first: bool) -> bytes:
     return ascending.translate(INVERTED) if descending else ascending
 
 
+@cache
 def column_encoder(*, descending: bool, nulls_first: bool) -> Callable[[Value], bytes]:
     """The function that encodes values for a column with this order."""
     if not descending and not nulls_first:
@@ -200,6 +203,9 @@ def column_encoder(*, descending: bool, nulls_first: bool) -> Callable[[Value], 
     null = null_encoding(descending=descending, nulls_first=nulls_first)
     encode = encode_descending if descending else encode_value
     return lambda value: null if value is None else encode(value)
+
+
+_DESCENDING: Final = tuple(column_encoder(descending=True, nulls_first=first) for first in (False, True))
 
 
 def encode_columns(

@@ -738,6 +738,10 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
 }
 
 
+_PLAIN: Final = frozenset((str, bool, float, Decimal, bytes, date, uuid.UUID))
+"""Common classes whose values all have the same SQL type."""
+
+
 def python_types(values: Sequence[Value], null: type = NoneType) -> tuple[type, ...]:
     """The Python types of the values, with separate classes for aware datetimes and for wide integers.
 
@@ -752,7 +756,7 @@ def python_types(values: Sequence[Value], null: type = NoneType) -> tuple[type, 
         if type(value) is int:
             types.append(int if -MAX_INTEGER <= value <= MAX_INTEGER else WideInteger)
         else:
-            types.append(str if type(value) is str else null if value is None else _python_type(value))
+            types.append(own if (own := type(value)) in _PLAIN else null if value is None else _python_type(value))
     return tuple(types)
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
 from itertools import starmap
-from operator import call
 from typing import Final, TypeAlias
 
 from mynode.base.invariant import unreachable
@@ -176,20 +175,17 @@ def converter(types: Sequence[SqlType], value_types: ValueTypes) -> Convert:
 
     It raises `NumericOutOfRangeError`, `CharacterNotInRepertoireError` or `InvalidTextRepresentationError`.
     """
-    steps = list(starmap(cache(_step), zip(types, value_types, strict=True)))
-    if all(step is None for step in steps):
-        return tuple
-    if len(steps) == 1:
-        only = steps[0] or _unchanged
-        return lambda values: (None if values[0] is None else only(values[0]),)
-    every = [step or _unchanged for step in steps]
+    every = starmap(cache(_step), zip(types, value_types, strict=True))
+    steps = [(at, step) for at, step in enumerate(every) if step is not None]
 
     def convert(values: Row) -> Row:
-        if type(None) in map(type, values):
-            return tuple([None if value is None else step(value) for step, value in zip(every, values, strict=True)])
-        return tuple(map(call, every, values))
+        converted = list(values)
+        for at, step in steps:
+            if (value := converted[at]) is not None:
+                converted[at] = step(value)
+        return tuple(converted)
 
-    return convert
+    return convert if steps else tuple
 
 
 def are_texts(value_types: Iterable[type]) -> bool:
