@@ -60,6 +60,7 @@ from mynode.sql.execution.scan import (
     row_at,
     scan,
     united,
+    usual_first_rows,
     whole,
     without_records,
 )
@@ -387,19 +388,23 @@ class QueryBuilder:
         builder._measures = self._measures
         return builder
 
-    def _of_partition(self, node: plan.QueryNode, table: Table, *, is_read_whole: bool) -> Batches:
+    def _of_partition(
+        self, first_rows: FirstRows, node: plan.QueryNode, table: Table, *, is_read_whole: bool
+    ) -> Batches:
         builder = self.for_partition(table)
+        builder._first_rows[id(node.input if isinstance(node, plan.Project) else node)] = first_rows
         if is_read_whole:
             builder._read_whole.update(map(id, nodes_read_whole(node)))
         return builder.query(node)
 
     def _scan(self, node: plan.Scan, sieve: Sieve | None = None) -> Batches:
         is_read_whole = id(node) in self._read_whole
+        first_rows = self._first_rows.pop(id(node), usual_first_rows)
         if node.partitions is not None:
-            return node.partitions.operator(partial(self._of_partition, is_read_whole=is_read_whole))
+            build = partial(self._of_partition, first_rows, is_read_whole=is_read_whole)
+            return node.partitions.operator(build, first_rows)
         rows, path = self.tables[node.table.key], node.path
         give = _given(node, self._carried.get(id(node)), is_read_whole=is_read_whole)
-        first_rows = self._first_rows.pop(id(node), give.first_rows)
         give = replace(give, first_rows=first_rows, sieve=sieve, is_direct=id(node) in self._direct)
         if path is None:
             table = scan(rows, whole((rows.low, rows.high)), give)
@@ -624,7 +629,7 @@ def _given(node: plan.Scan, encoded: Set[int] | None = None, *, is_read_whole: b
         from_entries=without_records(node),
         decoder=decoder,
         is_read_whole=is_read_whole,
-        first_rows=lambda _: 0,
+        first_rows=usual_first_rows,
     )
 
 

@@ -84,6 +84,11 @@ class Given(Frozen):
         return _MANY_LOOKUPS if self.is_read_whole else FIRST_LOOKUPS
 
 
+def usual_first_rows(_: ExecutionContext) -> int:
+    """The `FirstRows` of a scan that nothing is known to stop early."""
+    return 0
+
+
 def without_columns(keys: Sequence[bytes], _: Sequence[bytes]) -> list[Row]:
     """The `FromEntries` of a scan whose rows are only counted. It suits any path."""
     return [()] * len(keys)

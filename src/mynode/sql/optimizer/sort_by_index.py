@@ -235,7 +235,7 @@ def is_reversed(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey],
         fixed: only rows with the same values in so many first columns need this order.
     """
     access, values = scan.access, keys_of(scan, path)
-    fixed, not_null = max(fixed, _fixed(access)), _not_null(access)
+    fixed, not_null = max(fixed, fixed_columns(access)), _not_null(access)
     first = max(fixed, access.merged if isinstance(access, plan.KeyGrid) else 0)
     order = list(zip(values[first:], path.columns[first:], strict=True))
     wanted = [key for key in keys if key.value not in values[:fixed]]
@@ -261,7 +261,7 @@ def is_reversed(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey],
     return None
 
 
-def _fixed(access: plan.Access) -> int:
+def fixed_columns(access: plan.Access) -> int:
     """The number of the path's first columns that have one value."""
     match access:
         case plan.KeyRange(prefix):
@@ -280,7 +280,7 @@ def _not_null(access: plan.Access) -> Container[int]:
     """The numbers of the path's columns that are never NULL."""
     match access:
         case plan.KeyRange() | plan.KeyRanges():
-            return range(_fixed(access) + 1)
+            return range(fixed_columns(access) + 1)
         case plan.KeyPoints(keys, null_ordinals):
             return set(range(len(keys[0]))).difference(null_ordinals)
         case plan.KeyGrid(tests):

@@ -53,14 +53,18 @@ class Pruning:
 
     Args:
         columns: the columns that the conditions use, by name.
+
+    Attributes:
+        keys: the table's partition key, made of these columns.
     """
 
-    __slots__ = ("_alternatives", "_node", "_tests")
+    __slots__ = ("_alternatives", "_node", "_tests", "keys")
 
     def __init__(self, node: Node, conditions: Sequence[Expression], columns: Mapping[str, PlanColumn]) -> None:
         self._node = node
         keys = bound_index(node.table, node.key_index, [columns[each.name] for each in node.table.columns]).keys
-        self._tests = [[test for part in conditions if (test := _test(part, key))] for key in map(folded, keys)]
+        self.keys = tuple(map(folded, keys))
+        self._tests = [[test for part in conditions if (test := _test(part, key))] for key in self.keys]
         self._alternatives = [
             [Pruning(node, conjuncts(operand), columns) for operand in with_pauses(part.operands)]
             for part in conditions

@@ -1,5 +1,8 @@
 """Reads a partitioned table: the partitions that pruning leaves, one after another, or merged if the order matters.
 
+If the order is that of a range key, as in `ORDER BY at DESC LIMIT 1`, the ranges need no merge. They are read from one
+end, so a LIMIT opens only the first of them, and the default partition.
+
 A partition gets its plan when it is first read, so it can use indexes that the other partitions lack. Only then does
 its definition enter the read set. A new partition still conflicts with readers, because it changes its parent's record.
 """
@@ -10,7 +13,7 @@ import heapq
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
-from itertools import chain, islice
+from itertools import chain, islice, zip_longest
 from typing import Final
 
 from mynode.base.invariant import unreachable
@@ -23,8 +26,10 @@ from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.scan import FirstRows, usual_first_rows
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
 from mynode.sql.optimizer.rewriting import rewrite_plan, rewrite_query
+from mynode.sql.optimizer.sort_by_index import fixed_columns
 from mynode.sql.optimizer.usable_paths import keys_of, note_computed_paths
 from mynode.sql.partitions.inheritance import counterpart
 from mynode.sql.partitions.pruning import Evaluate, Pruning
@@ -42,6 +47,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.sql.plan.knowledge import Knowledge
+from mynode.values.compare import has_labels
 from mynode.values.types import Row
 
 _FIRST_BATCH: Final = 16
@@ -92,7 +98,9 @@ class PartitionScans:
         leaves = self._leaves(self._root, lambda value: (value.value,) if isinstance(value, Constant) else ())
         return list(map(self._plan, leaves))
 
-    def operator(self, build: Callable[[plan.QueryNode, Table], Batches]) -> Batches:
+    def operator(
+        self, build: Callable[[plan.QueryNode, Table], Batches], first_rows: FirstRows = usual_first_rows
+    ) -> Batches:
         """The operator of the scan. `build` makes that of a partition's plan."""
         built: dict[Node, Batches] = {}
         computed: dict[int, Callable[[ExecutionContext], Row]] = {}
@@ -117,14 +125,15 @@ class PartitionScans:
                         raise
                     return ()  # The filter raises an error in the data again, if a row gets that far.
 
-            each = [rows_of(leaf, context) for leaf in self._leaves(self._root, evaluate)]
+            runs = self._runs(self._root, evaluate) if merge_key else [list(self._leaves(self._root, evaluate))]
+            each = [chain.from_iterable(rows_of(leaf, context) for leaf in leaves) for leaves in runs]
             if merge_key is None or len(each) < 2:
                 yield from chain.from_iterable(each)
                 return
             rows = heapq.merge(
                 *map(chain.from_iterable, each), key=lambda row: merge_key(row, context), reverse=self._scan.reverse
             )
-            size = _FIRST_BATCH
+            size = first_rows(context) or _FIRST_BATCH
             while batch := list(with_pauses(islice(rows, size))):
                 yield batch
                 size = min(2 * size, ROWS_PER_BATCH)
@@ -136,10 +145,30 @@ class PartitionScans:
         if node.is_leaf:
             yield node
             return
+        for child in self._pruning(node).children(evaluate):
+            yield from self._leaves(child, evaluate)
+
+    def _pruning(self, node: Node) -> Pruning:
         if node not in self._prunings:
             self._prunings[node] = Pruning(node, self._conditions, self._columns)
-        for child in self._prunings[node].children(evaluate):
-            yield from self._leaves(child, evaluate)
+        return self._prunings[node]
+
+    def _runs(self, node: Node, evaluate: Evaluate) -> list[list[Node]]:
+        """The `_leaves` in lists. Those of one list, read one after another, have their rows in the wanted order."""
+        pause_if_due()
+        if node.is_leaf:
+            return [[node]]
+        children, step = self._pruning(node).children(evaluate), self._direction(node)
+        in_order = [self._runs(child, evaluate) for child in children if step and not child.is_default][:: step or 1]
+        others = [run for child in children if not step or child.is_default for run in self._runs(child, evaluate)]
+        return [*(list(chain(*runs)) for runs in zip_longest(*in_order, fillvalue=list[Node]())), *others]
+
+    def _direction(self, node: Node) -> int:
+        """1 or -1 if the rows are wanted in the order of the node's ranges, or in the reverse order; otherwise 0."""
+        (path, values), at, keys = self._order, fixed_columns(self._scan.access), self._pruning(node).keys
+        if node.partitioning.strategy != "range" or keys != values[at : at + 1] or has_labels(keys[0].type):
+            return 0
+        return 1 if path.columns[at].descending == self._scan.reverse else -1
 
     # --- the plan of one partition ------------------------------------------------------------------------------------
 

@@ -227,7 +227,9 @@ class PartitionScans(Protocol):
     def plans(self) -> list[QueryNode]:
         """The plans of the partitions that an execution may read."""
 
-    def operator(self, build: Callable[[QueryNode, Table], Any]) -> Callable[..., Any]:
+    def operator(
+        self, build: Callable[[QueryNode, Table], Any], first_rows: Callable[..., int] = ...
+    ) -> Callable[..., Any]:
         """The operator of the scan, on rows or on vectors. `build` makes that of a partition's plan."""
 
 

@@ -1,0 +1,92 @@
+"""An ordered scan of a partitioned table has the rows of a plain table, and opens few partitions for a LIMIT."""
+
+import re
+from itertools import product
+
+import pytest
+
+from mynode.mvcc.transaction import Transaction
+from tests.support.sql_database import SqlDatabase
+
+SETUP = """
+    CREATE TABLE plain (id INT, device INT, at INT);
+    INSERT INTO plain SELECT g, g % 4, nullif(g * 7 % 61, 3) - 5 FROM generate_series(1, 200) g;
+    CREATE TABLE p (LIKE plain) PARTITION BY RANGE (at);
+    CREATE TABLE p30 PARTITION OF p FOR VALUES FROM (30) TO (40) PARTITION BY HASH (id);
+    CREATE TABLE p30a PARTITION OF p30 FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+    CREATE TABLE p30b PARTITION OF p30 FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+    CREATE TABLE p0 PARTITION OF p FOR VALUES FROM (0) TO (20) PARTITION BY RANGE (at);
+    CREATE TABLE p0a PARTITION OF p0 FOR VALUES FROM (MINVALUE) TO (5);
+    CREATE TABLE p0b PARTITION OF p0 FOR VALUES FROM (10) TO (20);
+    CREATE TABLE p0c PARTITION OF p0 DEFAULT;
+    CREATE TABLE p40 (at INT, device INT, id INT);
+    ALTER TABLE p ATTACH PARTITION p40 FOR VALUES FROM (40) TO (MAXVALUE);
+    CREATE TABLE rest PARTITION OF p DEFAULT;
+    CREATE TABLE two (LIKE plain) PARTITION BY RANGE (at, device);
+    CREATE TABLE two1 PARTITION OF two FOR VALUES FROM (0, 0) TO (20, 2);
+    CREATE TABLE two2 PARTITION OF two FOR VALUES FROM (20, 2) TO (50, 0);
+    CREATE TABLE two3 PARTITION OF two DEFAULT;
+    CREATE TABLE lists (LIKE plain) PARTITION BY LIST (at);
+    CREATE TABLE lists1 PARTITION OF lists FOR VALUES IN (1, 30);
+    CREATE TABLE lists2 PARTITION OF lists FOR VALUES IN (2, 20);
+    CREATE TABLE lists3 PARTITION OF lists DEFAULT;
+    INSERT INTO p TABLE plain;
+    INSERT INTO two TABLE plain;
+    INSERT INTO lists TABLE plain"""
+
+
+@pytest.fixture(scope="module", params=["", "DESC", "NULLS FIRST"])
+def indexed(request):
+    database = SqlDatabase()
+    for sql in SETUP.split(";"):
+        database.execute(sql)
+    for table, columns in product(("p", "two", "lists"), ("at", "device, at")):
+        database.execute(f"CREATE INDEX ON {table} ({columns} {request.param}, id)")
+    return database, request.param
+
+
+@pytest.mark.parametrize("table", ["p", "two", "lists"])
+@pytest.mark.parametrize(
+    ("condition", "first"),
+    [("true", ""), ("true", "device, "), ("device = 2", ""), ("at > 7", ""), ("at IN (35, 2, 20, 12, 50)", "")],
+)
+def test_the_rows_are_in_order(indexed, table, condition, first):
+    database, order = indexed
+    reverse = {"": "DESC", "DESC": "", "NULLS FIRST": "DESC NULLS LAST"}[order]
+    for keys in (f"{first}at {order}, id", f"{first.replace(',', ' DESC,')}at {reverse}, id DESC"):
+        sql = f"SELECT id FROM {{}} WHERE {condition} ORDER BY {keys} LIMIT 180"
+        assert "Merge Append" in str(database.rows(f"EXPLAIN {sql.format(table)}"))
+        assert database.rows(sql.format(table)) == database.rows(sql.format("plain"))
+
+
+@pytest.fixture
+def days():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE p (device INT, at INT, n INT) PARTITION BY RANGE (at)")
+    for day in range(4):
+        database.execute(f"CREATE TABLE p{day} PARTITION OF p FOR VALUES FROM ({day * 10}) TO ({day * 10 + 10})")
+    database.execute("CREATE TABLE rest PARTITION OF p DEFAULT")
+    database.execute("CREATE INDEX ON p (device, at DESC)")
+    database.execute("INSERT INTO p SELECT g % 2, g / 2, g FROM generate_series(0, 59) g")
+    return database
+
+
+@pytest.mark.parametrize(
+    ("sql", "unopened"),
+    [
+        ("SELECT n FROM p WHERE device = 1 ORDER BY at DESC LIMIT 3", ["p0", "p1"]),
+        ("SELECT n FROM p WHERE device = 1 ORDER BY at LIMIT 12", ["p2", "p3"]),
+        ("SELECT max(at) FROM p WHERE device = 1", ["p0", "p1"]),
+    ],
+)
+def test_a_limit_opens_only_the_first_ranges(days, sql, unopened):
+    lines = [line for (line,) in days.rows(f"EXPLAIN ANALYZE {sql}") if "never executed" in line]
+    assert re.findall(r" on (\w+)", "".join(lines)) == unopened
+
+
+@pytest.mark.parametrize(("at", "commits"), [(5, True), (15, True), (35, False), (99, False)])
+def test_only_later_rows_conflict_with_the_search_for_the_last(days, at, commits):
+    transaction = Transaction(days.view)
+    assert days.run(transaction, "SELECT n FROM p WHERE device = 1 ORDER BY at DESC LIMIT 1").rows == [(59,)]
+    days.execute(f"INSERT INTO p VALUES (1, {at})")
+    assert days.commit(transaction) is commits
