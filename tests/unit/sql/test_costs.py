@@ -334,36 +334,3 @@ def test_a_sub_query_is_not_run_for_each_row_if_that_row_narrows_only_its_last_j
     query = f"SELECT count(*) FROM t WHERE id BETWEEN 297 AND 306 AND NOT {exists}"
     assert database.rows(query) == [(5,)]
     assert "Hash Anti Join" in str(database.rows(f"EXPLAIN {query}"))
-
-
-@pytest.fixture(scope="module")
-def accounts():
-    """Forty accounts with 300 events each, in a plain table and in a partitioned one."""
-    made = SqlDatabase()
-    made.execute("CREATE TABLE account AS SELECT g AS id, g * 300 AS since FROM generate_series(0, 39) g")
-    made.execute("CREATE TABLE event AS SELECT g % 40 account, g AS at, g % 7 n FROM generate_series(1, 12000) g")
-    made.execute("CREATE TABLE parted (LIKE event) PARTITION BY RANGE (at)")
-    made.execute("CREATE TABLE part PARTITION OF parted DEFAULT")
-    made.execute("INSERT INTO parted TABLE event")
-    made.execute("CREATE INDEX ON event (account, at DESC) WHERE n > 0")
-    made.execute("CREATE INDEX ON parted (account, at DESC)")
-    made.execute("ANALYZE")
-    return made
-
-
-@pytest.mark.parametrize(
-    ("sql", "looks_up"),
-    [
-        ("SELECT sum(n) FROM account JOIN event ON account = id WHERE n > 0", False),
-        ("SELECT sum(n) FROM account JOIN parted ON account = id WHERE id < 20 AND at > 1000", False),
-        ("SELECT (SELECT sum(n) FROM event WHERE account = id AND n > 0) FROM account", False),
-        ("SELECT sum(n) FROM account JOIN event ON account = id WHERE n > 0 AND id < 9", True),
-        ("SELECT sum(n) FROM account JOIN event ON account = id WHERE n > 0 AND at > 11000", True),
-        ("SELECT sum(n) FROM account JOIN event ON account = id WHERE n > 0 AND at > since", True),
-        ("SELECT sum(n) FROM account JOIN event ON account = id WHERE n > 0 AND at > (SELECT 11999)", True),
-        ("SELECT (SELECT max(at) FROM event WHERE account = id AND n > 0) FROM account", True),
-        ("UPDATE event SET n = 1 FROM account WHERE account = id AND n > 0", True),
-    ],
-)
-def test_a_few_look_ups_give_way_only_if_they_are_known_to_read_much(accounts, sql, looks_up):
-    assert ("Index Cond: (account = " in str(accounts.rows(f"EXPLAIN {sql}"))) is looks_up

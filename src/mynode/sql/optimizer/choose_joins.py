@@ -12,9 +12,8 @@ Without `WHERE orders.id = 7` the join becomes a Hash Join with `Hash Cond: (ord
 
 The side that is looked up can also be a whole plan (`narrowing`).
 
-Look-ups are chosen if they cost less (`costs`). They are also chosen for up to `FEW_LOOKUPS` rows, because they
-conflict with few other transactions, unless they would read much of their table anyway. An inner join may swap its
-sides, so that the hash table holds the smaller one.
+Look-ups are chosen if they cost less (`costs`), and always for up to `FEW_LOOKUPS` rows, because they read few keys and
+so conflict with few other transactions. An inner join may swap its sides, so that the hash table holds the smaller one.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ from mynode.sql import plan
 from mynode.sql.optimizer import narrowing
 from mynode.sql.optimizer.bets import bet_on_few
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
-from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, cost_of_lookup, fetch_most_rows, routine_calls, seeks
+from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, cost_of_lookup, routine_calls, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.implied_conditions import compared, is_widening
 from mynode.sql.optimizer.join_arrays import by_elements
@@ -91,8 +90,7 @@ def _are_few(lookups: plan.LookupJoin) -> bool:
     scans = [each for each in nodes(lookups.right) if isinstance(each, plan.Scan)]
     most = min([FEW_LOOKUPS, *(scan.table_rows / 4 for scan in scans if has_statistics(scan))])
     rows = estimated_rows(lookups.left)
-    are_few = rows <= most and (rows - 1) * max(map(seeks, scans), default=1) <= _FEW_SEEKS
-    return are_few and not fetch_most_rows(rows, lookups.right)
+    return rows <= most and (rows - 1) * max(map(seeks, scans), default=1) <= _FEW_SEEKS
 
 
 def _smaller_right(node: plan.Join) -> plan.Join:

@@ -16,15 +16,14 @@ from typing import Final
 
 from mynode.relation.paths import AccessPath
 from mynode.sql import plan
-from mynode.sql.optimizer.comparisons import EQUALITIES, comparison
 from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, finds_single_rows, has_statistics, keys_in
 from mynode.sql.optimizer.memo import memo, memoized
 from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.plan import explain
-from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, outer_columns_of, walk
+from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, walk
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
-from mynode.sql.plan.parts import below_filter, filter_conditions, inputs, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, inputs, nodes, outer_columns
 
 READ: Final = 0.2
 """Reading one row in the order of its table."""
@@ -67,8 +66,6 @@ _READ_LOCKED: Final = 0.8
 _MOST_ROWS: Final = 0.2
 """An index is not worth reading for this share of a table."""
 _SMALL_TABLE: Final = 1_000
-_FEW_RUNS: Final = 10
-"""So few keys can have far fewer rows than the average one, and a LIMIT can need only the first of them."""
 
 
 @memoized
@@ -225,24 +222,6 @@ def reads_most_rows(scan: plan.Scan) -> bool:
         return False
     tested = _cost_of_sifting(scan, scan.access) / _SIFTED if isinstance(scan.access, plan.KeyGrid) else 0
     return max(estimated_rows(scan), tested) >= scan.table_rows * _MOST_ROWS
-
-
-def fetch_most_rows(runs: float, lookup: plan.QueryNode) -> bool:
-    """Like `reads_most_rows`, for all runs of a look-up in a large table together."""
-    scan = below_filter(lookup)
-    if not isinstance(scan, plan.Scan) or not scan.fetches or scan.is_locked or runs <= _FEW_RUNS:
-        return False
-    if scan.table_rows <= plan.UNKNOWN_ROWS or not has_statistics(scan):
-        return False
-    is_known = not any(map(_is_guessed, (*scan.settled, *filter_conditions(lookup))))
-    return is_known and runs * estimated_rows(scan) >= scan.table_rows * _MOST_ROWS
-
-
-def _is_guessed(condition: Expression) -> bool:
-    """Whether statistics cannot tell how many rows pass it, as for `at > device.last_seen`."""
-    if (test := comparison(condition)) is None:
-        return bool(outer_columns_of([condition]))
-    return test.operator not in EQUALITIES and not are_known_at_start(test.values)
 
 
 def matching_cost(left_rows: float, right_rows: float, *, hashed: bool) -> float:

@@ -30,11 +30,9 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.registry import resolve_aggregate
 from mynode.sql.optimizer import uncorrelate
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS
-from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, fetch_most_rows
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
-from mynode.sql.optimizer.min_max_by_index import min_max_by_index
 from mynode.sql.optimizer.reduce_groups import reduce_groups
 from mynode.sql.optimizer.rewriting import change_inputs, new_column, replaced, rewrite_query
 from mynode.sql.optimizer.trial import final_cost
@@ -122,13 +120,10 @@ def _is_arithmetic(value: Expression) -> bool:
 def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregation) -> plan.QueryNode | None:
     """The join for a sub-query that looks its rows up, if that costs less.
 
-    It computes groups that nobody asked for, so nothing in the sub-query may fail for some values. A look-up of `min`
-    or `max` may need only one entry, which is better for large groups.
+    It computes groups that nobody asked for, so nothing in the sub-query may fail for some values.
     """
     scans = [each for each in nodes(source) if isinstance(each, plan.Scan)]
-    if not all(map(has_statistics, scans)):
-        return None
-    if (runs := estimated_rows(node.input)) <= FEW_LOOKUPS and not fetch_most_rows(runs, source.input):
+    if not all(map(has_statistics, scans)) or estimated_rows(node.input) <= FEW_LOOKUPS:
         return None
     whole = replace(source, input=_without_lookups(source.input))
     if not fails_for_no_row(whole):
@@ -139,8 +134,6 @@ def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregat
     groups = rewrite_query(joined.input.right, use_index)
     joined = replace(joined, input=replace(joined.input, right=groups))
     cost = final_cost(replace(joined, input=reduce_groups(joined.input)))
-    if runs * max(RUN, cost_of(min_max_by_index(source))) < cost / VECTOR_GAIN:
-        return None
     return joined if cost < _CHEAPER * final_cost(node) else None
 
 
