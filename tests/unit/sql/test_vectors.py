@@ -439,6 +439,16 @@ def test_ranges_that_vary_or_turn_out_narrow_are_looked_up(readings, monkeypatch
     assert "Lookups Replaced by a Scan" not in shown
 
 
+@pytest.mark.parametrize("more", ["", "AND n > 10", "AND n > 10 AND value > 0"])
+def test_exists_depends_only_on_its_first_partners(readings, monkeypatch, more):
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_ROW_US", 0.2)
+    transaction = Transaction(readings.view)
+    sql = f"SELECT count(*) FROM chosen WHERE EXISTS (SELECT FROM reading WHERE device = chosen.device {more})"
+    assert readings.run(transaction, sql).rows == [(5,)]
+    readings.execute("INSERT INTO reading VALUES (5, 80, '2026-01-20')")
+    assert readings.commit(transaction)
+
+
 @pytest.mark.parametrize(
     ("change", "matters"),
     [

@@ -391,16 +391,18 @@ class Lookup(Frozen):
     Attributes:
         keys: pairs of a value of the outer row, and the column that must equal it.
         bounds: if it reads a range of the next column, the same for all outer rows: the comparisons with its ends.
+        needs_one: whether it stops at the first row that it finds.
     """
 
     scan: plan.Scan
     keys: list[tuple[Expression, ColumnValue]]
     conditions: list[Expression]
     bounds: list[Expression]
+    needs_one: bool = False
 
     def cost_us(self) -> float:
         """About how long it takes for one outer row."""
-        return _LOOKUP_US + estimated_rows(self.scan) * _FOUND_ROW_US
+        return _LOOKUP_US + (1 if self.needs_one else estimated_rows(self.scan)) * _FOUND_ROW_US
 
     def sampled_us(self, transaction: Transaction, ranges: Iterable[KeyLimits]) -> float:
         """The same, given the ranges of some outer rows. Statistics can be far off for bounds, as for a recent time."""
@@ -425,10 +427,11 @@ def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False) -> Lookup | Non
     if not _is_stored(node) or node.is_ordered or (node.key is not None and not with_keys):
         return None
     columns = [ColumnValue(node.table_columns[column.ordinal]) for column in node.path.columns]
+    stops_early = join.kind in plan.ONE_SIDED
     match node.access:
         case plan.KeyPoints((key,), ()):
-            return Lookup(node, list(zip(key, columns, strict=False)), conditions, [])
-        case plan.KeyRange(key) if key and (bounds := _bounds(node.access, columns[len(key)])):
+            return Lookup(node, list(zip(key, columns, strict=False)), conditions, [], stops_early and not conditions)
+        case plan.KeyRange(key) if key and not stops_early and (bounds := _bounds(node.access, columns[len(key)])):
             return Lookup(node, list(zip(key, columns, strict=False)), conditions, bounds)
     return None
 
