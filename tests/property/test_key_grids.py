@@ -2,6 +2,7 @@
 
 from collections import Counter
 from contextlib import nullcontext
+from itertools import pairwise
 from random import Random
 
 import pytest
@@ -35,7 +36,7 @@ NAMES = "abcd"
 class Twins:
     """The table `t` has a random path. The table `plain` has the same rows, and none."""
 
-    def __init__(self, seed):
+    def __init__(self, seed, *, is_partitioned=False):
         self.random = random = Random(seed)
         self.database = SqlDatabase()
         self.types = {name: random.choice(list(TYPES)) for name in NAMES}
@@ -47,11 +48,14 @@ class Twins:
         columns = ", ".join(f"{name} {self.types[name]}{' NOT NULL' * (name not in self.nullable)}" for name in NAMES)
         listed = ", ".join(name + order for name, order in self.orders.items())
         key = {"without key": "", "primary": f", PRIMARY KEY ({listed}, id)"}.get(self.kind, ", PRIMARY KEY (id)")
-        self.database.execute(f"CREATE TABLE t (id INTEGER NOT NULL, {columns}{key})")
+        create = f"CREATE TABLE t (id INTEGER NOT NULL, {columns}{key})"
+        for sql in self.partitioned(create) if is_partitioned else [create]:
+            self.database.execute(sql)
         if self.kind == "unique":
             self.database.execute(f"CREATE UNIQUE INDEX ON t ({listed}, id)")
         elif self.kind != "primary":
-            self.database.execute(f"CREATE INDEX ON t ({listed})")
+            only = "ONLY" if is_partitioned and random.random() < 0.3 else ""
+            self.database.execute(f"CREATE INDEX ON {only} t ({listed})")
         if random.random() < 0.5:
             self.database.execute(f"CREATE INDEX ON t ({random.choice(NAMES)})")
         values = ", ".join(self.value(name, f"floor(random() * {self.sizes[name]} + i * 0)::int") for name in NAMES)
@@ -60,6 +64,19 @@ class Twins:
         self.database.execute("CREATE TABLE plain AS SELECT * FROM t")
         if random.random() < 0.8:
             self.database.execute("ANALYZE t")
+
+    def partitioned(self, create):
+        """Two ranges and a default, by a column of the path if the primary key allows that."""
+        name, bounds = "id", [200, 700, 1200]
+        if self.kind in ("without key", "primary"):
+            name = self.random.choice(self.path)
+            values = f"SELECT DISTINCT {self.value(name, 'g')} v FROM generate_series(0, 5) g"
+            found = self.database.rows(f"SELECT quote_literal(v) FROM ({values}) q WHERE v IS NOT NULL ORDER BY v")
+            bounds = [text for (text,) in found[::2]]
+        yield f"{create} PARTITION BY RANGE ({name})"
+        yield "CREATE TABLE rest PARTITION OF t DEFAULT"
+        for number, (low, high) in enumerate(pairwise(bounds)):
+            yield f"CREATE TABLE t{number} PARTITION OF t FOR VALUES FROM ({low}) TO ({high})"
 
     def value(self, name, number):
         value = f"({TYPES[self.types[name]]})::{self.types[name]}"
@@ -143,11 +160,12 @@ def kinds_of(plan):
     return [kind for kind in ("Merged Across", "First of Each", "Index Only") if kind in plan]
 
 
+@pytest.mark.parametrize("is_partitioned", [False, True])
 @pytest.mark.parametrize("group", range(40 if IS_SOAK else 1))
-def test_the_rows_are_those_of_a_table_without_indexes(group):
+def test_the_rows_are_those_of_a_table_without_indexes(group, is_partitioned):
     used = Counter()
     for seed in range(group * 8, group * 8 + (8 if IS_SOAK else 3)):
-        twins = Twins(seed)
+        twins = Twins(seed, is_partitioned=is_partitioned)
         for _ in range(40 if IS_SOAK else 15):
             query, rows = twins.query(), twins.database.rows
             with vectors_everywhere() if twins.random.random() < 0.3 else nullcontext():
@@ -160,7 +178,7 @@ def test_the_rows_are_those_of_a_table_without_indexes(group):
 
 @pytest.mark.parametrize("seed", range(100 if IS_SOAK else 1))
 def test_a_change_of_the_answer_is_a_conflict(seed):
-    twins = Twins(seed)
+    twins = Twins(seed, is_partitioned=seed % 2 == 1)
     database, random, changed = twins.database, twins.random, 0
     database.execute("CREATE TABLE log (n INTEGER)")
     for _ in range(25):

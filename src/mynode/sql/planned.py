@@ -322,9 +322,10 @@ def _with_fallback(
 
 
 def _optimized(bound: plan.Plan, tables: TableNames, knowledge: Knowledge, without_rule: Rule | None) -> plan.Plan:
-    node = optimize(bound, knowledge, without_rule)
-    is_partitioned = any(table.partitioning for table in tables.used.values())
-    return partitions.with_partition_scans(node, tables) if is_partitioned else node
+    if not any(table.partitioning for table in tables.used.values()):
+        return optimize(bound, knowledge, without_rule)
+    knowledge.leaves = lambda table: partitions.node_of(table, tables.catalog).leaf_count
+    return partitions.with_partition_scans(optimize(bound, knowledge, without_rule), tables)
 
 
 def _calls_sequence(view: View) -> bool:

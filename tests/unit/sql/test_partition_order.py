@@ -7,6 +7,7 @@ import pytest
 
 from mynode.mvcc.transaction import Transaction
 from tests.support.sql_database import SqlDatabase
+from tests.support.vectors import vectors_everywhere
 
 SETUP = """
     CREATE TABLE plain (id INT, device INT, at INT);
@@ -77,6 +78,8 @@ def days():
         ("SELECT n FROM p WHERE device = 1 ORDER BY at DESC LIMIT 3", ["p0", "p1"]),
         ("SELECT n FROM p WHERE device = 1 ORDER BY at LIMIT 12", ["p2", "p3"]),
         ("SELECT max(at) FROM p WHERE device = 1", ["p0", "p1"]),
+        ("SELECT n FROM p WHERE device IN (0, 1) ORDER BY at DESC LIMIT 3", ["p0", "p1"]),
+        ("SELECT min(at) FROM p WHERE device IN (0, 1)", ["p1", "p2", "p3"]),
     ],
 )
 def test_a_limit_opens_only_the_first_ranges(days, sql, unopened):
@@ -90,3 +93,25 @@ def test_only_later_rows_conflict_with_the_search_for_the_last(days, at, commits
     assert days.run(transaction, "SELECT n FROM p WHERE device = 1 ORDER BY at DESC LIMIT 1").rows == [(59,)]
     days.execute(f"INSERT INTO p VALUES (1, {at})")
     assert days.commit(transaction) is commits
+
+
+def test_vectors_do_not_replace_the_index_that_orders_a_partition(days, monkeypatch):
+    days.execute("ALTER TABLE p ADD a INT, ADD b INT, ADD c INT")
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice._FOUND_ROW_US", 10**6)
+    with vectors_everywhere():
+        assert days.rows("SELECT at FROM p WHERE device = 1 ORDER BY at DESC") == [(at,) for at in range(29, -1, -1)]
+
+
+def test_distinct_on_reads_one_row_of_each_group_in_every_partition():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE p (device INT, at INT) PARTITION BY HASH (at)")
+    for each in range(4):
+        database.execute(f"CREATE TABLE p{each} PARTITION OF p FOR VALUES WITH (MODULUS 4, REMAINDER {each})")
+    database.execute("INSERT INTO p SELECT g % 3, g FROM generate_series(1, 6000) g")
+    database.execute("CREATE INDEX ON p (device, at)")
+    database.execute("ANALYZE p")
+    sql = "SELECT DISTINCT ON (device) * FROM p ORDER BY device, at DESC"
+    assert database.rows(sql) == [(0, 6000), (1, 5998), (2, 5999)]
+    (line,) = [line for (line,) in database.rows(f"EXPLAIN ANALYZE {sql}") if "Merge Append" in line]
+    estimated, actual = re.findall(r"rows=(\d+)", line)
+    assert estimated == actual == "12"

@@ -255,8 +255,12 @@ def rows_in_reach(scan: plan.Scan) -> float:
 
 
 def keys_in(scan: plan.Scan, grid: plan.KeyGrid, width: int) -> tuple[float, float]:
-    """The number of keys that pass the grid's first `width` tests, and of their combinations of these columns."""
-    keys, combinations = table_rows(scan) * _share_of_tests(scan, grid.tests[:width]), 1.0
+    """The number of keys that pass the grid's first `width` tests, and of their combinations of these columns.
+
+    Each partition has its own index, so a combination counts once for each.
+    """
+    keys = table_rows(scan) * _share_of_tests(scan, grid.tests[:width])
+    combinations: float = scan.knowledge.leaves(scan.table) if scan.knowledge else 1
     for number, test in enumerate((*grid.tests, *(None,) * width)[:width]):
         if test is not None and test.values:
             combinations *= len(test.values)

@@ -94,8 +94,6 @@ def can_split(keys: Sequence[Expression]) -> bool:
 
 def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
     """The scan's grid, or its points as one if they are all combinations of their values; otherwise None."""
-    if scan.table.partitioning is not None:
-        return None
     match scan.access:
         case plan.KeyGrid():
             return scan.access
@@ -108,7 +106,7 @@ def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
 
 def whole_grids(scan: plan.Scan, parts: Sequence[Expression]) -> Iterator[tuple[plan.Scan, plan.KeyGrid]]:
     """For a scan of a whole table: each path whose grid settles all the conditions."""
-    if scan.table.partitioning is not None or scan.search is not None:
+    if scan.search is not None:
         return
     for usable in usable_paths(scan, parts):
         found = _tests(usable.keys, list(comparisons(parts)))

@@ -63,7 +63,7 @@ def _firsts(
     table, conditions = below_filter(whole), filter_conditions(whole)
     if not isinstance(table, plan.Scan) or table.path is not None:  # A kept filter holds on to its path.
         return None
-    if table.key is not None or any(has_labels(key.value.type) for key in order):
+    if table.is_locked or any(has_labels(key.value.type) for key in order):
         return None
     if not any(set(groups) <= set(path.keys) for path in usable_paths(table, conditions)) or not has_statistics(table):
         return None

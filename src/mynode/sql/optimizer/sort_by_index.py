@@ -21,7 +21,7 @@ replaces the search of an inverted index, in the executions whose terms are comm
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import takewhile
@@ -235,8 +235,7 @@ def is_reversed(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey],
         fixed: only rows with the same values in so many first columns need this order.
     """
     access, values = scan.access, keys_of(scan, path)
-    fixed, not_null = max(fixed, fixed_columns(access)), _not_null(access)
-    first = max(fixed, access.merged if isinstance(access, plan.KeyGrid) else 0)
+    fixed, first, not_null = max(fixed, _fixed(access)), max(fixed, first_in_order(access)), never_null(access)
     order = list(zip(values[first:], path.columns[first:], strict=True))
     wanted = [key for key in keys if key.value not in values[:fixed]]
     finds_nulls = any(is_nullable(value) and number not in not_null for number, value in enumerate(values[:fixed]))
@@ -261,7 +260,12 @@ def is_reversed(scan: plan.Scan, path: AccessPath, keys: Sequence[plan.SortKey],
     return None
 
 
-def fixed_columns(access: plan.Access) -> int:
+def first_in_order(access: plan.Access) -> int:
+    """The number of the path's column with which the order of the rows begins."""
+    return max(_fixed(access), access.merged if isinstance(access, plan.KeyGrid) else 0)
+
+
+def _fixed(access: plan.Access) -> int:
     """The number of the path's first columns that have one value."""
     match access:
         case plan.KeyRange(prefix):
@@ -276,11 +280,11 @@ def fixed_columns(access: plan.Access) -> int:
     return 0
 
 
-def _not_null(access: plan.Access) -> Container[int]:
+def never_null(access: plan.Access) -> Collection[int]:
     """The numbers of the path's columns that are never NULL."""
     match access:
         case plan.KeyRange() | plan.KeyRanges():
-            return range(fixed_columns(access) + 1)
+            return range(_fixed(access) + 1)
         case plan.KeyPoints(keys, null_ordinals):
             return set(range(len(keys[0]))).difference(null_ordinals)
         case plan.KeyGrid(tests):

@@ -110,7 +110,7 @@ def uses(scan: plan.Scan, conditions: Sequence[Expression]) -> list[Use]:
     found = [use for path in paths for use in _uses(scan, path, conditions)]
     if scan.key and (points := _points(address_of(scan), list(comparisons(conditions)))[0]):
         found.append(Use(replace(scan, path=address_path(scan.table), access=points, settled=())))
-    if scan.table.partitioning is None and not any(map(_is_obvious, found)):
+    if not any(map(_is_obvious, found)):
         named = columns_of(conditions)
         for path in paths:
             later = path.keys[1:] if named.isdisjoint(columns_in(path.keys[0])) else _longest(scan, path).keys[1:]

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import chain, islice, zip_longest
+from operator import itemgetter
 from typing import Final
 
 from mynode.base.invariant import unreachable
@@ -21,7 +22,7 @@ from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.relation.paths import AccessPath, access_paths, primary_path
-from mynode.relation.schema import Table
+from mynode.relation.schema import KeyColumn, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.execution.compiler import Compiler
@@ -29,7 +30,7 @@ from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.scan import FirstRows, usual_first_rows
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
 from mynode.sql.optimizer.rewriting import rewrite_plan, rewrite_query
-from mynode.sql.optimizer.sort_by_index import fixed_columns
+from mynode.sql.optimizer.sort_by_index import first_in_order, never_null
 from mynode.sql.optimizer.usable_paths import keys_of, note_computed_paths
 from mynode.sql.partitions.inheritance import counterpart
 from mynode.sql.partitions.pruning import Evaluate, Pruning
@@ -42,12 +43,14 @@ from mynode.sql.plan.expressions import (
     Not,
     SortKey,
     columns_in,
+    columns_of,
     conjunction,
     conjuncts,
     is_volatile,
 )
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.values.compare import has_labels
+from mynode.values.key_codec import column_encoder, encode_columns
 from mynode.values.types import Row
 
 _FIRST_BATCH: Final = 16
@@ -104,7 +107,7 @@ class PartitionScans:
         """The operator of the scan. `build` makes that of a partition's plan."""
         built: dict[Node, Batches] = {}
         computed: dict[int, Callable[[ExecutionContext], Row]] = {}
-        merge_key = self._merge_key() if self._scan.is_ordered and not self._scan.bare else None
+        merge_keys = self._merge_keys()
 
         def rows_of(leaf: Node, context: ExecutionContext) -> Iterator[list[Row]]:
             if leaf not in built:
@@ -125,14 +128,16 @@ class PartitionScans:
                         raise
                     return ()  # The filter raises an error in the data again, if a row gets that far.
 
-            runs = self._runs(self._root, evaluate) if merge_key else [list(self._leaves(self._root, evaluate))]
+            runs = self._runs(self._root, evaluate) if merge_keys else [list(self._leaves(self._root, evaluate))]
             each = [chain.from_iterable(rows_of(leaf, context) for leaf in leaves) for leaves in runs]
-            if merge_key is None or len(each) < 2:
+            if merge_keys is None or len(each) < 2:
                 yield from chain.from_iterable(each)
                 return
-            rows = heapq.merge(
-                *map(chain.from_iterable, each), key=lambda row: merge_key(row, context), reverse=self._scan.reverse
+            keyed = (
+                chain.from_iterable(zip(merge_keys(rows, context), rows, strict=True) for rows in batches)
+                for batches in each
             )
+            rows = map(itemgetter(1), heapq.merge(*keyed, key=itemgetter(0), reverse=self._scan.reverse))
             size = first_rows(context) or _FIRST_BATCH
             while batch := list(with_pauses(islice(rows, size))):
                 yield batch
@@ -165,10 +170,10 @@ class PartitionScans:
 
     def _direction(self, node: Node) -> int:
         """1 or -1 if the rows are wanted in the order of the node's ranges, or in the reverse order; otherwise 0."""
-        (path, values), at, keys = self._order, fixed_columns(self._scan.access), self._pruning(node).keys
-        if node.partitioning.strategy != "range" or keys != values[at : at + 1] or has_labels(keys[0].type):
+        (columns, values), keys = self._order, self._pruning(node).keys
+        if node.partitioning.strategy != "range" or keys != values[:1] or has_labels(keys[0].type):
             return 0
-        return 1 if path.columns[at].descending == self._scan.reverse else -1
+        return 1 if columns[0].descending == self._scan.reverse else -1
 
     # --- the plan of one partition ------------------------------------------------------------------------------------
 
@@ -178,18 +183,22 @@ class PartitionScans:
         return self._scan.path or primary_path(self._root.table) or unreachable("an ordered scan has a path")
 
     @cached_property
-    def _order(self) -> tuple[AccessPath, tuple[Expression, ...]]:
-        """The path with the primary key appended, which is the order of its equal entries; and the values of both."""
-        path, key = self._path, primary_path(self._root.table)
-        values = keys_of(self._scan, path)
+    def _order(self) -> tuple[tuple[KeyColumn, ...], tuple[Expression, ...]]:
+        """The columns that order the rows, and their values. The primary key orders the equal entries of an index."""
+        path, key, first = self._path, primary_path(self._root.table), first_in_order(self._scan.access)
+        columns, values = path.columns[first:], keys_of(self._scan, path)[first:]
         if key is None or path.is_primary:
-            return path, values
-        return replace(path, columns=path.columns + key.columns), values + keys_of(self._scan, key)
+            return columns, values
+        return columns + key.columns, values + keys_of(self._scan, key)
 
-    def _merge_key(self) -> Callable[[Row, ExecutionContext], bytes]:
-        path, values = self._order
-        compute, encode = Compiler(self._scan.columns).rows(None, values), path.encoder()
-        return lambda row, context: encode(compute([row], context)[0])
+    def _merge_keys(self) -> Callable[[list[Row], ExecutionContext], list[bytes]] | None:
+        """Encodes the order of some rows; None if any order will do."""
+        if not self._scan.is_ordered or self._scan.bare or not self._order[0]:
+            return None
+        columns, values = self._order
+        compute = Compiler(self._scan.columns).rows(None, values)
+        encoders = [column_encoder(descending=each.descending, nulls_first=each.nulls_first) for each in columns]
+        return lambda rows, context: encode_columns(b"", compute(rows, context), enumerate(encoders))
 
     def _plan(self, leaf: Node) -> plan.QueryNode:
         """Its rows have the columns of the scan."""
@@ -227,13 +236,14 @@ class PartitionScans:
         path = next((path for path in access_paths(leaf.table) if path.name == name), None)
         key = self._root.table.primary_key
         if path is not None and (key is None or counterpart(key.name, self._root, leaf)):
-            return note_computed_paths(replace(own, path=path, access=scan.access, reverse=scan.reverse))
-        (path, values), conditions = self._order, scan.settled
-        if isinstance(scan.access, plan.KeyRange):
-            conditions += (Not(IsNull(values[len(scan.access.prefix)])),)
+            used = {scan.table_columns[ordinal] for ordinal in scan.used} | columns_of(self._order[1])
+            unused = frozenset(ordinal for ordinal, column in enumerate(own.table_columns) if column not in used)
+            ordered = replace(own, path=path, access=scan.access, is_ordered=True, reverse=scan.reverse, unused=unused)
+            return note_computed_paths(ordered)
+        values = keys_of(scan, self._path)
+        condition = conjunction((*scan.settled, *(Not(IsNull(values[at])) for at in never_null(scan.access))))
         keys = [
             SortKey(value, column.descending != scan.reverse, column.nulls_first != scan.reverse)
-            for value, column in zip(values, path.columns, strict=True)
+            for column, value in zip(*self._order, strict=True)
         ]
-        condition = conjunction(conditions)
         return plan.Sort(plan.Filter(own, condition) if condition else own, tuple(keys))

@@ -94,6 +94,11 @@ class Node:
         """The tables with rows among `descendants`."""
         return [node for node in self.descendants() if node.is_leaf]
 
+    @cached_property
+    def leaf_count(self) -> int:
+        """The number of its `leaves`."""
+        return len(self.leaves())
+
     # --- keys ---------------------------------------------------------------------------------------------------------
 
     @cached_property

@@ -95,9 +95,10 @@ class Knowledge:
         computed: a cache for shares that take long to compute.
         may_bet: whether the plan may hope for an early end, or for few rows; see `optimizer.bets`.
         can_restart: whether the statement has no effects, so that it can start again after a lost bet.
+        leaves: counts the partitions that hold the rows of a table; 1 for an ordinary table.
     """
 
-    __slots__ = ("asked", "assumed", "can_restart", "computed", "is_used", "may_bet", "rows", "statistics")
+    __slots__ = ("asked", "assumed", "can_restart", "computed", "is_used", "leaves", "may_bet", "rows", "statistics")
 
     def __init__(self, rows: Mapping[int, float], statistics: Mapping[int, TableStatistics]) -> None:
         self.rows = rows
@@ -108,6 +109,7 @@ class Knowledge:
         self.may_bet = True
         self.can_restart = False
         self.computed: dict[object, float | None] = {}
+        self.leaves: Callable[[Table], int] = lambda _: 1
 
     def of_partition(self, parent: Table, partition: Table) -> Knowledge:
         """For the plan of a partition, which is assumed to have the values of its parent."""
@@ -122,6 +124,7 @@ class Knowledge:
         """The same knowledge with an empty log, for another variant of the plan."""
         other = Knowledge(self.rows, self.statistics)
         other.assumed, other.computed, other.can_restart = shares, self.computed, self.can_restart
+        other.leaves = self.leaves
         return other
 
     def without_bets(self) -> Knowledge:
