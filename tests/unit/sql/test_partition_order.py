@@ -115,3 +115,22 @@ def test_distinct_on_reads_one_row_of_each_group_in_every_partition():
     (line,) = [line for (line,) in database.rows(f"EXPLAIN ANALYZE {sql}") if "Merge Append" in line]
     estimated, actual = re.findall(r"rows=(\d+)", line)
     assert estimated == actual == "12"
+
+
+@pytest.mark.parametrize(("devices", "merges"), [(2, True), (50, False)])
+def test_a_long_list_is_not_opened_in_every_partition(days, devices, merges):
+    source = f"FROM p WHERE device IN ({', '.join(map(str, range(devices)))})"
+    for sql in (f"SELECT max(at) {source}", f"SELECT * {source} ORDER BY at LIMIT 1"):
+        assert ("Merged Across" in str(days.rows(f"EXPLAIN {sql}"))) is merges
+
+
+@pytest.mark.parametrize(
+    ("index", "condition"), [("(n) WHERE n % 2 = 1", "n % 2 = 1"), ("((device + 1), n)", "device + 1 = 2")]
+)
+def test_partial_and_expression_indexes_order_the_partitions(days, index, condition):
+    days.execute(f"CREATE INDEX ON p {index}")
+    sql, transaction = f"SELECT n FROM p WHERE {condition} ORDER BY n DESC LIMIT 2", Transaction(days.view)
+    assert "Sort" not in str(days.rows(f"EXPLAIN {sql}"))
+    assert days.run(transaction, sql).rows == [(59,), (57,)]
+    days.execute("INSERT INTO p VALUES (0, 25, 98)")
+    assert days.commit(transaction)

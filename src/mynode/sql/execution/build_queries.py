@@ -49,6 +49,7 @@ from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, looku
 from mynode.sql.execution.read_ahead import first_rows_below
 from mynode.sql.execution.scan import (
     FEW_IN_LEAF,
+    FIRST_LOOKUPS,
     FirstRows,
     Given,
     Limits,
@@ -392,7 +393,9 @@ class QueryBuilder:
         self, first_rows: FirstRows, node: plan.QueryNode, table: Table, *, is_read_whole: bool
     ) -> Batches:
         builder = self.for_partition(table)
-        builder._first_rows[id(node.input if isinstance(node, plan.Project) else node)] = first_rows
+        own = node.input if isinstance(node, plan.Project) else node
+        # The other partitions may have most of the wanted rows.
+        builder._first_rows[id(own)] = lambda context: min(first_rows(context), FIRST_LOOKUPS)
         if is_read_whole:
             builder._read_whole.update(map(id, nodes_read_whole(node)))
         return builder.query(node)

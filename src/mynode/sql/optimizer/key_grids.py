@@ -17,8 +17,8 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import IS_NULL, Comparison, comparisons
-from mynode.sql.optimizer.costs import READ, VECTOR_GAIN, cost_of
-from mynode.sql.optimizer.estimate import has_statistics
+from mynode.sql.optimizer.costs import FETCHED, READ, RUN, VECTOR_GAIN, cost_of, seeks
+from mynode.sql.optimizer.estimate import estimated_rows, has_statistics, table_rows
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.optimizer.use_index import equality_of, range_of
@@ -93,7 +93,14 @@ def can_split(keys: Sequence[Expression]) -> bool:
 
 
 def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
-    """The scan's grid, or its points as one if they are all combinations of their values; otherwise None."""
+    """The scan's grid, or its points as one if they are all combinations of their values; otherwise None.
+
+    Also None if merging its ranges would not pay, because each partition has to open all of them.
+    """
+    if scan.table.partitioning is not None and scan.knowledge is not None and seeks(scan) > 1:
+        unordered = min(estimated_rows(scan) * FETCHED, table_rows(scan) * READ)
+        if seeks(scan) * scan.knowledge.leaves(scan.table) * RUN > unordered:
+            return None
     match scan.access:
         case plan.KeyGrid():
             return scan.access

@@ -97,12 +97,17 @@ def _columns(scan: plan.Scan, path: AccessPath) -> tuple[Expression, ...]:
 
 
 def note_computed_paths(node: plan.QueryNode) -> plan.QueryNode:
-    """The rule that writes into each scan the indexes of its table that contain expressions or are inverted.
+    """The rule that writes its `computed_paths` into each scan."""
+    if isinstance(node, plan.Scan) and (computed := computed_paths(node)):
+        return replace(node, computed=computed)
+    return node
+
+
+def computed_paths(node: plan.Scan) -> tuple[plan.ComputedPath, ...]:
+    """The indexes of the scan's table that contain expressions or are inverted.
 
     Their expressions are changed by the same rules as those of the query, so that equal ones stay equal.
     """
-    if not isinstance(node, plan.Scan):
-        return node
     computed = []
     for index in node.table.indexes:
         if index.is_ready and (index.expressions or index.is_inverted):
@@ -110,7 +115,7 @@ def note_computed_paths(node: plan.QueryNode) -> plan.QueryNode:
             keys = tuple(with_in_lists(folded(key)) for key in bound.keys)
             conditions = () if bound.condition is None else conjuncts(with_in_lists(folded(bound.condition)))
             computed.append(plan.ComputedPath(path_of(node.table, index), keys, conditions, index.is_inverted))
-    return replace(node, computed=tuple(computed)) if computed else node
+    return tuple(computed)
 
 
 def depends_on_literals(node: plan.Plan) -> bool:

@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import chain, islice, zip_longest
-from operator import itemgetter
 from typing import Final
 
 from mynode.base.invariant import unreachable
@@ -31,7 +30,7 @@ from mynode.sql.execution.scan import FirstRows, usual_first_rows
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
 from mynode.sql.optimizer.rewriting import rewrite_plan, rewrite_query
 from mynode.sql.optimizer.sort_by_index import first_in_order, never_null
-from mynode.sql.optimizer.usable_paths import keys_of, note_computed_paths
+from mynode.sql.optimizer.usable_paths import computed_paths, keys_of
 from mynode.sql.partitions.inheritance import counterpart
 from mynode.sql.partitions.pruning import Evaluate, Pruning
 from mynode.sql.partitions.tree import Node, forest, read_definition
@@ -50,7 +49,6 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.values.compare import has_labels
-from mynode.values.key_codec import column_encoder, encode_columns
 from mynode.values.types import Row
 
 _FIRST_BATCH: Final = 16
@@ -107,7 +105,7 @@ class PartitionScans:
         """The operator of the scan. `build` makes that of a partition's plan."""
         built: dict[Node, Batches] = {}
         computed: dict[int, Callable[[ExecutionContext], Row]] = {}
-        merge_keys = self._merge_keys()
+        merge_key = self._merge_key() if self._scan.is_ordered and not self._scan.bare else None
 
         def rows_of(leaf: Node, context: ExecutionContext) -> Iterator[list[Row]]:
             if leaf not in built:
@@ -128,16 +126,14 @@ class PartitionScans:
                         raise
                     return ()  # The filter raises an error in the data again, if a row gets that far.
 
-            runs = self._runs(self._root, evaluate) if merge_keys else [list(self._leaves(self._root, evaluate))]
+            runs = self._runs(self._root, evaluate) if merge_key else [list(self._leaves(self._root, evaluate))]
             each = [chain.from_iterable(rows_of(leaf, context) for leaf in leaves) for leaves in runs]
-            if merge_keys is None or len(each) < 2:
+            if merge_key is None or len(each) < 2:
                 yield from chain.from_iterable(each)
                 return
-            keyed = (
-                chain.from_iterable(zip(merge_keys(rows, context), rows, strict=True) for rows in batches)
-                for batches in each
+            rows = heapq.merge(
+                *map(chain.from_iterable, each), key=lambda row: merge_key(row, context), reverse=self._scan.reverse
             )
-            rows = map(itemgetter(1), heapq.merge(*keyed, key=itemgetter(0), reverse=self._scan.reverse))
             size = first_rows(context) or _FIRST_BATCH
             while batch := list(with_pauses(islice(rows, size))):
                 yield batch
@@ -191,14 +187,11 @@ class PartitionScans:
             return columns, values
         return columns + key.columns, values + keys_of(self._scan, key)
 
-    def _merge_keys(self) -> Callable[[list[Row], ExecutionContext], list[bytes]] | None:
-        """Encodes the order of some rows; None if any order will do."""
-        if not self._scan.is_ordered or self._scan.bare or not self._order[0]:
-            return None
+    def _merge_key(self) -> Callable[[Row, ExecutionContext], bytes]:
         columns, values = self._order
         compute = Compiler(self._scan.columns).rows(None, values)
-        encoders = [column_encoder(descending=each.descending, nulls_first=each.nulls_first) for each in columns]
-        return lambda rows, context: encode_columns(b"", compute(rows, context), enumerate(encoders))
+        encode = replace(self._path, columns=columns).encoder()
+        return lambda row, context: encode(compute([row], context)[0])
 
     def _plan(self, leaf: Node) -> plan.QueryNode:
         """Its rows have the columns of the scan."""
@@ -233,13 +226,14 @@ class PartitionScans:
     def _in_order(self, own: plan.Scan, leaf: Node) -> plan.QueryNode:
         """The same access to the partition's index; a sort if the index was created ON ONLY the parent."""
         scan, name = self._scan, counterpart(self._path.name, self._root, leaf)
-        path = next((path for path in access_paths(leaf.table) if path.name == name), None)
+        own = replace(own, computed=computed_paths(own))
+        paths = (*access_paths(leaf.table), *(each.path for each in own.computed))
+        path = next((path for path in paths if path.name == name), None)
         key = self._root.table.primary_key
         if path is not None and (key is None or counterpart(key.name, self._root, leaf)):
             used = {scan.table_columns[ordinal] for ordinal in scan.used} | columns_of(self._order[1])
             unused = frozenset(ordinal for ordinal, column in enumerate(own.table_columns) if column not in used)
-            ordered = replace(own, path=path, access=scan.access, is_ordered=True, reverse=scan.reverse, unused=unused)
-            return note_computed_paths(ordered)
+            return replace(own, path=path, access=scan.access, is_ordered=True, reverse=scan.reverse, unused=unused)
         values = keys_of(scan, self._path)
         condition = conjunction((*scan.settled, *(Not(IsNull(values[at])) for at in never_null(scan.access))))
         keys = [
