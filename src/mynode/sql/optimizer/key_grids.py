@@ -20,7 +20,8 @@ from mynode.sql.optimizer.comparisons import IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.costs import FETCHED, READ, RUN, VECTOR_GAIN, cost_of, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics, table_rows
 from mynode.sql.optimizer.loose_bounds import loose_bounds
-from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
+from mynode.sql.optimizer.sort_by_index import is_reversed
+from mynode.sql.optimizer.usable_paths import UsablePath, keys_of, usable_paths, with_primary_key
 from mynode.sql.optimizer.use_index import equality_of, range_of
 from mynode.sql.plan.expressions import Expression, is_steady
 from mynode.values.key_parts import is_flat
@@ -87,11 +88,6 @@ def _test(key: Expression, conditions: Sequence[Comparison]) -> tuple[plan.KeyTe
     return plan.KeyTest(equal.values, is_null=equal.operator == IS_NULL), [equal]
 
 
-def can_split(keys: Sequence[Expression]) -> bool:
-    """Whether a scan can find the end of these columns in a key."""
-    return all(is_flat(key.type) for key in keys)
-
-
 def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
     """The scan's grid, or its points as one if they are all combinations of their values; otherwise None.
 
@@ -111,7 +107,34 @@ def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
     return None
 
 
-def whole_grids(scan: plan.Scan, parts: Sequence[Expression]) -> Iterator[tuple[plan.Scan, plan.KeyGrid]]:
+def ordered_by(scan: plan.Scan, number: int, *, descending: bool) -> plan.Scan | None:
+    """The scan in the order of this column of its path, without its NULLs; None unless the earlier ones are listed."""
+    if scan.path is None or (grid := as_grid(scan)) is None:
+        return None
+    tests = [*grid.tests, None][: max(len(grid.tests), number + 1)]
+    if number > grid.listed or (test := tests[number] or plan.KeyTest(())).is_null:
+        return None
+    tests[number] = test
+    access = plan.KeyGrid(tuple(tests), merged=number if number > grid.fixed else 0)
+    return replace(scan, access=access, reverse=scan.path.columns[number].descending != descending, is_ordered=True)
+
+
+def first_of_groups(
+    table: plan.Scan, conditions: Sequence[Expression], groups: Sequence[Expression], order: Sequence[plan.SortKey]
+) -> Iterator[plan.Scan]:
+    """The scans that skip all but the first row of each group in this order; see `skip_duplicates`."""
+    for scan, grid in _whole_grids(table, conditions):
+        assert scan.path is not None
+        keys = keys_of(scan, scan.path)
+        width = len({*keys[: grid.fixed], *groups})
+        can_split = all(is_flat(key.type) for key in keys[:width])
+        if set(keys[:width]) == {*keys[: grid.fixed], *groups} and can_split:
+            firsts = replace(scan, access=replace(grid, distinct=width), is_ordered=True)
+            if (reverse := is_reversed(firsts, scan.path, order, fixed=width)) is not None:
+                yield replace(firsts, reverse=reverse)
+
+
+def _whole_grids(scan: plan.Scan, parts: Sequence[Expression]) -> Iterator[tuple[plan.Scan, plan.KeyGrid]]:
     """For a scan of a whole table: each path whose grid settles all the conditions."""
     if scan.search is not None:
         return

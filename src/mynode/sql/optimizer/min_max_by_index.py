@@ -157,15 +157,7 @@ def _ordered(
 def _of_grid(scan: plan.Scan, value: Expression, *, descending: bool) -> plan.Scan | None:
     """Likewise if the columns before the value have several values, which are listed, or later ones have tests."""
     keys = () if scan.path is None or finds_single_rows(scan) else keys_of(scan, scan.path)
-    if scan.path is None or value not in keys or (grid := key_grids.as_grid(scan)) is None:
-        return None
-    number = keys.index(value)
-    tests = [*grid.tests, None][: max(len(grid.tests), number + 1)]
-    if number > grid.listed or (test := tests[number] or plan.KeyTest(())).is_null:
-        return None
-    tests[number] = test
-    access = plan.KeyGrid(tuple(tests), merged=number if number > grid.fixed else 0)
-    return replace(scan, access=access, reverse=scan.path.columns[number].descending != descending, is_ordered=True)
+    return key_grids.ordered_by(scan, keys.index(value), descending=descending) if value in keys else None
 
 
 def _fixed_columns(access: plan.Access) -> tuple[Expression, ...] | None:

@@ -8,7 +8,7 @@ The rule also serves DISTINCT, `row_number() … = 1`, and a GROUP BY whose only
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from mynode.relation.paths import primary_path
@@ -17,8 +17,7 @@ from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import VECTOR_GAIN, cost_of
 from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.late import key_grids
-from mynode.sql.optimizer.sort_by_index import is_reversed
-from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
+from mynode.sql.optimizer.usable_paths import usable_paths
 from mynode.sql.optimizer.use_index import without_index
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conjuncts, is_nullable
 from mynode.sql.plan.parts import below_filter, filter_conditions
@@ -67,23 +66,10 @@ def _firsts(
         return None
     if not any(set(groups) <= set(path.keys) for path in usable_paths(table, conditions)) or not has_statistics(table):
         return None
-    scans = _scans(table, conditions, groups, order)
+    scans = key_grids.first_of_groups(table, conditions, groups, order)
     if isinstance(old := below_filter(rows), plan.Scan) and old.is_ordered:  # It has replaced a sort.
         is_merged = isinstance(old.access, plan.KeyGrid) and old.access.merged
         path = None if order or is_merged else old.path or primary_path(old.table)
         scans = (replace(each, reverse=old.reverse) for each in scans if each.path == path)
     best = min(scans, key=cost_of, default=None)
     return best if best and cost_of(best) < (most or cost_of(rows) / VECTOR_GAIN) else None
-
-
-def _scans(
-    table: plan.Scan, conditions: Sequence[Expression], groups: Sequence[Expression], order: Sequence[plan.SortKey]
-) -> Iterator[plan.Scan]:
-    for scan, grid in key_grids.whole_grids(table, conditions):
-        assert scan.path is not None
-        keys = keys_of(scan, scan.path)
-        width = len({*keys[: grid.fixed], *groups})
-        if set(keys[:width]) == {*keys[: grid.fixed], *groups} and key_grids.can_split(keys[:width]):
-            firsts = replace(scan, access=replace(grid, distinct=width), is_ordered=True)
-            if (reverse := is_reversed(firsts, scan.path, order, fixed=width)) is not None:
-                yield replace(firsts, reverse=reverse)

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
-from itertools import accumulate, chain, islice, product, starmap
+from itertools import accumulate, chain, product, starmap
 from math import inf, prod
 from typing import Final, TypeAlias, TypeGuard
 
@@ -400,16 +400,10 @@ class Lookup(Frozen):
     bounds: list[Expression]
     needs_one: bool = False
 
-    def cost_us(self) -> float:
-        """About how long it takes for one outer row."""
-        return _LOOKUP_US + (1 if self.needs_one else estimated_rows(self.scan)) * _FOUND_ROW_US
-
-    def sampled_us(self, transaction: Transaction, ranges: Iterable[KeyLimits]) -> float:
-        """The same, given the ranges of some outer rows. Statistics can be far off for bounds, as for a recent time."""
-        if not self.bounds:
-            return self.cost_us()
-        sample = list(islice(ranges, _FEW_LOOKUPS))
-        return _LOOKUP_US + _count(transaction, sample) / max(1, len(sample)) * _FOUND_ROW_US
+    def cost_us(self, rows: float | None = None) -> float:
+        """About how long it takes for one outer row, whose key has so many rows; by default as statistics say."""
+        found = estimated_rows(self.scan) if rows is None else rows
+        return _LOOKUP_US + (1 if self.needs_one else found) * _FOUND_ROW_US
 
 
 def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False) -> Lookup | None:

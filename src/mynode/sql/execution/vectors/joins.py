@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import ExitStack, closing
-from itertools import chain
+from itertools import chain, islice, starmap
 from typing import Final
 
 import numpy as np
@@ -42,6 +42,8 @@ from mynode.sql.execution.vectors.spilling import (
 from mynode.sql.plan import ONE_SIDED, JoinKind
 from mynode.sql.plan.expressions import conjunction
 from mynode.values.types import BOOLEAN, SqlType
+
+_SAMPLED_RANGES: Final = 32
 
 
 class Side(Frozen):
@@ -250,6 +252,12 @@ class HashJoin:
 _NO_ROWS: Final = np.zeros(0, np.intp)
 
 
+def _average_rows(ranges: Iterable[KeyLimits], context: ExecutionContext) -> float:
+    """In the first of these ranges. Statistics can be far off for bounds, as for a recent time."""
+    counts = list(starmap(context.transaction.view.tree.estimated_count, islice(ranges, _SAMPLED_RANGES)))
+    return sum(counts) / max(1, len(counts))
+
+
 def scanned_or_looked_up(
     join: HashJoin,
     right: ColumnScan,
@@ -275,8 +283,8 @@ def scanned_or_looked_up(
 
     def run(left: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         for batch in enlarged(left, rows=4 * BATCH_ROWS):
-            lookup_us = lookup.sampled_us(context.transaction, ranges_for(batch, context))
-            if choice.is_worth(len(batch) * lookup_us, context):
+            found = _average_rows(ranges_for(batch, context), context) if lookup.bounds else None
+            if choice.is_worth(len(batch) * lookup.cost_us(found), context):
                 record(context.transaction.for_scan(), ranges_for(batch, context))
                 if measure in context.measures:
                     context.measures[measure].saved_lookups += len(batch)
