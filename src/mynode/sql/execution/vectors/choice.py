@@ -141,7 +141,7 @@ def if_many_entries(scan: plan.Scan, ranges: Ranges, by_vectors: Callable[[], In
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         transaction, keys = context.transaction.for_scan(), ranges(context)
-        count = _count(transaction, keys)
+        count = rows_in(transaction, keys)
         rows = by_vectors()(count * _FOUND_ROW_US, context) if count > most else None
         if rows is None:
             return by_rows(context)
@@ -245,7 +245,7 @@ def if_large(counts: Sequence[Counts], by_vectors: Callable[[], Batches], by_row
 
 def counts_in(ranges: Sequence[Ranges]) -> Counts:
     """For scans of these ranges."""
-    return lambda context: (_count(context.transaction, each(context)) for each in ranges)
+    return lambda context: (rows_in(context.transaction, each(context)) for each in ranges)
 
 
 def stored_scans(node: plan.QueryNode) -> list[plan.Scan]:
@@ -287,10 +287,11 @@ def _most_lookups(node: plan.LookupJoin) -> float:
 
 def is_large(transaction: Transaction, ranges: Sequence[KeyLimits]) -> bool:
     """Whether there seem to be more than `LARGE_ROWS` rows in these ranges."""
-    return _count(transaction, ranges) > LARGE_ROWS
+    return rows_in(transaction, ranges) > LARGE_ROWS
 
 
-def _count(transaction: Transaction, ranges: Sequence[KeyLimits]) -> float:
+def rows_in(transaction: Transaction, ranges: Sequence[KeyLimits]) -> float:
+    """About how many keys these ranges have."""
     return sum(starmap(transaction.view.tree.estimated_count, ranges))
 
 

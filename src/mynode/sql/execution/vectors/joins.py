@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import ExitStack, closing
-from itertools import chain, islice, starmap
+from itertools import chain, islice
 from typing import Final
 
 import numpy as np
@@ -13,7 +13,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.relation.paths import KeyLimits
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors.choice import Lookup, recorder
+from mynode.sql.execution.vectors.choice import Lookup, recorder, rows_in
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
@@ -254,8 +254,8 @@ _NO_ROWS: Final = np.zeros(0, np.intp)
 
 def _average_rows(ranges: Iterable[KeyLimits], context: ExecutionContext) -> float:
     """In the first of these ranges. Statistics can be far off for bounds, as for a recent time."""
-    counts = list(starmap(context.transaction.view.tree.estimated_count, islice(ranges, _SAMPLED_RANGES)))
-    return sum(counts) / max(1, len(counts))
+    sample = list(islice(ranges, _SAMPLED_RANGES))
+    return rows_in(context.transaction, sample) / max(1, len(sample))
 
 
 def scanned_or_looked_up(
