@@ -21,8 +21,9 @@ from mynode.sql.binding.aggregate_calls import aggregate_call, finished, names_a
 from mynode.sql.binding.coercion import coerce, matching_type
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.functions.range_offsets import RANGE_OFFSETS
 from mynode.sql.functions.registry import is_function, undefined_function
-from mynode.sql.functions.windows import RANGE_OFFSETS, WINDOW_FUNCTIONS, WindowFunction
+from mynode.sql.functions.windows import WINDOW_FUNCTIONS, WindowFunction
 from mynode.sql.plan.expressions import (
     DEFAULT_FRAME,
     Expression,

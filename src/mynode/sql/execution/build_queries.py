@@ -30,7 +30,6 @@ from mynode.sql.execution import (
     analyze,
     batched_lookups,
     copied,
-    frames,
     function_rows,
     grouping,
     index_expressions,
@@ -81,19 +80,15 @@ from mynode.sql.execution.vectors.choice import (
     until_many,
     with_values_below,
 )
-from mynode.sql.functions.function import Aggregate
-from mynode.sql.functions.windows import RANGE_OFFSETS
 from mynode.sql.optimizer.bets import knowledge_in
 from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
-    Case,
     ColumnValue,
     Constant,
     Expression,
     PlanColumn,
-    WindowCall,
     columns_in,
     conjunction,
     conjuncts,
@@ -110,7 +105,6 @@ from mynode.sql.plan.parts import (
     outer_columns,
     volatile_sources,
 )
-from mynode.sql.syntax.ast.windows import FrameMode
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
 
@@ -340,7 +334,7 @@ class QueryBuilder:
             case plan.Aggregation():
                 return self._aggregation(node)
             case plan.Windowed():
-                return self._windowed(node)
+                return windows.windowed(node, self.query(node.input))
             case plan.Join():
                 return self._join(node)
             case plan.LookupJoin():
@@ -557,14 +551,6 @@ class QueryBuilder:
         ]
         return grouping.grouped(self.query(node.input), keys, steps, _groups_without_rows(node))
 
-    def _windowed(self, node: plan.Windowed) -> Batches:
-        columns, window = node.input.columns, node.calls[0].window
-        partition_of = Compiler(columns).keys(window.partition)
-        peers_of = Compiler(columns).keys([key.value for key in window.order])
-        return windows.windowed(
-            self.query(node.input), partition_of, peers_of, [_window_step(call, columns) for call in node.calls]
-        )
-
 
 def _groups_without_rows(node: plan.Aggregation) -> list[Row]:
     """The keys of the empty grouping sets `()`, whose groups exist even if there are no rows."""
@@ -575,30 +561,6 @@ def _groups_without_rows(node: plan.Aggregation) -> list[Row]:
         for *keys, number in (node.keys, *node.more_keys)
         if isinstance(number, Constant) and all(key == Constant(None, key.type) for key in keys)
     ]
-
-
-def _window_step(call: WindowCall, columns: Sequence[PlanColumn]) -> windows.WindowStep:
-    def values(*values: Expression) -> RowsFunction:
-        return Compiler(columns).rows(None, values)
-
-    arguments = [values(argument) for argument in call.arguments]
-    if isinstance(call.function, Aggregate):
-        counted = call.arguments or (_COUNTED,)
-        if call.filter is not None:  # rows with a NULL are ignored
-            first, *rest = counted
-            counted = (Case(None, 0, ((call.filter, first),), Constant(None, first.type), first.type), *rest)
-        arguments = [values(*counted)]
-    frame, order = call.frame, call.window.order
-    start, end = (
-        frames.BoundStep(bound.edge, None if bound.offset is None else values(bound.offset))
-        for bound in (frame.start, frame.end)
-    )
-    ordered = None
-    if frame.mode is FrameMode.RANGE and (start.offset or end.offset):
-        ordered = frames.OrderedValue(values(order[0].value), order[0].descending, RANGE_OFFSETS[order[0].value.type])
-    return windows.WindowStep(
-        call.function, arguments, frames.FrameStep(frame.mode, start, end, frame.exclusion, ordered)
-    )
 
 
 def each_row(node: plan.ValueRows) -> Batches:

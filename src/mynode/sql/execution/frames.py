@@ -17,7 +17,8 @@ from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.runtime import nan_last
 from mynode.sql.execution.spool import batches_of
-from mynode.sql.functions.windows import RangeOffset, Span
+from mynode.sql.functions.range_offsets import RangeOffset
+from mynode.sql.functions.windows import Span
 from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
 from mynode.values.types import Row
 

@@ -27,15 +27,19 @@ from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import MOST_AT_ONCE, between_pauses, empty, pause_if_due, with_pauses
-from mynode.sql.execution.compiler import RowsFunction
+from mynode.sql import plan
+from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
-from mynode.sql.execution.frames import FrameStep, frame_ends, frames
+from mynode.sql.execution.frames import BoundStep, FrameStep, OrderedValue, frame_ends, frames
 from mynode.sql.execution.partitions import small_bytes
 from mynode.sql.execution.spool import Spool, batches_of
 from mynode.sql.functions.function import Aggregate
+from mynode.sql.functions.range_offsets import RANGE_OFFSETS
 from mynode.sql.functions.windows import Span, WindowFunction
+from mynode.sql.plan.expressions import Case, Constant, Expression, PlanColumn, WindowCall
+from mynode.sql.syntax.ast.windows import FrameMode
 from mynode.values.sizes import estimated_bytes
-from mynode.values.types import Row, Value
+from mynode.values.types import BOOLEAN, Row, Value
 
 _AT_ONCE: Final = 4_096
 """Values that are aggregated without a pause."""
@@ -73,15 +77,34 @@ class _Partition(Frozen):
         return value
 
 
-def windowed(
-    source: Batches, partition_of: RowsFunction, peers_of: RowsFunction, steps: Sequence[WindowStep]
-) -> Batches:
-    """Each row of the source, followed by the results of the window functions.
+def _step(call: WindowCall, columns: Sequence[PlanColumn]) -> WindowStep:
+    def values(*values: Expression) -> RowsFunction:
+        return Compiler(columns).rows(None, values)
 
-    Args:
-        partition_of: computes a key for each row, which the rows of a partition have in common.
-        peers_of: the same for the rows of a partition that are equal in ORDER BY.
-    """
+    arguments = [values(argument) for argument in call.arguments]
+    if isinstance(call.function, Aggregate):
+        counted = call.arguments or (Constant(True, BOOLEAN),)
+        if call.filter is not None:  # rows with a NULL are ignored
+            first, *rest = counted
+            counted = (Case(None, 0, ((call.filter, first),), Constant(None, first.type), first.type), *rest)
+        arguments = [values(*counted)]
+    frame, order = call.frame, call.window.order
+    start, end = (
+        BoundStep(bound.edge, None if bound.offset is None else values(bound.offset))
+        for bound in (frame.start, frame.end)
+    )
+    ordered = None
+    if frame.mode is FrameMode.RANGE and (start.offset or end.offset):
+        ordered = OrderedValue(values(order[0].value), order[0].descending, RANGE_OFFSETS[order[0].value.type])
+    return WindowStep(call.function, arguments, FrameStep(frame.mode, start, end, frame.exclusion, ordered))
+
+
+def windowed(node: plan.Windowed, source: Batches) -> Batches:
+    """Each row of the source, followed by the results of the window functions."""
+    columns, window = node.input.columns, node.calls[0].window
+    partition_of = Compiler(columns).keys(window.partition)
+    peers_of = Compiler(columns).keys([key.value for key in window.order])
+    steps = [_step(call, columns) for call in node.calls]
 
     def results(rows: Sequence[Row], peers: Sequence[int], context: ExecutionContext) -> Iterator[Row]:
         columns = [
