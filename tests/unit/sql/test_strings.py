@@ -11,8 +11,9 @@ from mynode.sql.functions import patterns
 from mynode.sql.functions.patterns import ilike, like
 
 
-@pytest.fixture(params=("short", "long"), autouse=True)
+@pytest.fixture(params=("short", "compiled", "long"), autouse=True)
 def way(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(patterns, "_USES_BEFORE_COMPILING", 0 if request.param == "compiled" else float("inf"))
     if request.param == "long":
         monkeypatch.setattr(patterns, "_MOST_TEXT_CHARS", -1)
 
@@ -41,6 +42,30 @@ def test_an_escaped_text_matches_only_itself(text: str) -> None:
     pattern = "".join(f"!{character}" for character in text)
     assert like(text, pattern, "!")
     assert not like(text + "a", pattern, "!")
+
+
+@given(st.text("aA%_!", max_size=5), st.text("aA%_!", max_size=5), st.sampled_from("!%_aA"))
+def test_the_length_of_a_text_changes_neither_result_nor_error(text: str, pattern: str, escape: str) -> None:
+    def outcomes() -> list[object]:
+        found: list[object] = []
+        for test in (like, ilike):
+            try:
+                found.append(test(text, pattern, escape))
+            except InvalidEscapeSequenceError as error:
+                found.append(error.message)
+        return found
+
+    short = outcomes()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(patterns, "_MOST_TEXT_CHARS", -1)
+        assert outcomes() == short
+
+
+def test_patterns_that_change_from_row_to_row_are_not_compiled(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.undo()
+    compiled = patterns._expression.cache_info().misses
+    assert all(like(f"/home/a_{number}/b", f"/home/a_{number}/%", "\\") for number in range(300))
+    assert patterns._expression.cache_info().misses == compiled
 
 
 def test_an_escape_at_the_end_counts_where_the_text_goes_on() -> None:

@@ -9,14 +9,17 @@ position after the segment before it. No later position can be better, so the se
 
 A segment with `_` consists of runs of characters at fixed offsets: `b_d` is `b` at offset 0 and `d` at offset 2.
 
-For short texts and patterns, a regular expression does the same and is faster.
+Short texts and patterns have two faster ways. A search for the pattern's longest run decides most of them. For the
+rest, a regular expression does the same as the segments, once the pattern has been used often enough to compile it.
 """
 
 from __future__ import annotations
 
+import operator
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
+from itertools import count
 from typing import Final, NamedTuple
 
 from mynode.base.pausing import pause_if_due
@@ -27,6 +30,8 @@ from mynode.values.portions import change, find, lower, portions, split
 from mynode.values.types import BOOLEAN, TEXT
 
 _KEPT: Final = 256
+_KEPT_RUNS: Final = 2_048
+_USES_BEFORE_COMPILING: Final = 8
 _MOST_PATTERN_CHARS: Final = 256
 _MOST_TEXT_CHARS: Final = 4_096
 """For longer texts or patterns no regular expression is used, because its time can grow with their product."""
@@ -48,20 +53,35 @@ class _Segment(NamedTuple):
     runs: tuple[tuple[int, str], ...]
 
 
-def like(text: str, pattern: str, escape: str) -> bool:
+def like(text: str, pattern: str, escape: str, folds: bool = False) -> bool:
     """Whether the text matches the pattern, in which `%` is any text and `_` is any character.
 
     After `escape`, both stand for themselves. An empty `escape` means that there is no escape character.
+    With `folds`, the pattern counts in lower case.
 
     Raises `InvalidEscapeSequenceError`, and `ProgramLimitExceededError` for more than 100,000 wildcards, or if a
     pattern with `_` almost matches a long text at too many positions.
     """
-    return _matches(text, pattern, escape, False)
+    try:
+        if len(text) <= _MOST_TEXT_CHARS and len(pattern) <= _MOST_PATTERN_CHARS:
+            run, test = _longest_run(pattern, escape, folds)
+            if test is not None:
+                return test(text, run)
+            if run not in text:
+                return False
+            if next(_uses(pattern)) >= _USES_BEFORE_COMPILING:
+                return _expression(pattern, escape, folds).fullmatch(text) is not None
+        return _fits(text, _segments(pattern, escape, folds))
+    except _UnfinishedError as error:
+        *segments, last = _segments(pattern[:-1], escape, folds)
+        if _fits(text, (*segments, _Segment(last.length + 1, last.runs), _NOTHING)):
+            raise InvalidEscapeSequenceError("LIKE pattern must not end with escape character") from error
+        return False
 
 
 def ilike(text: str, pattern: str, escape: str) -> bool:
     """Like `like`, but ignores case."""
-    return _matches(lower(text), pattern, escape, True)
+    return like(lower(text), pattern, escape, True)
 
 
 def cannot_fail(pattern: str) -> bool:
@@ -75,34 +95,38 @@ def check_escape(escape: str) -> None:
         raise InvalidEscapeSequenceError("invalid escape string", hint="Escape string must be empty or one character.")
 
 
-def _matches(text: str, pattern: str, escape: str, folds: bool) -> bool:
-    try:
-        if len(text) <= _MOST_TEXT_CHARS and len(pattern) <= _MOST_PATTERN_CHARS:
-            longest, expression = _expression(pattern, escape, folds)
-            return longest in text and expression.fullmatch(text) is not None
-        return _fits(text, _segments(pattern, escape, folds))
-    except _UnfinishedError as error:
-        *segments, last = _segments(pattern[:-1], escape, folds)
-        if _fits(text, (*segments, _Segment(last.length + 1, last.runs), _NOTHING)):
-            raise InvalidEscapeSequenceError("LIKE pattern must not end with escape character") from error
-        return False
-
-
 class _UnfinishedError(Exception):
     """The pattern ends with an escape character. As in PostgreSQL, this is an error only if the match gets that far."""
 
 
-@lru_cache(_KEPT)
-def _expression(pattern: str, escape: str, folds: bool) -> tuple[str, re.Pattern[str]]:
-    """The pattern's longest run of characters, which rejects most texts faster, and a regular expression for it.
+_TESTS: Final[dict[str, Callable[[str, str], bool]]] = {
+    "a": operator.eq,
+    "a%": str.startswith,
+    "%a": str.endswith,
+    "%a%": operator.contains,
+}
 
-    Atomic groups keep the expression from going back over segments already found.
-    """
-    segments = list(_segments(pattern, escape, folds))
-    longest = max((run for segment in segments for _, run in segment.runs), key=len, default="")
-    first, *rest = map(_source, segments)
+
+@lru_cache(_KEPT_RUNS)
+def _longest_run(pattern: str, escape: str, folds: bool) -> tuple[str, Callable[[str, str], bool] | None]:
+    """Characters that every matching text contains. If the pattern has no others, also the test for text and run."""
+    check_escape(escape)
+    plain = pattern.replace(escape, "_") if escape else pattern
+    run = max(plain.replace("_", "%").split("%"), key=len)
+    return lower(run) if folds else run, _TESTS.get(plain.replace(run, "a", 1))
+
+
+@lru_cache(_KEPT)
+def _uses(pattern: str) -> Iterator[int]:
+    return count()
+
+
+@lru_cache(_KEPT)
+def _expression(pattern: str, escape: str, folds: bool) -> re.Pattern[str]:
+    """Atomic groups keep the regular expression from going back over segments already found."""
+    first, *rest = map(_source, _segments(pattern, escape, folds))
     between = "".join(f"(?>.*?{source})" for source in rest[:-1] if source)
-    return longest, re.compile(f"{first}{between}.*{rest[-1]}" if rest else first, re.DOTALL)
+    return re.compile(f"{first}{between}.*{rest[-1]}" if rest else first, re.DOTALL)
 
 
 def _source(segment: _Segment) -> str:
