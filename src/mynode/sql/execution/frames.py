@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Iterator, Sequence
-from itertools import chain, islice, pairwise, repeat
+from itertools import chain, count, islice, pairwise
 from typing import Any
 
 from mynode.base.frozen import Frozen
@@ -18,7 +18,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.runtime import nan_last
 from mynode.sql.execution.spool import batches_of
 from mynode.sql.functions.range_offsets import RangeOffset
-from mynode.sql.functions.windows import Span
+from mynode.sql.functions.windows import Span, first_groups, for_each_row, part_ends, part_starts
 from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
 from mynode.values.types import Row
 
@@ -58,54 +58,50 @@ class FrameStep(Frozen):
         return self.start.edge is FrameEdge.FIRST and self.exclusion is Exclusion.NOTHING
 
 
-def frame_ends(frame: FrameStep, rows: Sequence[Row], peers: Sequence[int], context: ExecutionContext) -> Iterator[int]:
+class Rows(Frozen):
+    """Some whole partitions. `functions.windows.Partitions` explains `starts` and `peers`."""
+
+    rows: Sequence[Row]
+    starts: Sequence[int]
+    peers: Sequence[int]
+    context: ExecutionContext
+
+
+def frame_ends(frame: FrameStep, rows: Rows) -> Iterator[int]:
     """For each row, the number of the first row after its frame. See `frames`."""
-    return _limits(frame, frame.end, rows, peers, context, is_end=True)
+    return _limits(frame, frame.end, rows, is_end=True)
 
 
-def frames(frame: FrameStep, rows: Sequence[Row], peers: Sequence[int], context: ExecutionContext) -> Iterator[Span]:
+def frames(frame: FrameStep, rows: Rows) -> Iterator[Span]:
     """The frame of each row. Without an exclusion, each has one range, and its ends never move backwards.
-
-    Args:
-        rows: the rows of a partition.
-        peers: see `functions.windows.Partition`.
 
     Raises `NullValueNotAllowedError` or `InvalidFrameOffsetError`.
     """
-    starts = _limits(frame, frame.start, rows, peers, context, is_end=False)
-    ends = frame_ends(frame, rows, peers, context)
-    spans = (range(start, max(start, end)) for start, end in zip(starts, ends, strict=False))
-    if frame.exclusion is Exclusion.NOTHING:
-        return ((span,) for span in spans)
-    return _without(frame.exclusion, spans, peers)
+    starts, ends = _limits(frame, frame.start, rows, is_end=False), frame_ends(frame, rows)
+    spans = (range(start, end if end > start else start) for start, end in zip(starts, ends, strict=False))
+    return zip(spans) if frame.exclusion is Exclusion.NOTHING else _without(frame.exclusion, spans, rows.peers)
 
 
-def _limits(
-    frame: FrameStep,
-    bound: BoundStep,
-    rows: Sequence[Row],
-    peers: Sequence[int],
-    context: ExecutionContext,
-    *,
-    is_end: bool,
-) -> Iterator[int]:
+def _limits(frame: FrameStep, bound: BoundStep, rows: Rows, *, is_end: bool) -> Iterator[int]:
     """The number of the first row of each frame or, with `is_end`, of the first row after it."""
-    size, groups = peers[-1], len(peers) - 1
+    starts, peers = rows.starts, rows.peers
+    size, groups = starts[-1], len(peers) - 1
     if bound.edge in (FrameEdge.FIRST, FrameEdge.LAST):
-        return repeat(0 if bound.edge is FrameEdge.FIRST else size, size)
-    shift = 0
-    if bound.offset is not None:
-        ((offset,),) = bound.offset(rows[:1], context)
-        _check_offset(offset, frame, is_end=is_end)
-        if frame.ordered is not None:
-            return _each_group(_by_value(frame.ordered, bound.edge, offset, rows, peers, context, is_end=is_end), peers)
-        shift = _as_integer(offset) if bound.edge is FrameEdge.AFTER else -_as_integer(offset)
+        return part_starts(starts) if bound.edge is FrameEdge.FIRST else part_ends(starts)
     by_row = frame.mode is FrameMode.ROWS or groups == size
-    if by_row and shift == 0:
-        return iter(range(is_end, size + is_end))
-    if by_row:
-        return (min(max(row + shift + is_end, 0), size) for row in range(size))
-    return _each_group((min(max(group + shift + is_end, 0), groups) for group in range(groups)), peers)
+    if bound.offset is None:
+        return iter(range(is_end, size + is_end)) if by_row else part_ends(peers) if is_end else part_starts(peers)
+    ((offset,),) = bound.offset(rows.rows[:1], rows.context)
+    _check_offset(offset, frame, is_end=is_end)
+    if frame.ordered is not None:
+        found = _by_value(frame.ordered, bound.edge, offset, rows, is_end=is_end)
+        return for_each_row(map(peers.__getitem__, found), peers)
+    shifted = count(is_end + (_as_integer(offset) if bound.edge is FrameEdge.AFTER else -_as_integer(offset)))
+    limits = shifted if by_row else for_each_row((peers[min(max(each, 0), groups)] for each in shifted), peers)
+    return (
+        start if limit < start else end if limit > end else limit
+        for limit, start, end in zip(limits, part_starts(starts), part_ends(starts), strict=False)
+    )
 
 
 def _as_integer(offset: object) -> int:
@@ -123,23 +119,7 @@ def _check_offset(offset: Any, frame: FrameStep, *, is_end: bool) -> None:
         raise InvalidFrameOffsetError(f"frame {which} offset must not be negative")
 
 
-def _each_group(groups: Iterator[int], peers: Sequence[int]) -> Iterator[int]:
-    """For each row, the first row of its target group. `groups` names the target of each group of peers."""
-    return chain.from_iterable(
-        repeat(peers[found], peers[number + 1] - peers[number]) for number, found in enumerate(groups)
-    )
-
-
-def _by_value(
-    ordered: OrderedValue,
-    edge: FrameEdge,
-    offset: object,
-    rows: Sequence[Row],
-    peers: Sequence[int],
-    context: ExecutionContext,
-    *,
-    is_end: bool,
-) -> Iterator[int]:
+def _by_value(ordered: OrderedValue, edge: FrameEdge, offset: object, rows: Rows, *, is_end: bool) -> Iterator[int]:
     """For each group of peers, the first group within `RANGE offset …`, or the first one after it.
 
     For the values 1, 3, 4, 8 and `3 PRECEDING`, the frames start at 1, 1, 1 and 8: the first values that are at least
@@ -155,23 +135,26 @@ def _by_value(
     }[ordered.descending, is_end]
 
     def values() -> Iterator[Any]:
-        of_rows = chain.from_iterable(ordered.value(batch, context) for batch in batches_of(rows))
-        for start, stop in with_pauses(pairwise(peers)):
+        of_rows = chain.from_iterable(ordered.value(batch, rows.context) for batch in batches_of(rows.rows))
+        for start, stop in with_pauses(pairwise(rows.peers)):
             yield next(islice(of_rows, stop - start - 1, None))[0]
 
-    keys = (nan_last(offsets.plus(value, offsets.none)) for value in values() if value is not None)
-    found, key = int(ordered.value(rows[:1], context)[0][0] is None), next(keys, None)
-    for group, value in enumerate(values()):
-        if value is None:
-            yield group + is_end
-            continue
-        moved = shifted(value, offset)
-        if moved != moved and value == value:  # Infinity minus infinity: all numbers are within this end of the frame.
-            moved = type(moved)("inf" if is_end != ordered.descending else "-inf")
-        limit = nan_last(moved)
-        while key is not None and is_before(key, limit):
-            found, key = found + 1, next(keys, None)
-        yield found
+    own, keys = values(), (None if each is None else nan_last(offsets.plus(each, offsets.none)) for each in values())
+    found, key = 0, next(keys)
+    for first, end in pairwise(first_groups(rows.starts, rows.peers)):
+        for group, value in enumerate(islice(own, end - first), first):
+            while group == first and found < first + (value is None):
+                found, key = found + 1, next(keys, None)
+            if value is None:
+                yield group + is_end
+                continue
+            moved = shifted(value, offset)
+            if moved != moved and value == value:  # Infinity minus infinity: all numbers are within this end.
+                moved = type(moved)("inf" if is_end != ordered.descending else "-inf")
+            limit = nan_last(moved)
+            while found < end and key is not None and is_before(key, limit):
+                found, key = found + 1, next(keys, None)
+            yield found
 
 
 def _without(exclusion: Exclusion, spans: Iterator[range], peers: Sequence[int]) -> Iterator[Span]:

@@ -1,4 +1,4 @@
-"""Window functions: computes them partition by partition, from rows that arrive sorted.
+"""Window functions: computes them from rows that arrive sorted, for all partitions that end in the same batch.
 
 An aggregate gets the frames of all rows, one after another. Both ends of a frame only move forwards, so a frame is a
 queue of rows. It is aggregated in two parts, as if the queue consisted of two stacks:
@@ -11,7 +11,7 @@ A new row is added to the newer part. When the older part is used up, the newer 
 aggregates from each of its rows to its end are computed, from the end backwards. So each row costs a few steps, however
 long the frames are ("Low-Latency Sliding-Window Aggregation in Worst-Case Constant Time", Tangwongsan, Hirzel and
 Schneider, DEBS 2017, section 2). Sums of floats and the like cannot be combined without changing their last digits.
-Their frames are aggregated from scratch when their first row changes, as in PostgreSQL.
+Their frames are aggregated from scratch when their first row changes, as in PostgreSQL. So are all short frames.
 
 A partition that outgrows `work_mem` is a spool instead of a list, and so is everything that has an item for each row.
 """
@@ -19,8 +19,8 @@ A partition that outgrows `work_mem` is a spool instead of a list, and so is eve
 from __future__ import annotations
 
 import operator
-from collections.abc import Iterator, Sequence
-from itertools import chain, compress, count, pairwise
+from collections.abc import Callable, Iterator, Sequence
+from itertools import chain, compress, count, islice, pairwise
 from typing import Any, Final
 
 from mynode.base import intake
@@ -30,7 +30,7 @@ from mynode.base.pausing import MOST_AT_ONCE, between_pauses, empty, pause_if_du
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
-from mynode.sql.execution.frames import BoundStep, FrameStep, OrderedValue, frame_ends, frames
+from mynode.sql.execution.frames import BoundStep, FrameStep, OrderedValue, Rows, frame_ends, frames
 from mynode.sql.execution.partitions import small_bytes
 from mynode.sql.execution.spool import Spool, batches_of
 from mynode.sql.functions.function import Aggregate
@@ -43,6 +43,8 @@ from mynode.values.types import BOOLEAN, Row, Value
 
 _AT_ONCE: Final = 4_096
 """Values that are aggregated without a pause."""
+_SHORT_FRAME: Final = 12
+"""Up to so many values are aggregated faster in one step than by the queue."""
 _STATE_BYTES: Final = 100
 
 
@@ -59,22 +61,19 @@ class WindowStep(Frozen):
     frame: FrameStep
 
 
-class _Partition(Frozen):
-    """The rows of a partition, as `step` sees them: this implements `functions.windows.Partition`."""
+class _Partitions(Rows):
+    """The rows as `step` sees them: this implements `functions.windows.Partitions`."""
 
-    rows: Sequence[Row]
-    peers: Sequence[int]
     step: WindowStep
-    context: ExecutionContext
 
     def frames(self) -> Iterator[Span]:
-        return frames(self.step.frame, self.rows, self.peers, self.context)
+        return frames(self.step.frame, self)
 
-    def argument(self, number: int, row: int, missing: Value = None) -> Value:
+    def argument(self, number: int, missing: Value = None) -> Callable[[int], Value]:
         if number >= len(self.step.arguments):
-            return missing
-        ((value,),) = self.step.arguments[number](self.rows[row : row + 1], self.context)
-        return value
+            return lambda _: missing
+        compute, rows, context = self.step.arguments[number], self.rows, self.context
+        return lambda row: compute([rows[row]], context)[0][0]
 
 
 def _step(call: WindowCall, columns: Sequence[PlanColumn]) -> WindowStep:
@@ -106,19 +105,17 @@ def windowed(node: plan.Windowed, source: Batches) -> Batches:
     peers_of = Compiler(columns).keys([key.value for key in window.order])
     steps = [_step(call, columns) for call in node.calls]
 
-    def results(rows: Sequence[Row], peers: Sequence[int], context: ExecutionContext) -> Iterator[Row]:
+    def results(held: Rows) -> Iterator[Row]:
         columns = [
-            _aggregated(partition, step.function)
+            _aggregated(held, step, step.function)
             if isinstance(step.function, Aggregate)
-            else step.function.values(partition)
+            else step.function.values(_Partitions(held.rows, held.starts, held.peers, held.context, step))
             for step in steps
-            for partition in (_Partition(rows, peers, step, context),)
         ]
-        return map(operator.add, rows, zip(*columns, strict=True))
+        return map(operator.add, held.rows, zip(*columns, strict=True))
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        partitions = _partitions(source, partition_of, peers_of, context)
-        found = chain.from_iterable(results(rows, peers, context) for rows, peers in partitions)
+        found = chain.from_iterable(map(results, _partitions(source, partition_of, peers_of, context)))
         yield from intake.merged(between_pauses(found), ROWS_PER_BATCH - MOST_AT_ONCE)
 
     return run
@@ -126,8 +123,8 @@ def windowed(node: plan.Windowed, source: Batches) -> Batches:
 
 def _partitions(
     source: Batches, partition_of: RowsFunction, peers_of: RowsFunction, context: ExecutionContext
-) -> Iterator[tuple[Sequence[Row], Sequence[int]]]:
-    """The rows of each partition, and where its groups of peers begin. Only one partition is held at a time."""
+) -> Iterator[Rows]:
+    """The partitions that end in each batch. Only the first of them can have rows of earlier batches."""
     rows: list[Row] = []
     peers: list[int] = []
     last_partition: Row | None = None
@@ -143,41 +140,43 @@ def _partitions(
         empty(rows)
         empty(peers)
 
-    def whole() -> tuple[Sequence[Row], Sequence[int]]:
-        peers.append(stored + len(rows))
+    def add(batch: list[Row], begins_peers: list[bool]) -> None:
+        peers.extend(compress(count(stored + len(rows)), begins_peers))
+        rows.extend(batch)
+
+    def whole(starts: list[int]) -> Rows:
+        peers.append(starts[-1])
         if not stored:
-            return rows, peers
+            return Rows(rows, starts, peers, context)
         store()
-        return stored_rows, stored_peers
+        return Rows(stored_rows, starts, stored_peers, context)
 
     try:
         for batch in filter(None, source(context)):
             batch_bytes = memory.keep(batch)
             held_bytes += batch_bytes
             partitions, keys = partition_of(batch, context), peers_of(batch, context)
-            begins_partition, begins_peers = _changes(last_partition, partitions), _changes(last_peer, keys)
+            begins_partition = _changes(last_partition, partitions)
+            begins_peers = list(map(operator.or_, begins_partition, _changes(last_peer, keys)))
             last_partition, last_peer = partitions[-1], keys[-1]
-            for start, end in pairwise([0, *compress(count(1), begins_partition[1:]), len(batch)]):
-                if begins_partition[start] and (rows or stored):
-                    pause_if_due()
-                    yield whole()
-                    empty(rows)
-                    empty(peers)
-                    if stored:
-                        stored_rows.close()
-                        stored_peers.close()
-                        stored = 0
-                    memory.release(held_bytes - batch_bytes)
-                    held_bytes = batch_bytes
-                begins_peers[start] |= begins_partition[start]
-                peers += compress(count(stored + len(rows)), begins_peers[start:end])
-                rows += batch[start:end]
+            before, taken = stored + len(rows), 0
+            if ends := list(filter(None, compress(count(before), begins_partition))):
+                taken = ends[-1] - before
+                add(batch[:taken], begins_peers[:taken])
+                yield whole([0, *ends])
+                empty(rows)
+                empty(peers)
+                stored_rows.close()
+                stored_peers.close()
+                memory.release(held_bytes - batch_bytes)
+                stored, held_bytes = 0, batch_bytes
+            add(batch[taken:], begins_peers[taken:])
             if stored or memory.must_spill(held_bytes):
                 memory.release(held_bytes)
                 stored, held_bytes = stored + len(rows), 0
                 store()
         if rows or stored:
-            yield whole()
+            yield whole([0, stored + len(rows)])
     finally:
         memory.release(held_bytes)
         empty(rows)
@@ -193,24 +192,20 @@ def _changes(before: Row | None, keys: list[Row]) -> list[bool]:
 # --- aggregates -----------------------------------------------------------------------------------------------------
 
 
-def _aggregated(partition: _Partition, aggregate: Aggregate) -> Iterator[Value]:
+def _aggregated(held: Rows, step: WindowStep, aggregate: Aggregate) -> Iterator[Value]:
     """The aggregate over the frame of each row."""
-    (arguments,), rows, context = partition.step.arguments, partition.rows, partition.context
-    aggregate, frame = aggregate.bound_to(context), partition.step.frame
-    if frame.starts_first and len(rows) <= _AT_ONCE and isinstance(rows, list):  # Spools would cost more than the work.
-        values = _cells(aggregate, arguments(rows, context))
-        yield from _running(aggregate, values, frame_ends(frame, rows, partition.peers, context))
-        return
-    cells: Spool[Any] = Spool(context.memory, spills=isinstance(rows, Spool))
+    (arguments,), frame, context = step.arguments, step.frame, held.context
+    aggregate = aggregate.bound_to(context)
+    cells: Spool[Any] = Spool(context.memory, spills=isinstance(held.rows, Spool))
     older: Spool[Any] = Spool(context.memory, _states_bytes, spills=cells.spills)
     with cells, older:
-        for batch in batches_of(rows):
+        for batch in batches_of(held.rows):
             computed = arguments(batch, context)
             cells.add(_cells(aggregate, computed), estimated_bytes(computed) // 2)
         if frame.starts_first:
-            yield from _running(aggregate, cells.readable(), frame_ends(frame, rows, partition.peers, context))
+            yield from _running(aggregate, cells.readable(), held.starts, frame_ends(frame, held))
         else:
-            yield from _results(_Queue(aggregate, cells.readable(), older), aggregate, partition.frames())
+            yield from _moving(aggregate, cells.readable(), older, frames(frame, held))
 
 
 def _cells(aggregate: Aggregate, arguments: list[Row]) -> list[Any]:
@@ -222,28 +217,32 @@ def _states_bytes(states: Sequence[Any]) -> int:
     return _STATE_BYTES * len(states)
 
 
-def _results(queue: _Queue, aggregate: Aggregate, frames: Iterator[Span]) -> Iterator[Value]:
+def _moving(aggregate: Aggregate, cells: Sequence[Any], older: Spool[Any], frames: Iterator[Span]) -> Iterator[Value]:
+    queue = _Queue(aggregate, cells, older)
     last: Span | None = None
     result: Value = None
     for frame in frames:
         if frame != last:
-            last = frame
-            result = aggregate.finish(queue.moved_to(frame[0]) if len(frame) == 1 else queue.of_parts(frame))
+            is_long = len(frame) == 1 and len(frame[0]) > _SHORT_FRAME
+            state = queue.moved_to(frame[0]) if is_long else queue.of_parts(frame)
+            last, result = frame, aggregate.finish(state)
         yield result
 
 
-def _running(aggregate: Aggregate, cells: Sequence[Any], ends: Iterator[int]) -> Iterator[Value]:
-    """The results for frames that all start at the first row, from the ends of these frames."""
-    state: Any = aggregate.initial
-    result, done = aggregate.finish(state), 0
-    for end in ends:
-        if end > done:
-            if end > done + 1:
-                state = _added(aggregate, state, cells, done, end)
-            elif cells[done] is not None:
-                state = aggregate.step(state, cells[done:end])
-            result, done = aggregate.finish(state), end
-        yield result
+def _running(aggregate: Aggregate, cells: Sequence[Any], starts: Sequence[int], ends: Iterator[int]) -> Iterator[Value]:
+    """The results for frames that all start at the first row of their partition, from the ends of these frames."""
+    of_nothing = aggregate.finish(aggregate.initial)
+    for start, stop in pairwise(starts):
+        state: Any = aggregate.initial
+        result, done = of_nothing, start
+        for end in islice(ends, stop - start):
+            if end > done:
+                if end > done + 1:
+                    state = _added(aggregate, state, cells, done, end)
+                elif cells[done] is not None:
+                    state = aggregate.step(state, cells[done:end])
+                result, done = aggregate.finish(state), end
+            yield result
 
 
 def _added(aggregate: Aggregate, state: Any, cells: Sequence[Any], start: int, end: int) -> Any:

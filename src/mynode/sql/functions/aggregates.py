@@ -10,7 +10,7 @@ from functools import lru_cache, partial, reduce
 from typing import Any, Final, TypeAlias, TypeVar
 
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import MOST_AT_ONCE, with_pauses
 from mynode.base.sql_errors import NumericOutOfRangeError
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.numeric import divide
@@ -89,7 +89,7 @@ def _finish_wide_integers(total: int | None) -> Decimal | None:
 
 
 def _total(values: Sequence[Decimal]) -> Decimal:
-    return checked(reduce(partial_sum, with_pauses(values)))
+    return checked(reduce(partial_sum, values if len(values) <= MOST_AT_ONCE else with_pauses(values)))
 
 
 def _sum_numerics(total: Decimal | None, values: Sequence[Decimal]) -> Decimal | None:

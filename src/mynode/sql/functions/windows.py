@@ -1,16 +1,18 @@
 """The window functions that are not aggregates, such as `rank()` and `lag(price)`.
 
-Each function gets a partition and returns one value for each of its rows, in their order. For example, for the prices
-5, 7, 7, 9 with `ORDER BY price`, `rank` returns 1, 2, 2, 4.
+Each function gets some whole partitions and returns one value for each of their rows, in their order. For example, for
+the prices 5, 7, 7, 9 in one partition with `ORDER BY price`, `rank` returns 1, 2, 2, 4.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
-from itertools import chain, pairwise, repeat
-from typing import Final, Protocol, TypeAlias
+from itertools import chain, count, islice, pairwise, repeat
+from operator import add, sub
+from typing import Final, Protocol, TypeAlias, TypeVar
 
 from mynode.base.sql_errors import InvalidArgumentForNthValueError, InvalidArgumentForNtileError
 from mynode.values.types import (
@@ -22,25 +24,47 @@ from mynode.values.types import (
     Value,
 )
 
+T = TypeVar("T")
 Span: TypeAlias = tuple[range, ...]
-"""The rows of a frame by their numbers: one range or, where EXCLUDE leaves rows out, several."""
+"""The rows of a frame by their numbers: one range or, where EXCLUDE leaves rows out, all that are not empty."""
 
 
-class Partition(Protocol):
-    """The rows of one partition as a window function sees them."""
+class Partitions(Protocol):
+    """The rows of some consecutive partitions as a window function sees them. Their numbers run through all of them."""
+
+    @property
+    def starts(self) -> Sequence[int]:
+        """The number of the first row of each partition, and at the end the number of rows."""
 
     @property
     def peers(self) -> Sequence[int]:
-        """The number of the first row of each group of peers, and at the end the number of rows.
-
-        Peers are rows that are equal in ORDER BY.
-        """
+        """The same for each group of peers: the rows of a partition that are equal in ORDER BY."""
 
     def frames(self) -> Iterator[Span]:
         """The frame of each row."""
 
-    def argument(self, number: int, row: int, missing: Value = None) -> Value:
-        """The value of one of the function's arguments for a row; `missing` if the call does not have it."""
+    def argument(self, number: int, missing: Value = None) -> Callable[[int], Value]:
+        """From a row to the value of one of the function's arguments; to `missing` if the call does not have it."""
+
+
+def for_each_row(values: Iterable[T], starts: Sequence[int]) -> Iterator[T]:
+    """Each value once for each row of its part. `starts` is `Partitions.starts` or `Partitions.peers`."""
+    return chain.from_iterable(map(repeat, values, map(sub, islice(starts, 1, None), starts)))
+
+
+def part_starts(starts: Sequence[int]) -> Iterator[int]:
+    """For each row, the first row of its part."""
+    return for_each_row(starts, starts)
+
+
+def part_ends(starts: Sequence[int]) -> Iterator[int]:
+    """For each row, the first row after its part."""
+    return for_each_row(islice(starts, 1, None), starts)
+
+
+def first_groups(starts: Sequence[int], peers: Sequence[int]) -> Iterator[int]:
+    """The number of the first group of peers in each partition, and at the end the number of groups."""
+    return map(partial(bisect_left, peers), starts)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -51,86 +75,91 @@ class WindowFunction:
         parameters: their types. All that are ANY have the same type.
         required: how many of them a call must have.
         result: ANY means the type of the first argument.
-        values: computes the value for each row of a partition.
+        values: computes the value for each row.
     """
 
     name: str
     parameters: tuple[SqlType, ...]
     required: int
     result: SqlType
-    values: Callable[[Partition], Iterator[Value]]
+    values: Callable[[Partitions], Iterator[Value]]
     nullable: bool = False
 
 
-def _row_numbers(partition: Partition) -> Iterator[Value]:
-    return iter(range(1, partition.peers[-1] + 1))
+def _counted(numbers: Iterable[int], firsts: Iterable[int]) -> Iterator[Value]:
+    """Each number, counted so that the first one of its partition is 1."""
+    return map(add, map(sub, numbers, firsts), repeat(1))
 
 
-def _for_each_group(partition: Partition, value: Callable[[int, int, int], Value]) -> Iterator[Value]:
-    """A value that all rows of a group share, from the group's number, its first row, and the first row after it."""
-    groups = enumerate(pairwise(partition.peers))
-    return chain.from_iterable(repeat(value(number, start, end), end - start) for number, (start, end) in groups)
+def _row_numbers(partitions: Partitions) -> Iterator[Value]:
+    return _counted(count(), part_starts(partitions.starts))
 
 
-def _ranks(partition: Partition) -> Iterator[Value]:
-    return _for_each_group(partition, lambda number, start, end: start + 1)
+def _ranks(partitions: Partitions) -> Iterator[Value]:
+    return _counted(part_starts(partitions.peers), part_starts(partitions.starts))
 
 
-def _dense_ranks(partition: Partition) -> Iterator[Value]:
-    return _for_each_group(partition, lambda number, start, end: number + 1)
+def _dense_ranks(partitions: Partitions) -> Iterator[Value]:
+    starts, peers = partitions.starts, partitions.peers
+    return _counted(for_each_row(count(), peers), for_each_row(first_groups(starts, peers), starts))
 
 
-def _percent_ranks(partition: Partition) -> Iterator[Value]:
-    others = max(partition.peers[-1] - 1, 1)
-    return _for_each_group(partition, lambda number, start, end: start / others)
+def _within(rows: Iterable[int], partitions: Partitions) -> Iterator[tuple[int, int, int]]:
+    """Each of these numbers, with the start and the end of the partition of the row to which it belongs."""
+    return zip(rows, part_starts(partitions.starts), part_ends(partitions.starts), strict=False)
 
 
-def _shares_up_to(partition: Partition) -> Iterator[Value]:
-    size = partition.peers[-1]
-    return _for_each_group(partition, lambda number, start, end: end / size)
+def _percent_ranks(partitions: Partitions) -> Iterator[Value]:
+    peers = _within(part_starts(partitions.peers), partitions)
+    return ((peer - start) / max(end - start - 1, 1) for peer, start, end in peers)
 
 
-def _tiles(partition: Partition) -> Iterator[Value]:
+def _shares_up_to(partitions: Partitions) -> Iterator[Value]:
+    return ((after - start) / (end - start) for after, start, end in _within(part_ends(partitions.peers), partitions))
+
+
+def _tiles(partitions: Partitions) -> Iterator[Value]:
     """`ntile(3)` of seven rows: 1, 1, 1, 2, 2, 3, 3. The first tiles get the rows that do not divide evenly."""
-    size, tiles = partition.peers[-1], partition.argument(0, 0)
-    if not isinstance(tiles, int):
-        yield from repeat(None, size)
-        return
-    if tiles <= 0:
-        raise InvalidArgumentForNtileError("argument of ntile must be greater than zero")
-    each, larger = divmod(size, tiles)
-    for number in range(min(tiles, size)):
-        yield from repeat(number + 1, each + (number < larger))
+    tiles_at = partitions.argument(0)
+    for start, end in pairwise(partitions.starts):
+        size, tiles = end - start, tiles_at(start)
+        if not isinstance(tiles, int):
+            yield from repeat(None, size)
+            continue
+        if tiles <= 0:
+            raise InvalidArgumentForNtileError("argument of ntile must be greater than zero")
+        each, larger = divmod(size, tiles)
+        for number in range(min(tiles, size)):
+            yield from repeat(number + 1, each + (number < larger))
 
 
-def _shifted(partition: Partition, direction: int) -> Iterator[Value]:
+def _shifted(partitions: Partitions, direction: int) -> Iterator[Value]:
     """The value of the row at the given offset; if there is no such row, the third argument or NULL."""
-    size = partition.peers[-1]
-    for row in range(size):
-        offset = partition.argument(1, row, 1)
+    value_at, offset_at, default_at = partitions.argument(0), partitions.argument(1, 1), partitions.argument(2)
+    for row, start, end in _within(count(), partitions):
+        offset = offset_at(row)
         if not isinstance(offset, int):
             yield None
-        elif 0 <= row + direction * offset < size:
-            yield partition.argument(0, row + direction * offset)
+        elif start <= row + direction * offset < end:
+            yield value_at(row + direction * offset)
         else:
-            yield partition.argument(2, row)
+            yield default_at(row)
 
 
-def _firsts(partition: Partition) -> Iterator[Value]:
-    for frame in partition.frames():
-        first = next(filter(None, frame), None)
-        yield None if first is None else partition.argument(0, first[0])
+def _firsts(partitions: Partitions) -> Iterator[Value]:
+    value_at = partitions.argument(0)
+    return (value_at(frame[0][0]) if frame and frame[0] else None for frame in partitions.frames())
 
 
-def _lasts(partition: Partition) -> Iterator[Value]:
-    for frame in partition.frames():
-        last = next(filter(None, reversed(frame)), None)
-        yield None if last is None else partition.argument(0, last[-1])
+def _lasts(partitions: Partitions) -> Iterator[Value]:
+    value_at = partitions.argument(0)
+    return (value_at(frame[-1][-1]) if frame and frame[-1] else None for frame in partitions.frames())
 
 
-def _nths(partition: Partition) -> Iterator[Value]:
-    for row, frame in enumerate(partition.frames()):
-        number = partition.argument(1, row)
+def _nths(partitions: Partitions) -> Iterator[Value]:
+    value_at, number_at = partitions.argument(0), partitions.argument(1)
+    for row, frame in enumerate(partitions.frames()):
+        number = number_at(row)
         if not isinstance(number, int):
             yield None
             continue
@@ -142,7 +171,7 @@ def _nths(partition: Partition) -> Iterator[Value]:
                 found = part[number - 1]
                 break
             number -= len(part)
-        yield None if found is None else partition.argument(0, found)
+        yield None if found is None else value_at(found)
 
 
 WINDOW_FUNCTIONS: Final = {

@@ -271,7 +271,7 @@ class AggregateCall(Frozen):
 
 class FrameBound(Frozen):
     """Where a frame starts or ends. The offset is a BIGINT, except in RANGE mode
-    (`functions.windows.RANGE_OFFSETS`).
+    (`functions.range_offsets`).
     """
 
     edge: FrameEdge
