@@ -129,12 +129,18 @@ class Queries:
             f"SELECT {left} FROM {source} {self.choice(('UNION', 'INTERSECT', 'EXCEPT'))} SELECT {right} FROM {other}",
         ))  # fmt: skip
 
+    def of_sets(self):
+        keys = ", ".join(self.value("t", forms) for forms in self.random.sample(VALUES, 2))
+        calls = ("count(*)", "sum(d)", "avg(e)", "avg(d)", "sum(a) FILTER (WHERE y > 3)", "max(c)", self.aggregate("t"))
+        listed, source = ", ".join(self.random.sample(calls, 2)), self.source("t")
+        return f"SELECT {keys}, {listed} FROM {source} GROUP BY {self.choice(('ROLLUP', 'CUBE'))} ({keys})"
+
     def query(self):
         if self.random.random() < 0.1:
             name = self.choice("abe")
             inner = self.of_indexes(f" AND t.{name} {self.choice('=>')} h.{name}")
             return f"SELECT k, q.* FROM h LEFT JOIN LATERAL ({inner}) q ON true WHERE k < 3"
-        return self.choice((self.of_indexes, self.of_joins) * 2 + (self.of_windows,))()
+        return self.choice((self.of_indexes, self.of_joins) * 2 + (self.of_windows, self.of_sets))()
 
 
 def compare(connection, count, seed, rows=ROWS):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer import with_queries
+from mynode.sql.optimizer import late, with_queries
 from mynode.sql.optimizer.assumptions import note_knowledge
 from mynode.sql.optimizer.barriers import with_guards
 from mynode.sql.optimizer.choose_joins import choose_joins
@@ -24,7 +24,6 @@ from mynode.sql.optimizer.join_in_order import join_in_order
 from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
-from mynode.sql.optimizer.late import given_values
 from mynode.sql.optimizer.memo import memo
 from mynode.sql.optimizer.min_max_by_index import min_max_by_index
 from mynode.sql.optimizer.or_to_in import or_to_in
@@ -50,6 +49,12 @@ from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import nodes
+
+
+def group_twice(node: plan.QueryNode) -> plan.QueryNode:
+    """The rule of that name, whose module loads on first use."""
+    return late.group_twice.group_twice(node) if isinstance(node, plan.Aggregation) and node.more_keys else node
+
 
 FIRST_RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
@@ -81,6 +86,7 @@ RULES: Final[tuple[Rule, ...]] = (
     keep_filtered,  # where neither an index nor a join helps
     top_n,
     min_max_by_index,
+    group_twice,
     skip_duplicates,
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
     skip_index,  # after sort_by_index, which may need the index for its order
@@ -101,7 +107,8 @@ def with_given_values(node: plan.Plan) -> plan.Plan:
     """See `given_values`. This step comes before the variants of a plan are chosen."""
 
     def changed(top: plan.QueryNode) -> plan.QueryNode:
-        return given_values.given_values(top) if {plan.Join, plan.ValueRows} <= set(map(type, nodes(top))) else top
+        has_both = {plan.Join, plan.ValueRows} <= set(map(type, nodes(top)))
+        return late.given_values.given_values(top) if has_both else top
 
     return change_top(node, changed)
 
