@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from itertools import islice, zip_longest
+from itertools import count, islice, zip_longest
+from operator import add
 from typing import TypeAlias
 
 from mynode.base.limits import ROWS_PER_BATCH
@@ -21,16 +22,22 @@ def function_rows(calls: Sequence[_Call], *, is_numbered: bool) -> Batches:
     Args:
         is_numbered: whether the last column is the number of the row.
     """
-    missing = [(None,) * len(function.columns) for function, _ in calls]
+    joined = _joined([(None,) * len(function.columns) for function, _ in calls])
+    (first, first_arguments), *others = calls
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        sides = [_rows(function, arguments(context), context) for function, arguments in calls]
-        rows = sides[0] if len(sides) == 1 else map(_joined(missing), zip_longest(*sides))
+        if others:
+            sides = [_rows(function, arguments(context), context) for function, arguments in calls]
+            rows: Iterator[Row] = map(joined, zip_longest(*sides))
+        else:
+            rows = _rows(first, first_arguments(context), context)
         if is_numbered:
-            rows = ((*row, number) for number, row in enumerate(rows, 1))
+            rows = map(add, rows, zip(count(1)))
         while batch := list(islice(rows, ROWS_PER_BATCH)):
             pause_if_due()
             yield batch
+            if len(batch) < ROWS_PER_BATCH:
+                return
 
     return run
 
@@ -45,8 +52,9 @@ def _joined(missing: Sequence[Row]) -> Callable[[tuple[Row | None, ...]], Row]:
 
 
 def _rows(function: Function, arguments: Row, context: ExecutionContext) -> Iterator[Row]:
-    if function.strict and None in arguments:
-        return
-    given = (context, *arguments) if function.takes_context else arguments
-    for value in () if function.rows is None else function.rows(*given):
-        yield value if len(function.columns) > 1 and isinstance(value, tuple) else (value,)
+    if function.rows is None or (function.strict and None in arguments):
+        return iter(())
+    values = function.rows(context, *arguments) if function.takes_context else function.rows(*arguments)
+    if len(function.columns) <= 1:
+        return zip(values)
+    return (value if isinstance(value, tuple) else (value,) for value in values)
