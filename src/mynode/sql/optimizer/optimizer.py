@@ -9,21 +9,20 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer import late, with_queries
+from mynode.sql.optimizer import with_queries
 from mynode.sql.optimizer.assumptions import note_knowledge
 from mynode.sql.optimizer.barriers import with_guards
 from mynode.sql.optimizer.choose_joins import choose_joins
 from mynode.sql.optimizer.drop_empty import drop_empty
-from mynode.sql.optimizer.exists_to_in import exists_to_in
 from mynode.sql.optimizer.fold_constants import fold_constants
 from mynode.sql.optimizer.init_plans import init_plans
 from mynode.sql.optimizer.inner_first import inner_first
-from mynode.sql.optimizer.join_aggregates import join_aggregates
 from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.join_in_order import join_in_order
 from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
+from mynode.sql.optimizer.late import given_values, late_rule
 from mynode.sql.optimizer.memo import memo
 from mynode.sql.optimizer.min_max_by_index import min_max_by_index
 from mynode.sql.optimizer.or_to_in import or_to_in
@@ -48,12 +47,11 @@ from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import nodes
+from mynode.sql.plan.parts import below_filter, nodes
 
 
-def group_twice(node: plan.QueryNode) -> plan.QueryNode:
-    """The rule of that name, whose module loads on first use."""
-    return late.group_twice.group_twice(node) if isinstance(node, plan.Aggregation) and node.more_keys else node
+def _is_at_subquery(node: plan.QueryNode) -> bool:
+    return isinstance(below_filter(node.input) if isinstance(node, plan.Aggregation) else node, plan.Apply)
 
 
 FIRST_RULES: Final[tuple[Rule, ...]] = (
@@ -73,11 +71,11 @@ RULES: Final[tuple[Rule, ...]] = (
     total_apart,  # before the sort and the limit, which can then pass it
     push_down_sorts,
     push_down_limits,
-    exists_to_in,  # after filters and limits, which decide how often it would run
+    late_rule("exists_to_in", _is_at_subquery),  # after filters and limits, which decide how often it would run
     use_index,
     unite_indexes,  # where no single index helps
     use_inverted_index,  # after use_index, whose choice it can replace
-    join_aggregates,  # after use_index: sub-queries that can use an index stay
+    late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
     reduce_groups,  # after join_aggregates, whose groups it can reduce
     join_in_order,
     semi_to_inner,  # before order_joins, which orders inner joins only
@@ -86,10 +84,11 @@ RULES: Final[tuple[Rule, ...]] = (
     keep_filtered,  # where neither an index nor a join helps
     top_n,
     min_max_by_index,
-    group_twice,
+    late_rule("group_twice", lambda node: isinstance(node, plan.Aggregation) and node.more_keys),
     skip_duplicates,
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
     skip_index,  # after sort_by_index, which may need the index for its order
+    late_rule("inline_values", lambda node: isinstance(node, plan.Apply | plan.LookupJoin)),
     keep_results,  # last: the other rules do not look into kept results
 )
 
@@ -107,8 +106,7 @@ def with_given_values(node: plan.Plan) -> plan.Plan:
     """See `given_values`. This step comes before the variants of a plan are chosen."""
 
     def changed(top: plan.QueryNode) -> plan.QueryNode:
-        has_both = {plan.Join, plan.ValueRows} <= set(map(type, nodes(top)))
-        return late.given_values.given_values(top) if has_both else top
+        return given_values.given_values(top) if {plan.Join, plan.ValueRows} <= set(map(type, nodes(top))) else top
 
     return change_top(node, changed)
 
