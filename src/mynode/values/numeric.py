@@ -29,6 +29,7 @@ INFINITY: Final = Decimal("Infinity")
 NEGATIVE_INFINITY: Final = Decimal("-Infinity")
 _WORDS: Final = {"nan": NAN, "inf": INFINITY, "infinity": INFINITY}
 _FORM: Final = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?", re.ASCII | re.IGNORECASE)
+_USUAL_FORM: Final = re.compile(r"-?[0-9]{1,100}(?:\.[0-9]{1,100})?")
 _SPACES: Final = " \t\n\r\f\v"
 _MAX_EXPONENT_DIGITS: Final = 9
 _PART_DIGITS: Final = 4_000
@@ -115,6 +116,8 @@ def overflow() -> NumericOutOfRangeError:
 
 def parse_numeric(text: str) -> Decimal | None:
     """The value with this text form; None if the text is not a number. Raises `NumericOutOfRangeError`."""
+    if _USUAL_FORM.fullmatch(text):
+        return checked(Decimal(text))
     stripped = text.strip(_SPACES)
     word = stripped.lower().lstrip("+-")
     if word in _WORDS and len(stripped) - len(word) <= 1:

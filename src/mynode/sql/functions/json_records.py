@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
 from typing import Final, TypeAlias
@@ -15,10 +15,11 @@ from mynode.values.documents import Json, Jsonb
 from mynode.values.json_texts import by_key, elements, kind_of
 from mynode.values.records import Record
 from mynode.values.restrictions import restriction
-from mynode.values.text import parse_text
+from mynode.values.text import text_parser
 from mynode.values.types import JSON, JSONB, RECORD, TEXTS, SqlType, Value
 
 _Columns: TypeAlias = tuple[tuple[str, SqlType], ...]
+_Reader: TypeAlias = Callable[[str], Value]
 
 
 def _without_columns(_: Value) -> Value:
@@ -69,32 +70,40 @@ def _records(name: str, columns: _Columns, base: Record | None, document: Json |
     if kind != ("array" if is_set else "object"):
         given = f"an {kind}" if kind in ("array", "object") else "a scalar"
         raise InvalidParameterValueError(f"cannot call {name} on {given}")
-    names = tuple(column for column, _ in columns)
+    names, readers = _readers(columns)
+    missing = (None,) * len(names) if base is None else base.values
     for part in elements(document.text) if is_set else (document.text,):
         if kind_of(part) != "object":
             raise InvalidParameterValueError(f"argument of {name} must be an array of objects")
-        found = by_key(part)
-        values = (
-            _value(found.get(column), type_) if base is None or column in found else base[ordinal]
-            for ordinal, (column, type_) in enumerate(columns)
-        )
-        yield Record(names, tuple(values))
+        found = zip(map(by_key(part).get, names), readers, missing, strict=False)
+        yield Record(names, tuple([other if text is None else read(text) for text, read, other in found]))
 
 
-def _value(part: str | None, type_: SqlType) -> Value:
-    """A part of a document as a value of a type. Raises the errors of `parse_text` and of the type's modifiers."""
-    if part is None or part == "null":
-        return None
+@lru_cache(1_024)
+def _readers(columns: _Columns) -> tuple[tuple[str, ...], tuple[_Reader, ...]]:
+    return tuple(column for column, _ in columns), tuple(_reader(type_) for _, type_ in columns)
+
+
+@lru_cache(1_024)
+def _reader(type_: SqlType) -> _Reader:
+    """From a part of a document to a value of the type. Raises the errors of `parse_text` and of its modifiers."""
     if type_ in (JSON, JSONB):
-        return Json(part) if type_ is JSON else Jsonb.parse(part)
-    if type_.fields and part[0] == "{":
-        return _record("populate_composite", type_.fields, None, Json(part))
-    if type_.element is not None and part[0] != '"':
-        return _array(part, type_.element)
-    text = as_text(part) or ""
-    value: Value = text if type_.base in TEXTS else parse_text(text, type_.base)
+        make: _Reader = Json if type_ is JSON else Jsonb.parse
+        return lambda part: None if part == "null" else make(part)
+    parse = str if type_.base in TEXTS else text_parser(type_.base)
     restrict = restriction(type_, explicit=False)
-    return value if restrict is None else restrict(value)
+
+    def read(part: str) -> Value:
+        if part == "null":
+            return None
+        if type_.fields and part[0] == "{":
+            return _record("populate_composite", type_.fields, None, Json(part))
+        if type_.element is not None and part[0] != '"':
+            return _array(part, type_.element)
+        value = parse(as_text(part) or "")
+        return value if restrict is None else restrict(value)
+
+    return read
 
 
 def _array(part: str, element: SqlType) -> Value:
@@ -103,7 +112,7 @@ def _array(part: str, element: SqlType) -> Value:
         raise InvalidTextRepresentationError("expected JSON array")
     parts = list(elements(part))
     if not any(each[0] == "[" for each in parts):
-        return tuple(_value(each, element) for each in parts)
+        return tuple(map(_reader(element), parts))
     rows = [_array(each, element) for each in parts]
     if len({_shape(row) for row in rows}) > 1:
         raise InvalidTextRepresentationError(
