@@ -69,6 +69,7 @@ from mynode.sql.functions.partitions import TABLE_OF_KEY
 from mynode.sql.functions.records import ROW_ADDRESS, ROW_VERSION, entry_of
 from mynode.sql.functions.registry import is_function
 from mynode.sql.functions.series import as_records
+from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import (
     AggregateCall,
     And,
@@ -120,6 +121,9 @@ _CASTS: Final = (
     "cidr", "inet", "name", "oid", "numeric", "text", "timestamptz", "uuid", "varchar",
 )  # fmt: skip
 """The names of types that can be called like functions: `date(x)` means `x::date`."""
+_NOT_PLAIN: Final = frozenset(
+    ("coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof", *_CASTS, *WINDOW_FUNCTIONS)
+)
 
 
 class _DefinitionCalls(TypedCalls):
@@ -636,7 +640,8 @@ class Binder:
             return self._over_window(node, node.over)
         if names_aggregate(node):
             return self._aggregate(node)
-        check_plain_call(node)
+        if node.name in _NOT_PLAIN:
+            check_plain_call(node)
         match node.name:
             case "coalesce":
                 with self._results.conditionally():
@@ -655,7 +660,8 @@ class Binder:
         if len(node.arguments) == 1 and node.name in _CASTS and not is_function(node.name):
             target = ast.TypeName(node.name, (), node.position, is_built_in=True)
             return self._cast(ast.Cast(node.arguments[0], target, node.position))
-        call = self.plain_call(node)
+        call = self.plain_call(node)  # An unknown name is the error to report, whatever clauses the call has.
+        check_plain_call(node)
         return self._each_row(call, node.position) if call.function.columns else call
 
     def plain_call(self, node: ast.FunctionCall) -> Call:
