@@ -490,4 +490,5 @@ def _between_arrays(source: SqlType, target: SqlType) -> Cast | None:
     cast = find_cast(*pair, CastLevel.EXPLICIT)
     if cast is None or (cast.convert is _needs_catalog and cast.target not in REGISTERED):
         return None
-    return Cast(source, target, cast.level, partial(change_elements, change=cast.convert))
+    convert: Converter = tuple if cast.convert is _same else partial(change_elements, change=cast.convert)
+    return Cast(source, target, cast.level, convert)
