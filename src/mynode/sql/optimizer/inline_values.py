@@ -13,9 +13,12 @@ conditions that keep them from failing.
 
 from __future__ import annotations
 
+from math import prod
+
 from mynode.sql import plan
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, as_inner, walk
-from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
+from mynode.sql.optimizer.estimate import different_values, estimated_rows
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, as_inner
+from mynode.sql.plan.parts import expressions, is_volatile_plan, outer_columns
 
 
 def inline_values(node: plan.QueryNode) -> plan.QueryNode:
@@ -24,7 +27,7 @@ def inline_values(node: plan.QueryNode) -> plan.QueryNode:
             if _has_one_row(right, may_filter=kind is plan.JoinKind.INNER) and _may_move(left, right):
                 return _beside(left, right)
         case plan.Apply(left, right, plan.OnlyValue(), column) if not column.deferred:
-            if _has_one_row(right, may_filter=False) and _may_move(left, right) and not _is_worth_keeping(right):
+            if _has_one_row(right, may_filter=False) and _may_move(left, right) and _are_different(left, right):
                 return _projected(_beside(left, right), left, (ColumnValue(right.columns[0]),), (column,))
     return node
 
@@ -41,10 +44,10 @@ def _may_move(left: plan.QueryNode, right: plan.QueryNode) -> bool:
     return is_correlated and not is_volatile_plan(right) and not any(column.deferred for column in left.columns)
 
 
-def _is_worth_keeping(subquery: plan.QueryNode) -> bool:
-    """A sub-query keeps its results for equal rows, which saves the calls of a user's functions."""
-    parts = (part for each in nodes(subquery) for value in expressions(each) for part in walk(value))
-    return any(isinstance(part, Call) and part.function.routine is not None for part in parts)
+def _are_different(left: plan.QueryNode, subquery: plan.QueryNode) -> bool:
+    """Whether it gains little that the sub-query keeps its results for equal values of the outer row."""
+    used = outer_columns(subquery).intersection(left.columns)
+    return 2 * prod(different_values(ColumnValue(column), left) for column in used) >= estimated_rows(left)
 
 
 def _beside(left: plan.QueryNode, right: plan.QueryNode) -> plan.QueryNode:
