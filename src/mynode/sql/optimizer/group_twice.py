@@ -50,6 +50,8 @@ def group_twice(node: plan.Aggregation) -> plan.QueryNode:
     keys: dict[Expression, PlanColumn] = {key: column_for(key) for key in used}
     partials = {part: _column(part) for call in node.aggregates for part in _parts(call)}
     below = plan.Aggregation(node.input, tuple(keys), tuple(partials), (*keys.values(), *partials.values()))
+    if not any(set(each) >= keys.keys() for each in with_pauses(sets)) and not _has_few_groups(below):
+        return node  # The first step would be an additional grouping set that saves the others nothing.
     first, *more = (tuple(ColumnValue(keys[key]) if key in keys else key for key in each) for each in with_pauses(sets))
     calls = tuple(AggregateCall(_again(part.aggregate), ColumnValue(each), False) for part, each in partials.items())
     totals = dict(zip(partials, map(_column, calls), strict=True))
@@ -57,6 +59,10 @@ def group_twice(node: plan.Aggregation) -> plan.QueryNode:
     above = plan.Aggregation(below, first, calls, (*key_columns, *totals.values()), tuple(more))
     results = (_result(call, [totals[part] for part in _parts(call)]) for call in node.aggregates)
     return plan.Project(above, (*map(ColumnValue, key_columns), *results), node.columns)
+
+
+def _has_few_groups(node: plan.Aggregation) -> bool:
+    return 2 * estimated_rows(node) < estimated_rows(node.input)
 
 
 def _column(call: AggregateCall) -> PlanColumn:
