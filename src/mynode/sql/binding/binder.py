@@ -121,9 +121,10 @@ _CASTS: Final = (
     "cidr", "inet", "name", "oid", "numeric", "text", "timestamptz", "uuid", "varchar",
 )  # fmt: skip
 """The names of types that can be called like functions: `date(x)` means `x::date`."""
-_NOT_PLAIN: Final = frozenset(
+_SPECIAL_CALLS: Final = frozenset(
     ("coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof", *_CASTS, *WINDOW_FUNCTIONS)
 )
+"""These names exist, although `plain_call` would not find them."""
 
 
 class _DefinitionCalls(TypedCalls):
@@ -640,7 +641,7 @@ class Binder:
             return self._over_window(node, node.over)
         if names_aggregate(node):
             return self._aggregate(node)
-        if node.name in _NOT_PLAIN:
+        if node.name in _SPECIAL_CALLS:
             check_plain_call(node)
         match node.name:
             case "coalesce":

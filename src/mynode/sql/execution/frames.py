@@ -18,7 +18,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.runtime import nan_last
 from mynode.sql.execution.spool import batches_of
 from mynode.sql.functions.range_offsets import RangeOffset
-from mynode.sql.functions.windows import Span, first_groups, for_each_row, part_ends, part_starts
+from mynode.sql.functions.windows import Span, first_groups, for_each_row, run_ends, run_starts
 from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
 from mynode.values.types import Row
 
@@ -87,10 +87,10 @@ def _limits(frame: FrameStep, bound: BoundStep, rows: Rows, *, is_end: bool) -> 
     starts, peers = rows.starts, rows.peers
     size, groups = starts[-1], len(peers) - 1
     if bound.edge in (FrameEdge.FIRST, FrameEdge.LAST):
-        return part_starts(starts) if bound.edge is FrameEdge.FIRST else part_ends(starts)
+        return run_starts(starts) if bound.edge is FrameEdge.FIRST else run_ends(starts)
     by_row = frame.mode is FrameMode.ROWS or groups == size
     if bound.offset is None:
-        return iter(range(is_end, size + is_end)) if by_row else part_ends(peers) if is_end else part_starts(peers)
+        return iter(range(is_end, size + is_end)) if by_row else run_ends(peers) if is_end else run_starts(peers)
     ((offset,),) = bound.offset(rows.rows[:1], rows.context)
     _check_offset(offset, frame, is_end=is_end)
     if frame.ordered is not None:
@@ -100,7 +100,7 @@ def _limits(frame: FrameStep, bound: BoundStep, rows: Rows, *, is_end: bool) -> 
     limits = shifted if by_row else for_each_row((peers[min(max(each, 0), groups)] for each in shifted), peers)
     return (
         start if limit < start else end if limit > end else limit
-        for limit, start, end in zip(limits, part_starts(starts), part_ends(starts), strict=False)
+        for limit, start, end in zip(limits, run_starts(starts), run_ends(starts), strict=False)
     )
 
 

@@ -57,7 +57,7 @@ def like(text: str, pattern: str, escape: str, folds: bool = False) -> bool:
     """Whether the text matches the pattern, in which `%` is any text and `_` is any character.
 
     After `escape`, both stand for themselves. An empty `escape` means that there is no escape character.
-    With `folds`, the pattern counts in lower case.
+    With `folds`, the case of the pattern is ignored, and the caller must pass the text in lower case.
 
     Raises `InvalidEscapeSequenceError`, and `ProgramLimitExceededError` for more than 100,000 wildcards, or if a
     pattern with `_` almost matches a long text at too many positions.

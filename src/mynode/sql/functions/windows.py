@@ -26,7 +26,7 @@ from mynode.values.types import (
 
 T = TypeVar("T")
 Span: TypeAlias = tuple[range, ...]
-"""The rows of a frame by their numbers: one range or, where EXCLUDE leaves rows out, all that are not empty."""
+"""The rows of a frame by their numbers: one range or, with EXCLUDE, any number of ranges that are not empty."""
 
 
 class Partitions(Protocol):
@@ -48,17 +48,17 @@ class Partitions(Protocol):
 
 
 def for_each_row(values: Iterable[T], starts: Sequence[int]) -> Iterator[T]:
-    """Each value once for each row of its part. `starts` is `Partitions.starts` or `Partitions.peers`."""
+    """Each value once for each row of its run: a partition for `Partitions.starts`, or a group for `.peers`."""
     return chain.from_iterable(map(repeat, values, map(sub, islice(starts, 1, None), starts)))
 
 
-def part_starts(starts: Sequence[int]) -> Iterator[int]:
-    """For each row, the first row of its part."""
+def run_starts(starts: Sequence[int]) -> Iterator[int]:
+    """For each row, the first row of its run."""
     return for_each_row(starts, starts)
 
 
-def part_ends(starts: Sequence[int]) -> Iterator[int]:
-    """For each row, the first row after its part."""
+def run_ends(starts: Sequence[int]) -> Iterator[int]:
+    """For each row, the first row after its run."""
     return for_each_row(islice(starts, 1, None), starts)
 
 
@@ -92,11 +92,11 @@ def _counted(numbers: Iterable[int], firsts: Iterable[int]) -> Iterator[Value]:
 
 
 def _row_numbers(partitions: Partitions) -> Iterator[Value]:
-    return _counted(count(), part_starts(partitions.starts))
+    return _counted(count(), run_starts(partitions.starts))
 
 
 def _ranks(partitions: Partitions) -> Iterator[Value]:
-    return _counted(part_starts(partitions.peers), part_starts(partitions.starts))
+    return _counted(run_starts(partitions.peers), run_starts(partitions.starts))
 
 
 def _dense_ranks(partitions: Partitions) -> Iterator[Value]:
@@ -106,16 +106,16 @@ def _dense_ranks(partitions: Partitions) -> Iterator[Value]:
 
 def _within(rows: Iterable[int], partitions: Partitions) -> Iterator[tuple[int, int, int]]:
     """Each of these numbers, with the start and the end of the partition of the row to which it belongs."""
-    return zip(rows, part_starts(partitions.starts), part_ends(partitions.starts), strict=False)
+    return zip(rows, run_starts(partitions.starts), run_ends(partitions.starts), strict=False)
 
 
 def _percent_ranks(partitions: Partitions) -> Iterator[Value]:
-    peers = _within(part_starts(partitions.peers), partitions)
+    peers = _within(run_starts(partitions.peers), partitions)
     return ((peer - start) / max(end - start - 1, 1) for peer, start, end in peers)
 
 
 def _shares_up_to(partitions: Partitions) -> Iterator[Value]:
-    return ((after - start) / (end - start) for after, start, end in _within(part_ends(partitions.peers), partitions))
+    return ((after - start) / (end - start) for after, start, end in _within(run_ends(partitions.peers), partitions))
 
 
 def _tiles(partitions: Partitions) -> Iterator[Value]:
