@@ -193,12 +193,19 @@ def _split(joins: plan.QueryNode) -> tuple[plan.QueryNode, list[plan.QueryNode]]
 def _keeps_order(node: plan.QueryNode) -> bool:
     match node:
         case plan.Join():
-            return node.kind in _KEEP_LEFT
+            return node.kind in _KEEP_LEFT or (node.kind is plan.JoinKind.INNER and _follows_function(node))
         case plan.LookupJoin(right=each) | plan.Apply(subquery=each):
             return not is_volatile_plan(each)
         case plan.Filter(plan.Join() | plan.LookupJoin() | plan.Apply(), condition):
             return not is_volatile(condition) and is_hedged(node)
     return False
+
+
+def _follows_function(node: plan.QueryNode) -> bool:
+    """Whether these joins begin with `t CROSS JOIN unnest(t.ids)` or the like. Only `t` can be their first table."""
+    while isinstance(node, plan.Join | plan.Filter):
+        node = inputs(node)[0]
+    return isinstance(node, plan.LookupJoin) and isinstance(node.right, plan.FunctionRows) and is_hedged(node)
 
 
 def _tables(joins: plan.QueryNode) -> list[tuple[plan.QueryNode, plan.Scan]]:
