@@ -439,6 +439,14 @@ def test_ranges_that_vary_or_turn_out_narrow_are_looked_up(readings, monkeypatch
     assert "Lookups Replaced by a Scan" not in shown
 
 
+@pytest.mark.parametrize(("repeats", "is_scanned"), [(1, True), (200, False)])
+def test_long_rows_make_a_scan_worth_less(readings, repeats, is_scanned):
+    readings.execute("ALTER TABLE reading ADD note TEXT")
+    readings.execute(f"UPDATE reading SET note = repeat(md5(value::text), {repeats})")
+    sql = "SELECT sum(value) FROM chosen JOIN reading ON reading.device = chosen.device AND n > 10"
+    assert ("Lookups Replaced by a Scan" in str(readings.rows(f"EXPLAIN ANALYZE {sql}"))) == is_scanned
+
+
 @pytest.mark.parametrize("more", ["", "AND n > 10", "AND n > 10 AND value > 0"])
 def test_exists_depends_only_on_its_first_partners(readings, monkeypatch, more):
     monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_ROW_US", 0.2)

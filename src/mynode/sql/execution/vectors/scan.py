@@ -30,6 +30,9 @@ _DECODED_BYTES: Final = 2 * MIB
 """So many records are decoded at once, which takes about a millisecond for each column."""
 _DECODED_ROW_US: Final = 0.8
 """The approximate cost of scanning a row that is not in the cache."""
+_DECODED_BYTE_US: Final = 0.003
+"""That of each of its bytes, if the row is long."""
+_SAMPLE: Final = 4
 _MOST_PATIENCE: Final = 16
 _STRETCH_BYTES: Final = 16 * MIB
 """A stretch whose vectors are larger is returned in parts, and is not kept."""
@@ -95,10 +98,16 @@ class ColumnScan:
                 passed = (self._passing(records, sieve, context) for records in _records(part))
                 yield from (self._decoded(records, list(self._names)) for records in _regrouped(passed))
 
-    def missing_share(self, context: ExecutionContext) -> float:
-        """The share of the table's stretches that would have to be decoded."""
-        are_kept = list(map(self._is_kept, stretches(context.transaction, *self.whole)))
-        return are_kept.count(False) / len(are_kept)
+    def decoding_us(self, context: ExecutionContext) -> float:
+        """About how long the stretches that are not in the cache take to decode, per row of the whole table."""
+        whole = list(stretches(context.transaction, *self.whole))
+        missing = [each for each in whole if not self._is_kept(each)]
+        if not missing:
+            return 0
+        runs = missing[0].reader.unrecorded().scan_runs(missing[0].low, missing[0].high, first=_SAMPLE, longest=_SAMPLE)
+        _, records = next(runs, ((), ()))
+        record_bytes = sum(map(len, records)) / max(1, len(records))
+        return len(missing) / len(whole) * max(_DECODED_ROW_US, record_bytes * _DECODED_BYTE_US)
 
     def _is_kept(self, stretch: Stretch) -> bool:
         items = COLUMN_CACHE.find(stretch)
@@ -162,7 +171,7 @@ class ScanChoice:
         saved_us = fetches_us - self._table_rows * KEPT_ROW_US
         if saved_us <= 0:
             return False
-        decoding_us = self._table_rows * self._scan.missing_share(context) * _DECODED_ROW_US
+        decoding_us = self._table_rows * self._scan.decoding_us(context)
         self._wasted_us += saved_us
         if decoding_us <= saved_us:
             self._patience = 1
