@@ -11,7 +11,7 @@ A new row is added to the newer part. When the older part is used up, the newer 
 aggregates from each of its rows to its end are computed, from the end backwards. So each row costs a few steps, however
 long the frames are ("Low-Latency Sliding-Window Aggregation in Worst-Case Constant Time", Tangwongsan, Hirzel and
 Schneider, DEBS 2017, section 2). Sums of floats and the like cannot be combined without changing their last digits.
-Their frames are aggregated from scratch when their first row changes, as in PostgreSQL. So are all short frames.
+Their frames are aggregated from scratch when their first row changes, as in PostgreSQL. So are most short ones.
 
 A partition that outgrows `work_mem` is a spool instead of a list, and so is everything that has an item for each row.
 """
@@ -44,7 +44,7 @@ from mynode.values.types import BOOLEAN, Row, Value
 _AT_ONCE: Final = 4_096
 """Values that are aggregated without a pause."""
 _SHORT_FRAME: Final = 12
-"""Up to so many values are aggregated faster in one step than by the queue."""
+"""Up to so many values are aggregated faster in one step than by the queue, unless each value takes long."""
 _STATE_BYTES: Final = 100
 
 
@@ -219,11 +219,12 @@ def _states_bytes(states: Sequence[Any]) -> int:
 
 def _moving(aggregate: Aggregate, cells: Sequence[Any], older: Spool[Any], frames: Iterator[Span]) -> Iterator[Value]:
     queue = _Queue(aggregate, cells, older)
+    most = _SHORT_FRAME if aggregate.inline or aggregate.merge is None else 0
     last: Span | None = None
     result: Value = None
     for frame in frames:
         if frame != last:
-            is_long = len(frame) == 1 and len(frame[0]) > _SHORT_FRAME
+            is_long = len(frame) == 1 and len(frame[0]) > most
             state = queue.moved_to(frame[0]) if is_long else queue.of_parts(frame)
             last, result = frame, aggregate.finish(state)
         yield result
