@@ -202,7 +202,7 @@ def _keeps_order(node: plan.QueryNode) -> bool:
 
 
 def _follows_function(node: plan.QueryNode) -> bool:
-    """Whether these joins begin with `t CROSS JOIN unnest(t.ids)` or the like. Only `t` can be their first table."""
+    """Whether these joins begin with `t CROSS JOIN unnest(t.ids)` or the like. The function needs `t` first."""
     while isinstance(node, plan.Join | plan.Filter):
         node = inputs(node)[0]
     return isinstance(node, plan.LookupJoin) and isinstance(node.right, plan.FunctionRows) and is_hedged(node)
@@ -236,8 +236,11 @@ def _beginning_with(joins: plan.QueryNode, first: plan.QueryNode, start: plan.Qu
 def _above(joined: plan.QueryNode, node: plan.QueryNode) -> plan.QueryNode | None:
     """The node with another first input."""
     if isinstance(node, plan.Join):
-        node = replace(node, left=joined)
-        return _joined(node) or _by_small_set(node)
+        found = _joined(node := replace(node, left=joined))
+        if found is not None and node.kind is plan.JoinKind.INNER:
+            tests = (each.condition for each in nodes(found.right) if isinstance(each, plan.Filter))
+            return None if any(_may_reject_many(each, found.right) for each in tests) else found
+        return found or _by_small_set(node)
     if isinstance(node, plan.Filter) and _may_reject_many(node.condition, joined):
         return None
     return change_inputs(node, lambda below: joined if below is inputs(node)[0] else below)
