@@ -8,8 +8,9 @@
 
 In the last line, the join binds tighter than the comma.
 
-The rule comes after all that place conditions and choose joins. So it changes neither the order of the rows, nor the
-rows that a condition sees, and look-ups stay look-ups until they have met many rows.
+The rule comes after those that place conditions and choose joins. So the rows keep their order, and each condition sees
+the same rows as before. Look-ups that meet many rows can now change to a scan while they run. A hash join stays where
+it is, because it would read its table even if there were no outer row.
 """
 
 from __future__ import annotations
@@ -17,13 +18,18 @@ from __future__ import annotations
 from collections.abc import Set
 from dataclasses import replace
 from functools import partial
-from math import prod
+from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.estimate import different_values, estimated_rows
+from mynode.sql.functions.records import ROW
 from mynode.sql.optimizer.rewriting import change_expressions
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, as_inner
-from mynode.sql.plan.parts import is_volatile_plan, outer_columns
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, as_inner, walk
+from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
+from mynode.values.types import SHORT_TYPES
+
+_CHEAP: Final = frozenset(
+    (ROW, "::record", "row_to_json", "to_json", "to_jsonb", "json_build_object", "jsonb_build_object")
+)
 
 
 def flatten_laterals(node: plan.QueryNode) -> plan.QueryNode:
@@ -35,7 +41,7 @@ def flatten_laterals(node: plan.QueryNode) -> plan.QueryNode:
             if _has_one_row(right) and _may_move(left, right):
                 return _beside(left, right)
         case plan.Apply(left, right, plan.OnlyValue(), column) if not column.deferred:
-            if _has_one_row(right) and _may_move(left, right) and _are_different(left, right):
+            if _has_one_row(right) and _may_move(left, right) and _is_cheap(right):
                 return _projected(_beside(left, right), left, (ColumnValue(right.columns[0]),), (column,))
     return node
 
@@ -47,24 +53,28 @@ def _has_one_row(node: plan.QueryNode) -> bool:
 
 
 def _can_be_split(node: plan.QueryNode, outer: Set[PlanColumn]) -> bool:
-    """Whether its top can take the rows of all runs together, and has look-ups or a row of values below it."""
+    """Whether it is a join by look-ups or one row of values, perhaps below filters and projections."""
     while isinstance(node, plan.Project | plan.Filter):
         node = node.input
-    if isinstance(node, plan.LookupJoin):  # A hash join would read its table even if there is no outer row.
+    if isinstance(node, plan.LookupJoin):
         return node.stake is None and not outer_columns(node.left).isdisjoint(outer)
     return _has_one_row(node)
 
 
 def _may_move(left: plan.QueryNode, right: plan.QueryNode) -> bool:
-    """A projection that passes on a deferred column would raise its error."""
-    is_correlated = not outer_columns(right).isdisjoint(left.columns)
-    return is_correlated and not is_volatile_plan(right) and not any(column.deferred for column in left.columns)
+    """Whether the right side runs for each left row, and the time of its calls does not matter."""
+    has_deferred = any(column.deferred for column in left.columns)  # A projection would raise such a column's error.
+    return not (has_deferred or outer_columns(right).isdisjoint(left.columns) or is_volatile_plan(right))
 
 
-def _are_different(left: plan.QueryNode, subquery: plan.QueryNode) -> bool:
-    """Whether it gains little that the sub-query keeps its results for equal values of the outer row."""
-    used = outer_columns(subquery).intersection(left.columns)
-    return 2 * prod(different_values(ColumnValue(column), left) for column in used) >= estimated_rows(left)
+def _is_cheap(subquery: plan.QueryNode) -> bool:
+    """Whether computing it takes no longer than finding an earlier result for the same outer values."""
+    parts = (part for each in nodes(subquery) for value in expressions(each) for part in walk(value))
+    functions = (part.function for part in parts if isinstance(part, Call))
+    return all(
+        each.routine is None and (each.name in _CHEAP or (each.inline and each.result in SHORT_TYPES))
+        for each in functions
+    )
 
 
 def _beside(left: plan.QueryNode, right: plan.QueryNode) -> plan.QueryNode:

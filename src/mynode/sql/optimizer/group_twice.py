@@ -30,6 +30,7 @@ from mynode.values.compare import has_equal_forms
 from mynode.values.types import BIGINT, NUMERIC
 
 _LEAST_ROWS: Final = plan.UNKNOWN_ROWS
+"""Fewer rows would not run on vectors."""
 _EXACT: Final = frozenset(each for each in AGGREGATES if each.merge is not None)
 _FOLDS: Final = frozenset(("min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
 _COUNT: Final = next(each for each in _EXACT if each.name == "count")
