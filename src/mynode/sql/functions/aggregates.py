@@ -215,6 +215,9 @@ def extreme_of(name: str, type_: SqlType) -> Aggregate:
 _UNORDERED: Final = (JSON, JSONB, array_of(JSON))
 """The types without `min` and `max`."""
 
+FOLDS: Final = frozenset(("min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
+"""The aggregates that can combine their own results for parts of the rows."""
+
 AGGREGATES: Final = (
     Aggregate("count", None, BIGINT, 0, _count, _same, nullable=False, inline="{s} += 1", merge=operator.add),
     *(

@@ -20,7 +20,7 @@ from typing import Final
 from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
-from mynode.sql.functions.aggregates import AGGREGATES
+from mynode.sql.functions.aggregates import AGGREGATES, FOLDS
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import column_for
@@ -32,7 +32,6 @@ from mynode.values.types import BIGINT, NUMERIC
 _LEAST_ROWS: Final = plan.UNKNOWN_ROWS
 """Fewer rows would not run on vectors."""
 _EXACT: Final = frozenset(each for each in AGGREGATES if each.merge is not None)
-_FOLDS: Final = frozenset(("min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
 _COUNT: Final = next(each for each in _EXACT if each.name == "count")
 _SUMS: Final = {each.parameter: each for each in _EXACT if each.name == "sum"}
 _SUM_OF_COUNTS: Final = replace(
@@ -73,7 +72,7 @@ def _column(call: AggregateCall) -> PlanColumn:
 def _can_be_split(call: AggregateCall) -> bool:
     if call.distinct or call.order or call.aggregate not in _EXACT:
         return False
-    if call.aggregate.name not in _FOLDS:
+    if call.aggregate.name not in FOLDS:
         return call.aggregate.name in ("count", "sum", "avg")
     column = call.argument.column if isinstance(call.argument, ColumnValue) else None
     has_one_scale = column is not None and column.type.base is NUMERIC and bool(column.declared_type.modifiers)

@@ -27,7 +27,7 @@ from mynode.sql.execution.vectors.columns import (
 from mynode.sql.execution.vectors.floats import of_reals
 from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.sql.execution.vectors.times import parts_of
-from mynode.sql.functions.aggregates import AGGREGATES
+from mynode.sql.functions.aggregates import AGGREGATES, FOLDS
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.values.intervals import Interval
@@ -37,7 +37,6 @@ Reduce: TypeAlias = Callable[[Vector, Ordinals, int], Vector]
 """From values, the group of each, and the number of groups: one value for each group."""
 
 _SUMS: Final = {each.parameter: each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.name == "sum"}
-_FOLDS: Final = frozenset(("bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
 
 
 class Partial(Frozen):
@@ -64,7 +63,7 @@ def partials_of(aggregate: Aggregate) -> tuple[Partial, ...]:
         return (_COUNT,)
     if aggregate.name in ("min", "max"):
         return (_always(partial(_extreme, aggregate)),)
-    if aggregate.name in _FOLDS:
+    if aggregate.name in FOLDS:
         return (_always(partial(_by_python, aggregate)),)
     if not _is_sum(aggregate):
         return (Partial(lambda vector, *_: as_objects(vector), partial(_stepped, aggregate), is_in_order=True),)
@@ -88,7 +87,7 @@ def _is_sum(aggregate: Aggregate) -> bool:
 def finished(aggregate: Aggregate, partials: Sequence[Vector]) -> Vector:
     """The results, from the partial results of all rows."""
     first, finish = partials[0], aggregate.finish
-    if aggregate.name in ("count", "min", "max", *_FOLDS):
+    if aggregate.name in ("count", *FOLDS):
         return first
     if not _is_sum(aggregate):
         return vector_of([finish(each.state) for each in with_pauses(first.to_list())], aggregate.result)
