@@ -18,7 +18,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.runtime import nan_last
 from mynode.sql.execution.spool import batches_of
 from mynode.sql.functions.range_offsets import RangeOffset
-from mynode.sql.functions.windows import Span, first_groups, for_each_row, run_ends, run_starts
+from mynode.sql.functions.windows import Span, first_groups, for_each_row, run_ends, run_starts, with_limits
 from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
 from mynode.values.types import Row
 
@@ -99,8 +99,7 @@ def _limits(frame: FrameStep, bound: BoundStep, rows: Rows, *, is_end: bool) -> 
     shifted = count(is_end + (_as_integer(offset) if bound.edge is FrameEdge.AFTER else -_as_integer(offset)))
     limits = shifted if by_row else for_each_row((peers[min(max(each, 0), groups)] for each in shifted), peers)
     return (
-        start if limit < start else end if limit > end else limit
-        for limit, start, end in zip(limits, run_starts(starts), run_ends(starts), strict=False)
+        start if limit < start else end if limit > end else limit for limit, start, end in with_limits(limits, starts)
     )
 
 

@@ -62,6 +62,11 @@ def run_ends(starts: Sequence[int]) -> Iterator[int]:
     return for_each_row(islice(starts, 1, None), starts)
 
 
+def with_limits(numbers: Iterable[int], starts: Sequence[int]) -> Iterator[tuple[int, int, int]]:
+    """For each row, the next of these numbers, and the start and the end of the row's run."""
+    return zip(numbers, run_starts(starts), run_ends(starts), strict=False)
+
+
 def first_groups(starts: Sequence[int], peers: Sequence[int]) -> Iterator[int]:
     """The number of the first group of peers in each partition, and at the end the number of groups."""
     return map(partial(bisect_left, peers), starts)
@@ -104,18 +109,14 @@ def _dense_ranks(partitions: Partitions) -> Iterator[Value]:
     return _counted(for_each_row(count(), peers), for_each_row(first_groups(starts, peers), starts))
 
 
-def _within(rows: Iterable[int], partitions: Partitions) -> Iterator[tuple[int, int, int]]:
-    """Each of these numbers, with the start and the end of the partition of the row to which it belongs."""
-    return zip(rows, run_starts(partitions.starts), run_ends(partitions.starts), strict=False)
-
-
 def _percent_ranks(partitions: Partitions) -> Iterator[Value]:
-    peers = _within(run_starts(partitions.peers), partitions)
+    peers = with_limits(run_starts(partitions.peers), partitions.starts)
     return ((peer - start) / max(end - start - 1, 1) for peer, start, end in peers)
 
 
 def _shares_up_to(partitions: Partitions) -> Iterator[Value]:
-    return ((after - start) / (end - start) for after, start, end in _within(run_ends(partitions.peers), partitions))
+    peers = with_limits(run_ends(partitions.peers), partitions.starts)
+    return ((after - start) / (end - start) for after, start, end in peers)
 
 
 def _tiles(partitions: Partitions) -> Iterator[Value]:
@@ -136,7 +137,7 @@ def _tiles(partitions: Partitions) -> Iterator[Value]:
 def _shifted(partitions: Partitions, direction: int) -> Iterator[Value]:
     """The value of the row at the given offset; if there is no such row, the third argument or NULL."""
     value_at, offset_at, default_at = partitions.argument(0), partitions.argument(1, 1), partitions.argument(2)
-    for row, start, end in _within(count(), partitions):
+    for row, start, end in with_limits(count(), partitions.starts):
         offset = offset_at(row)
         if not isinstance(offset, int):
             yield None
