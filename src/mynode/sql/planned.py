@@ -23,7 +23,7 @@ from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import View
 from mynode.sql import plan
 from mynode.sql.binding.late import CALLED, collations, extensions, held_queries, partitions, routines
-from mynode.sql.binding.names import SEARCHED, TableNames, use_types
+from mynode.sql.binding.names import SEARCHED, TableNames, mentions_ctid, use_types
 from mynode.sql.binding.parameters import (
     ParameterTypes,
 )
@@ -133,7 +133,7 @@ def plan_statement(
 
     def candidate(*, copies_all: bool) -> _Candidate:
         tables = TableNames(catalog)
-        tables.may_name_ctid = "ctid" in parsed.text.lower() and not isinstance(parsed.ast, ast.CreateView)
+        tables.may_name_ctid = mentions_ctid(parsed.text) and not isinstance(parsed.ast, ast.CreateView)
         planner = Planner(tables, parameters.unbound() if copies_all else parameters, copies_all=copies_all)
         bound, inlined, gone = planner.statement(parsed.ast), tuple[Routine, ...](), frozenset[int]()
         if planner.uses.planned_once:

@@ -43,3 +43,13 @@ def test_the_address_is_null_where_an_outer_join_has_no_row(database):
     assert database.rows(f"SELECT (SELECT count(u.ctid) {joined}) FROM u WHERE id = 1") == [(2,)]
     assert database.rows(f"SELECT u.ctid {joined} WHERE t.id = 3 FOR UPDATE OF t") == [(None,)]
     assert database.rows(f"SELECT count(ctid) {joined}") == [(300,)]
+
+
+@pytest.mark.parametrize("name", ['"productId"', "objectid", "old_ctid", "ctid2"])
+def test_a_name_that_only_contains_the_word_does_not_change_the_plan(database, name):
+    assert "Index Only Scan" in str(database.rows(f"EXPLAIN SELECT n AS {name} FROM t WHERE n < 5"))
+
+
+@pytest.mark.parametrize("written", ["CTID", '"ctid"', "(t.ctid)", "/**/ctid--"])
+def test_the_address_is_found_however_it_is_written(database, written):
+    assert database.rows(f"SELECT {written}\nFROM t WHERE n = 7") == database.rows("SELECT ctid FROM t WHERE n = 7")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import re
 from collections import abc
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -67,6 +68,7 @@ from mynode.values.types import (
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
+_CTID: Final = re.compile(r"ctid(?<![a-z_]ctid)(?![a-z_0-9])")
 _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
 
 
@@ -335,6 +337,11 @@ class TableNames:
         self._check_database(name)
         if name.schema is not None and name.schema not in (*self.catalog.schemas, PG_TEMP):
             raise _missing_schema(name)
+
+
+def mentions_ctid(text: str) -> bool:
+    """Whether the text has the word `ctid`. Names such as `"productId"` do not count."""
+    return _CTID.search(text.lower()) is not None
 
 
 def shown(key: RelationKey, path: SearchPath | None = None) -> str:

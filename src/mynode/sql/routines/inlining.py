@@ -22,7 +22,7 @@ from mynode.relation.routines import Routine
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import CALLED
-from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.names import TableNames, mentions_ctid
 from mynode.sql.binding.row_values import entries_of
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.functions.function import Function
@@ -219,7 +219,7 @@ class _Inliner:
             raise _NotInlinedError
         if any(map(_cost, _entries(arguments))) or (instance.routine.is_strict and any(map(is_nullable, arguments))):
             raise _NotInlinedError
-        self._tables.may_name_ctid = "ctid" in sql.text.lower()
+        self._tables.may_name_ctid = mentions_ctid(sql.text)
         query = QueryPlanner(self._tables, parameters_of(sql, types, values=arguments), self._ids).query(tree)
         query = rewrite_query(query, self.in_from)
         _check_outer_values(query, arguments)
