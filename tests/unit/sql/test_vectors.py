@@ -230,7 +230,7 @@ def test_lookups_that_find_many_rows_become_a_scan(decodings, monkeypatch):
     "rest",
     [
         "SELECT a.id, b.n FROM a JOIN b ON b.id = a.k WHERE",
-        "SELECT a.id, b.id FROM a LEFT JOIN b ON b.n = a.k AND b.id % 3 = 0 WHERE",
+        "SELECT a.id, b.id FROM a LEFT JOIN b ON b.n = a.k AND b.id % 3 = 0 WHERE coalesce(b.id, 0) >= 0 AND",
         "SELECT a.id FROM a WHERE EXISTS (SELECT FROM b WHERE b.n = a.k AND b.id > a.id) AND",
         "SELECT a.id FROM a WHERE NOT EXISTS (SELECT FROM b WHERE b.id = a.k) AND",
     ],

@@ -7,6 +7,7 @@
 
 The rows are the same: whether a row of `a` has a partner in `c` does not depend on `b`. An outer join keeps each row of
 its left side at least once in both plans. The same holds for the join of an IN or EXISTS.
+A join passes a `LEFT JOIN LATERAL` only if it repeats no row, so that the sub-query cannot run more often.
 
 In the same way, a join comes before a function that runs for each row of a table: `FROM a, unnest(a.list) JOIN c ...`.
 Django uses this form to list the columns of a table's indexes, with the function in a sub-query.
@@ -18,7 +19,9 @@ from dataclasses import replace
 from typing import Final, TypeGuard
 
 from mynode.sql import plan
+from mynode.sql.optimizer.single_rows import adds_no_rows, has_one_row
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_in, is_volatile, substitute
+from mynode.sql.plan.parts import calls_volatile
 
 _MOVING: Final = (plan.JoinKind.INNER, *plan.ONE_SIDED)
 
@@ -27,8 +30,11 @@ def inner_first(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Join) or node.kind not in _MOVING or node.condition is None:
         return node
     used = columns_in(node.condition)
-    if _is_independent(node.left, used) and (node.kind is plan.JoinKind.INNER or not is_volatile(node.condition)):
-        return replace(node.left, left=inner_first(replace(node, left=node.left.left)))
+    left, is_steady = node.left, not is_volatile(node.condition)
+    if _is_independent(left, used) and (node.kind is plan.JoinKind.INNER or is_steady):
+        return replace(left, left=inner_first(replace(node, left=left.left)))
+    if _is_outer_lateral(left) and used.isdisjoint(left.right.columns) and is_steady and adds_no_rows(node):
+        return replace(left, left=inner_first(replace(node, left=left.left)))
     if node.kind is not plan.JoinKind.INNER:
         return node
     if _is_independent(node.right, used):
@@ -43,6 +49,13 @@ def _is_independent(side: plan.QueryNode, used: set[PlanColumn]) -> TypeGuard[pl
     if isinstance(side, plan.Join):
         return side.kind is plan.JoinKind.LEFT and used.isdisjoint(side.right.columns)
     return _calls_for_each(side) and used.isdisjoint(side.right.columns)
+
+
+def _is_outer_lateral(node: plan.QueryNode) -> TypeGuard[plan.LookupJoin]:
+    """Whether it keeps each left row, and has no effects."""
+    if not isinstance(node, plan.LookupJoin) or calls_volatile(node.right):
+        return False
+    return node.kind is plan.JoinKind.LEFT or (node.kind is plan.JoinKind.INNER and has_one_row(node.right))
 
 
 def _calls_for_each(node: plan.QueryNode) -> TypeGuard[plan.LookupJoin]:

@@ -54,6 +54,10 @@ def _is_at_subquery(node: plan.QueryNode) -> bool:
     return isinstance(below_filter(node.input) if isinstance(node, plan.Aggregation) else node, plan.Apply)
 
 
+def _is_page_of_joins(node: plan.QueryNode) -> bool:
+    return isinstance(node, plan.Limit) and any(isinstance(each, plan.Join | plan.LookupJoin) for each in nodes(node))
+
+
 FIRST_RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
     or_to_in,
@@ -68,6 +72,7 @@ RULES: Final[tuple[Rule, ...]] = (
     join_arrays,  # where a filter is right above its table
     drop_empty,
     inner_first,  # after push_down_filters, which gives joins their conditions
+    late_rule("limit_first", _is_page_of_joins),  # before the rules that look for the tables of a page
     total_apart,  # before the sort and the limit, which can then pass it
     push_down_sorts,
     push_down_limits,

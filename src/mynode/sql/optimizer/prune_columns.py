@@ -17,17 +17,14 @@ from typing import Final, TypeAlias, assert_never
 from mynode.base.pausing import with_pauses
 from mynode.relation.paths import access_paths
 from mynode.sql import plan
-from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.late import fetch_late
-from mynode.sql.optimizer.usable_paths import keys_of
+from mynode.sql.optimizer.single_rows import is_one_to_one
 from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.parts import (
     below_filter,
     calls_volatile,
     expressions,
-    filter_conditions,
-    is_plain_left_join,
     nodes_read_whole,
     outer_columns,
     with_scans,
@@ -87,7 +84,7 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
             return replace(node, input=prune_columns(node.input))
         case plan.SetOperation() | plan.Recursion():
             return replace(node, left=prune_columns(node.left), right=prune_columns(node.right))
-        case plan.Join(kind=plan.JoinKind.LEFT) if wanted.isdisjoint(node.right.columns) and _has_one_partner(node):
+        case plan.Join() | plan.LookupJoin() if wanted.isdisjoint(node.right.columns) and is_one_to_one(node):
             return _pruned(node.left, wanted)
         case plan.Join():
             needed = wanted | columns_of(expressions(node))
@@ -96,8 +93,6 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
             else:
                 left = _narrowed(node.left, needed)
             return replace(node, left=left, right=_narrowed(node.right, needed))
-        case plan.LookupJoin() if wanted.isdisjoint(node.right.columns) and _adds_no_rows(node):
-            return _pruned(node.left, wanted)
         case plan.LookupJoin():
             left = _pruned(node.left, (wanted | outer_columns(node.right)) & frozenset(node.left.columns))
             return replace(node, left=left, right=_pruned(node.right, wanted & frozenset(node.right.columns)))
@@ -149,30 +144,6 @@ def _can_wait(node: plan.QueryNode, wanted: Wanted) -> bool:
             return True
         node = node.input
     return False
-
-
-def _adds_no_rows(node: plan.LookupJoin) -> bool:
-    """Whether each left row has exactly one result, as with `LEFT JOIN LATERAL (SELECT json_agg(…) …) ON true`."""
-    right = node.right
-    while isinstance(right, plan.Project | plan.Filter | plan.Apply):
-        right = right.input
-    match right:
-        case plan.Aggregation(keys=(), more_keys=()) | plan.Limit(limit=Constant(value=1)):
-            return is_plain_left_join(node)
-        case plan.Scan(access=plan.KeyPoints((_,))):
-            return finds_single_rows(right) and is_plain_left_join(node)
-    return False
-
-
-def _has_one_partner(node: plan.Join) -> bool:
-    """Whether the join's keys and constants give a whole unique key of the table on its right side."""
-    right = node.right
-    scan, own = below_filter(right), filter_conditions(right)
-    if not isinstance(scan, plan.Scan) or any(map(is_volatile, (*own, *expressions(node)))):
-        return False
-    fixed = (test.operand for test in comparisons((*scan.settled, *own)) if test.operator == "=")
-    given = {*fixed, *(key for _, key in node.keys)}
-    return any(path.is_unique and given.issuperset(keys_of(scan, path)) for path in access_paths(scan.table))
 
 
 def _fetched_late(node: plan.Limit, wanted: Wanted) -> plan.QueryNode | None:

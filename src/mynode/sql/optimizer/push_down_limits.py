@@ -1,13 +1,13 @@
 """Copies a LIMIT to the inputs of a node that returns at least one row for each input row.
 
-    SELECT * FROM t LEFT JOIN u ON u.id = t.a LIMIT 2
+    SELECT * FROM t LEFT JOIN u ON u.t_id = t.id LIMIT 2
 
     before  Limit: 2                                after  Limit: 2
               ->  Hash Left Join                             ->  Nested Loop Left Join
-                    Hash Cond: (t.a = u.id)                        ->  Limit: 2
+                    Hash Cond: (t.id = u.t_id)                     ->  Limit: 2
                     ->  Seq Scan on t                                    ->  Seq Scan on t
-                    ->  Seq Scan on u                              ->  Index Scan using u_pkey on u
-                                                                         Index Cond: (id = t.a)
+                    ->  Seq Scan on u                              ->  Index Scan using u_t_id_idx on u
+                                                                         Index Cond: (t_id = t.id)
 
 Two rows of `t` are enough for two rows of the left join, so they can look up their partners. With `LIMIT 2 OFFSET 1`
 the lower limit is 3. The rule applies to projections, sub-queries, barriers, the left side of a left join, both sides
@@ -19,7 +19,6 @@ A filter on the rank in a window without partitions is a limit, too.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
 from itertools import takewhile
 from operator import add, mul, sub
@@ -28,11 +27,12 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.optimizer.comparisons import comparisons
+from mynode.sql.optimizer.costs import wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
-from mynode.sql.optimizer.rewriting import replaced
+from mynode.sql.optimizer.rewriting import change_inputs, replaced
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -40,9 +40,11 @@ from mynode.sql.plan.expressions import (
     Expression,
     ParameterValue,
     WindowCall,
+    columns_of,
     conjuncts,
+    is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, is_plain_left_join
+from mynode.sql.plan.parts import below_filter, inputs, is_plain_left_join
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS
@@ -53,6 +55,8 @@ _UNBOUNDED: Final = {
     name: Function(name, (BIGINT, BIGINT), BIGINT, compute, is_operator=True)
     for name, compute in (("+", add), ("-", sub), ("*", mul))
 }
+_SMALL_PAGE: Final = 0.1
+"""For a larger share of the groups, computing all of them on vectors can be faster."""
 _ZERO: Final = Constant(0, BIGINT)
 _ONE: Final = Constant(1, BIGINT)
 
@@ -63,12 +67,14 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
         return node if ranked is node.input.input else replace(node, input=replace(node.input, input=ranked))
     if not isinstance(node, plan.Limit) or node.limit is None:
         return node
-    below = node.input
+    below, rows = node.input, first_rows(node.limit, node.offset)
+    if (groups := _first_groups(node, rows)) is not None:
+        return groups
     match below:
         case plan.Project() | plan.Apply() | plan.Barrier():
             return replace(below, input=push_down_limits(replace(node, input=below.input)))
         case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Sort() | plan.Windowed():
-            return replace(node, input=_with_limits(below, first_rows(node.limit, node.offset)))
+            return replace(node, input=_with_limits(below, rows))
     return node
 
 
@@ -101,13 +107,6 @@ def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
         case plan.Sort(input=plan.SetOperation(operator=plan.SetOperator.UNION) as union, first=None):
             left, right = (_limited(_sorted_like(node, union, side), rows) for side in (union.left, union.right))
             return replace(node, input=replace(union, left=left, right=right))
-        case plan.Sort(input=plan.Aggregation(input=plan.Join(), more_keys=()) as groups, first=None):
-            values = dict(zip(map(ColumnValue, groups.columns), groups.keys, strict=False))
-            return replace(node, input=replace(groups, input=_of_first_groups(groups.input, values, node, rows)))
-        case plan.Sort(input=plan.Distinct(input=plan.Project(input=plan.Join()) as chosen), first=None):
-            values = dict(zip(map(ColumnValue, chosen.columns), chosen.values, strict=True))
-            chosen = replace(chosen, input=_of_first_groups(chosen.input, values, node, rows))
-            return replace(node, input=plan.Distinct(chosen))
     return node
 
 
@@ -185,25 +184,41 @@ def _ends_with_peers(call: WindowCall) -> bool:
     return _has_frame(call) and call.frame.end.edge in (FrameEdge.BEFORE, FrameEdge.CURRENT)
 
 
-def _of_first_groups(
-    node: plan.QueryNode, values: Mapping[ColumnValue, Expression], sort: plan.Sort, rows: Expression
-) -> plan.QueryNode:
+def _first_groups(page: plan.Limit, rows: Expression) -> plan.QueryNode | None:
     """Limits the first table of left joins, if each of its rows has groups of its own, and it decides their order.
 
-    Args:
-        values: for each column by which the joined rows are grouped, its value.
+    If each has exactly one group, a small limit moves there whole, with its offset, and needs no order.
     """
-    if isinstance(node, plan.Join) and node.kind is plan.JoinKind.LEFT:
-        return replace(node, left=_of_first_groups(node.left, values, sort, rows))
-    scan = below_filter(node)
+    groups, keys = (page.input.input, page.input.keys) if isinstance(page.input, plan.Sort) else (page.input, ())
+    match groups:
+        case plan.Aggregation(plan.Join() as table, grouped, columns=columns, more_keys=()):
+            values = dict(zip(map(ColumnValue, columns), grouped, strict=False))
+        case plan.Distinct(plan.Project(plan.Join() as table, grouped, columns)):
+            values = dict(zip(map(ColumnValue, columns), grouped, strict=True))
+        case _:
+            return None
+    first: plan.QueryNode = table
+    while isinstance(first, plan.Join) and first.kind is plan.JoinKind.LEFT:
+        first = first.left
+    scan = below_filter(first)
     if not isinstance(scan, plan.Scan) or scan.table.primary_key is None:
-        return node
-    columns = list(map(ColumnValue, scan.table_columns))
-    own: dict[Expression, Expression] = {column: value for column, value in values.items() if value in columns}
-    has_own_groups = all(columns[ordinal] in own.values() for ordinal in scan.table.primary_key.columns)
-    if not has_own_groups or any(key.value not in own for key in sort.keys):
-        return node
-    return _limited(plan.Sort(node, tuple(replace(key, value=own[key.value]) for key in sort.keys)), rows)
+        return None
+    stored = list(map(ColumnValue, scan.table_columns))
+    own: dict[Expression, Expression] = {column: value for column, value in values.items() if value in stored}
+    has_own_groups = all(stored[ordinal] in own.values() for ordinal in scan.table.primary_key.columns)
+    if not has_own_groups or any(key.value not in own for key in keys):
+        return None
+    ordered = plan.Sort(first, tuple(replace(key, value=own[key.value]) for key in keys)) if keys else first
+    is_exact = columns_of(grouped) <= set(scan.table_columns) and not any(map(is_volatile, grouped))
+    if is_exact and wanted_rows(page.limit) <= _SMALL_PAGE * estimated_rows(first):
+        return _starting_with(page.input, first, replace(page, input=ordered))
+    return _starting_with(page, first, _limited(ordered, rows)) if keys else None
+
+
+def _starting_with(node: plan.QueryNode, old: plan.QueryNode, new: plan.QueryNode) -> plan.QueryNode:
+    if node is old:
+        return new
+    return change_inputs(node, lambda below: _starting_with(below, old, new) if below is inputs(node)[0] else below)
 
 
 def _sorted_like(sort: plan.Sort, union: plan.SetOperation, side: plan.QueryNode) -> plan.QueryNode:
