@@ -168,3 +168,21 @@ def test_a_page_is_the_start_of_the_whole_result(partitions, monkeypatch):
         assert some <= everything
         assert some.total() == min(limit, everything.total())
         assert database.rows(f"SELECT EXISTS (SELECT {rows})") == [(bool(everything),)]
+
+
+@pytest.mark.parametrize(
+    "source",
+    ["owner o WHERE (SELECT count(*) {})", "owner o, LATERAL (SELECT count(*) n {}) x WHERE n"],
+)
+def test_a_page_counts_for_each_row_only_until_it_has_lost(source):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE owner (id INT PRIMARY KEY)")
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, owner INT, late BOOL)")
+    database.execute("INSERT INTO owner SELECT generate_series(0, 2000)")
+    database.execute(f"INSERT INTO t SELECT n, n / 3, n > 5400 FROM generate_series(1, {ROWS}) AS n")
+    database.execute("CREATE INDEX ON t (owner)")
+    database.execute("ANALYZE")
+    sql = f"SELECT id FROM {source.format('FROM t WHERE owner = o.id AND late = $1')} > 2 ORDER BY id LIMIT 2"
+    (early, few), (late, many) = (fetched(database, sql, (value,)) for value in (False, True))
+    assert (early, late) == ([(1,), (2,)], [(1801,), (1802,)])
+    assert 0 < few < 100 < many < ROWS // 3

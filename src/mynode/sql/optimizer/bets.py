@@ -18,7 +18,7 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import cost_of, cost_of_lookup
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.rewriting import change_inputs
+from mynode.sql.optimizer.rewriting import change_inputs, with_first_input
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import inputs, nodes, outer_columns
 
@@ -48,6 +48,19 @@ def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
         return replace(scan, stake=stake if is_risky else None) if node is scan else change_inputs(node, staked)
 
     return staked(ordered)
+
+
+def with_smaller_stake(node: plan.QueryNode, share: float) -> plan.QueryNode:
+    """The plan with this share of the stake on its first scan."""
+    if isinstance(node, plan.Scan):
+        return replace(node, stake=node.stake and max(_LEAST_ROWS, round(node.stake * share)))
+    return with_first_input(node, with_smaller_stake(inputs(node)[0], share))
+
+
+def has_stake(node: plan.QueryNode) -> bool:
+    """Whether the plan is a bet that its first scan ends early."""
+    scan = _first_scan(node)
+    return isinstance(scan, plan.Scan) and scan.stake is not None
 
 
 def bet_on_few(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin | None:

@@ -8,9 +8,10 @@ becomes
     FROM t LEFT JOIN (SELECT t_id, count(*) FROM u GROUP BY t_id) AS groups ON t.id = groups.t_id
 
 The ELSE value is the aggregate over no rows. For `max` it is NULL, and no CASE is needed.
+A LATERAL with several such aggregates becomes one join.
 
 A sub-query stays as it is if the outer query has only one row, or if an index finds the rows of `u`, unless
-statistics show that so many look-ups cost more than computing the groups.
+statistics show that so many look-ups cost more than computing the groups. See also `bet_on_page`.
 
 A group that nobody asked for must not fail the query. So `sum(1 / u.b)` becomes `sum(or_null(1 / u.b))` and
 `min(error_of(1 / u.b))`, and the error is raised after the join. That pays only for arithmetic over many rows.
@@ -29,12 +30,20 @@ from mynode.sql.functions.attempts import RAISE_ERROR, attempts, is_attempt
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.registry import resolve_aggregate
 from mynode.sql.optimizer import uncorrelate
+from mynode.sql.optimizer.bets import has_stake, is_hedged
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.optimizer.reduce_groups import reduce_groups
-from mynode.sql.optimizer.rewriting import change_inputs, new_column, replaced, rewrite_query
+from mynode.sql.optimizer.rewriting import (
+    change_inputs,
+    merged_projections,
+    new_column,
+    replaced,
+    rewrite_query,
+    with_first_input,
+)
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.plan.expressions import (
@@ -54,7 +63,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_steady,
 )
-from mynode.sql.plan.parts import below_filter, expressions, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, calls_volatile, expressions, nodes, outer_columns
 from mynode.values.types import INTEGER, NUMERIC, Category
 
 _CHEAPER: Final = 0.9
@@ -63,37 +72,52 @@ _ARITHMETIC: Final = ("+", "-", "*", "/", "%", "abs", CAST_SYMBOL)
 
 
 def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Apply) or not isinstance(node.question, plan.OnlyValue):
+    match node:
+        case plan.Apply(rows, subquery, plan.OnlyValue(), column) if not column.in_branch:
+            is_safe = not column.deferred or fails_for_no_row(subquery)
+            totals = _totals(subquery, (column,)) if is_safe else None
+        case plan.LookupJoin(plan.JoinKind.INNER | plan.JoinKind.LEFT, rows, subquery):
+            totals = _totals(subquery, subquery.columns)
+        case _:
+            return node
+    if totals is None or estimated_rows(rows) <= 1 or has_stake(rows) or calls_volatile(subquery):
         return node
-    if node.column.in_branch or (node.column.deferred and not fails_for_no_row(node.subquery)):
-        return node
-    value: Expression = ColumnValue(node.subquery.columns[0])
-    source = node.subquery
-    if isinstance(source, plan.Project):
-        value, source = source.values[0], source.input
-    if not isinstance(source, plan.Aggregation) or source.keys or estimated_rows(node.input) <= 1:
-        return node
-    is_large = any(each.table_rows > plan.UNKNOWN_ROWS for each in nodes(source) if isinstance(each, plan.Scan))
-    if is_large or estimated_rows(node.input) > FEW_LOOKUPS:
-        value, source = _with_late_errors(value, source)
-    if not _are_safe([each for each in nodes(source) if not isinstance(each, plan.Filter | plan.Join)]):
+    is_large = any(each.table_rows > plan.UNKNOWN_ROWS for each in nodes(totals) if isinstance(each, plan.Scan))
+    if is_large or estimated_rows(rows) > FEW_LOOKUPS:
+        totals = _with_late_errors(totals)
+    if not _are_safe([each for each in nodes(totals.input) if not isinstance(each, plan.Filter | plan.Join)]):
         return node  # Conditions can be tested in any order, but a value is computed only for the rows that pass.
     others: list[plan.Apply] = []
-    lowest = node
     # The join goes below deferred sub-queries, because its projection would ask them for every row.
-    while isinstance(below := lowest.input, plan.Apply) and any(column.deferred for column in below.columns):
-        if below.column in outer_columns(node.subquery):
+    while isinstance(rows, plan.Apply) and any(column.deferred for column in rows.columns):
+        if rows.column in outer_columns(subquery):
             return node
-        others.append(below)
-        lowest = replace(node, input=below.input)
-    joined: plan.QueryNode | None = _joined(lowest, value, source) or _instead_of_index(lowest, value, source)
+        others.append(rows)
+        rows = rows.input
+    joined: plan.QueryNode | None = _joined(rows, totals)
+    if joined is None and (isinstance(node, plan.Apply) or is_hedged(rows)):  # A page of a LATERAL needs its bet.
+        joined = _instead_of_index(rows, totals, with_first_input(node, rows))
     for other in reversed(others):
         joined = joined and replace(other, input=joined)
     return joined or node
 
 
-def _with_late_errors(value: Expression, source: plan.Aggregation) -> tuple[Expression, plan.Aggregation]:
-    """The aggregation with more columns for the errors of its arithmetic, and the value that raises them."""
+def _totals(subquery: plan.QueryNode, columns: tuple[PlanColumn, ...]) -> plan.Project | None:
+    """The sub-query as one projection with these columns, right above an aggregation without keys."""
+    totals = plan.Project(subquery, tuple(map(ColumnValue, subquery.columns)), columns)
+    while (merged := merged_projections(totals)) is not None:
+        totals = merged
+    return totals if isinstance(totals.input, plan.Aggregation) and not totals.input.keys else None
+
+
+def _aggregation_of(totals: plan.Project) -> plan.Aggregation:
+    assert isinstance(totals.input, plan.Aggregation)
+    return totals.input
+
+
+def _with_late_errors(totals: plan.Project) -> plan.Project:
+    """The aggregation with more columns for the errors of its arithmetic, and values that raise them."""
+    source, values = _aggregation_of(totals), list(totals.values)
     calls, columns = list(source.aggregates), list(source.columns)
     for ordinal, call in enumerate(source.aggregates):
         if call.argument is not None and not call.aggregate.keeps_values and _is_arithmetic(call.argument):
@@ -102,8 +126,10 @@ def _with_late_errors(value: Expression, source: plan.Aggregation) -> tuple[Expr
             calls.append(AggregateCall(resolve_aggregate("min", [INTEGER], 0), error_of, False, call.filter))
             columns.append(new_column("error", INTEGER, nullable=True))
             succeeds = IsNull(Call(RAISE_ERROR, (ColumnValue(columns[-1]),)))
-            value = Case(None, 0, ((succeeds, value),), Constant(None, value.type), value.type)
-    return value, replace(source, aggregates=tuple(calls), columns=tuple(columns))
+            for at, value in enumerate(values):
+                if columns[ordinal] in columns_in(value):
+                    values[at] = Case(None, 0, ((succeeds, value),), Constant(None, value.type), value.type)
+    return plan.Project(replace(source, aggregates=tuple(calls), columns=tuple(columns)), tuple(values), totals.columns)
 
 
 def _is_arithmetic(value: Expression) -> bool:
@@ -117,24 +143,24 @@ def _is_arithmetic(value: Expression) -> bool:
     )
 
 
-def _instead_of_index(node: plan.Apply, value: Expression, source: plan.Aggregation) -> plan.QueryNode | None:
-    """The join for a sub-query that looks its rows up, if that costs less.
+def _instead_of_index(rows: plan.QueryNode, totals: plan.Project, usual: plan.QueryNode) -> plan.QueryNode | None:
+    """The join for a sub-query that looks its rows up, if that costs less than the `usual` plan.
 
     It computes groups that nobody asked for, so nothing in the sub-query may fail for some values.
     """
-    scans = [each for each in nodes(source) if isinstance(each, plan.Scan)]
-    if not all(map(has_statistics, scans)) or estimated_rows(node.input) <= FEW_LOOKUPS:
+    scans = [each for each in nodes(totals) if isinstance(each, plan.Scan)]
+    if not all(map(has_statistics, scans)) or estimated_rows(rows) <= FEW_LOOKUPS:
         return None
-    whole = replace(source, input=_without_lookups(source.input))
+    whole = _without_lookups(totals.input)
     if not fails_for_no_row(whole):
         return None
-    joined = _joined(node, value, whole)
+    joined = _joined(rows, replace(totals, input=whole))
     if joined is None or not isinstance(joined.input, plan.Join):
         return None
     groups = rewrite_query(joined.input.right, use_index)
     joined = replace(joined, input=replace(joined.input, right=groups))
     cost = final_cost(replace(joined, input=reduce_groups(joined.input)))
-    return joined if cost < _CHEAPER * final_cost(node) else None
+    return joined if cost < _CHEAPER * final_cost(usual) else None
 
 
 def _without_lookups(node: plan.QueryNode) -> plan.QueryNode:
@@ -171,9 +197,9 @@ def _cannot_fail(call: Call) -> bool:
     )
 
 
-def _joined(node: plan.Apply, value: Expression, source: plan.Aggregation) -> plan.Project | None:
-    outer = frozenset(node.input.columns)
-    if is_volatile_plan(node.subquery) or any(uncorrelate.uses(call, outer) for call in source.aggregates):
+def _joined(left: plan.QueryNode, totals: plan.Project) -> plan.Project | None:
+    source, outer = _aggregation_of(totals), frozenset(left.columns)
+    if any(uncorrelate.uses(call, outer) for call in source.aggregates):
         return None
     found = uncorrelate.uncorrelated(source.input, outer, only_existence=False)
     if found is None:
@@ -192,10 +218,9 @@ def _joined(node: plan.Apply, value: Expression, source: plan.Aggregation) -> pl
     condition = conjunction(
         tuple(replace(call, arguments=(of_outer, ColumnValue(columns[inner]))) for of_outer, inner, call in equalities)
     )
-    joined = plan.Join(plan.JoinKind.LEFT, node.input, groups, condition)
-    result = _value_or_empty(as_inner(value, outer), source, replace(key_columns[0], nullable=True))
-    passed = node.input.columns
-    return plan.Project(joined, (*map(ColumnValue, passed), result), (*passed, node.column))
+    joined, marker = plan.Join(plan.JoinKind.LEFT, left, groups, condition), replace(key_columns[0], nullable=True)
+    results = (_value_or_empty(as_inner(value, outer), source, marker) for value in totals.values)
+    return plan.Project(joined, (*map(ColumnValue, left.columns), *results), (*left.columns, *totals.columns))
 
 
 def _equality(condition: Expression, outer: Set[PlanColumn]) -> tuple[Expression, Expression, Call] | None:

@@ -32,7 +32,7 @@ from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, key_column
 from mynode.sql.optimizer.order_joins import collect_inner_joins
 from mynode.sql.optimizer.push_down_limits import first_rows
-from mynode.sql.optimizer.rewriting import change_inputs
+from mynode.sql.optimizer.rewriting import with_first_input
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.trial import final_cost
@@ -65,6 +65,14 @@ def join_in_order(node: plan.QueryNode) -> plan.QueryNode:
             first = _in_any_order(joins, plan.Limit(joins, _ONE, None), 1) if is_hedged(joins) else None
             return node if first is None else replace(node, subquery=replace(row, input=first))
     return node
+
+
+def page_by_lookups(page: plan.Limit, usual: plan.QueryNode) -> plan.QueryNode | None:
+    """An input for the limit that can stop after its rows, if these cost less than the `usual` input."""
+    below, counts = page.input, tuple(each for each in (page.limit, page.offset) if each is not None)
+    if isinstance(below, plan.Sort):
+        return _in_order(below.input, below.keys, usual, _wanted(counts, below.input))
+    return _in_any_order(below, usual, _wanted(counts, below))
 
 
 def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> plan.QueryNode | None:
@@ -162,7 +170,7 @@ def _in_order(
     return None if isinstance(start, plan.Sort) else _if_cheaper(_beginning_with(joins, first, start), part, usual)
 
 
-def _in_any_order(joins: plan.Join, usual: plan.QueryNode, wanted: float) -> plan.QueryNode | None:
+def _in_any_order(joins: plan.QueryNode, usual: plan.QueryNode, wanted: float) -> plan.QueryNode | None:
     """Likewise without an order. It begins with a table that has a strict filter, if the others can be looked up."""
     tables = _tables(joins)
     if not tables or (part := _part(joins, wanted)) >= 1:
@@ -243,7 +251,7 @@ def _above(joined: plan.QueryNode, node: plan.QueryNode) -> plan.QueryNode | Non
         return found or _by_small_set(node)
     if isinstance(node, plan.Filter) and _may_reject_many(node.condition, joined):
         return None
-    return change_inputs(node, lambda below: joined if below is inputs(node)[0] else below)
+    return with_first_input(node, joined)
 
 
 def _may_reject_many(condition: Expression, joined: plan.QueryNode) -> bool:

@@ -20,7 +20,7 @@ from collections.abc import Set
 from dataclasses import replace
 
 from mynode.sql import plan
-from mynode.sql.optimizer.rewriting import change_inputs
+from mynode.sql.optimizer.rewriting import with_first_input
 from mynode.sql.optimizer.single_rows import adds_no_rows, is_one_to_one
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.parts import calls_volatile, expressions, inputs, outer_columns
@@ -33,10 +33,7 @@ def limit_first(node: plan.QueryNode) -> plan.QueryNode:
     rows = _without_later(node.input, later)
     if not any(isinstance(each, plan.Join | plan.LookupJoin) for each in later):
         return node
-    page: plan.QueryNode = replace(node, input=rows)
-    for each in reversed(later):
-        page = _projected(page, _values_of(each)) if isinstance(each, plan.Project) else _above(page, each)
-    return plan.Project(page, tuple(map(ColumnValue, node.columns)), node.columns)
+    return plan.Project(_stacked(later, replace(node, input=rows)), tuple(map(ColumnValue, node.columns)), node.columns)
 
 
 def _without_later(node: plan.QueryNode, later: list[plan.QueryNode]) -> plan.QueryNode:
@@ -56,9 +53,14 @@ def _without_later(node: plan.QueryNode, later: list[plan.QueryNode]) -> plan.Qu
             staying.append(node)
             used |= columns_of(expressions(node)).union(*map(outer_columns, inputs(node)[1:]))
         node = below
-    for each in reversed(staying):
-        node = _projected(node, _values_of(each)) if isinstance(each, plan.Project) else _above(node, each)
-    return node
+    return _stacked(staying, node)
+
+
+def _stacked(steps: list[plan.QueryNode], rows: plan.QueryNode) -> plan.QueryNode:
+    """The steps above the rows, with the first at the top."""
+    for each in reversed(steps):
+        rows = _projected(rows, _values_of(each)) if isinstance(each, plan.Project) else with_first_input(each, rows)
+    return rows
 
 
 def _can_pass(node: plan.QueryNode) -> bool:
@@ -93,7 +95,3 @@ def _projected(rows: plan.QueryNode, values: dict[PlanColumn, Expression]) -> pl
     passed: dict[PlanColumn, Expression] = {column: ColumnValue(column) for column in rows.columns}
     every = passed | values
     return rows if every == passed else plan.Project(rows, tuple(every.values()), tuple(every))
-
-
-def _above(rows: plan.QueryNode, node: plan.QueryNode) -> plan.QueryNode:
-    return change_inputs(node, lambda below: rows if below is inputs(node)[0] else below)

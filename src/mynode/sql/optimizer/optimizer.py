@@ -37,6 +37,7 @@ from mynode.sql.optimizer.reduce_groups import reduce_groups
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
 from mynode.sql.optimizer.share_results import share_results
+from mynode.sql.optimizer.single_rows import has_one_row
 from mynode.sql.optimizer.skip_duplicates import skip_duplicates
 from mynode.sql.optimizer.skip_index import skip_index
 from mynode.sql.optimizer.sort_by_index import sort_by_index
@@ -51,7 +52,14 @@ from mynode.sql.plan.parts import below_filter, nodes
 
 
 def _is_at_subquery(node: plan.QueryNode) -> bool:
-    return isinstance(below_filter(node.input) if isinstance(node, plan.Aggregation) else node, plan.Apply)
+    below = below_filter(node.input) if isinstance(node, plan.Aggregation) else node
+    return isinstance(below, plan.Apply) or (isinstance(below, plan.LookupJoin) and has_one_row(below.right))
+
+
+def _is_page_of_subqueries(node: plan.QueryNode) -> bool:
+    if isinstance(node, plan.Apply) and isinstance(node.question, plan.AnyRow):
+        return any(map(_is_at_subquery, nodes(node.subquery)))
+    return isinstance(node, plan.Limit) and any(map(_is_at_subquery, nodes(node)))
 
 
 def _is_page_of_joins(node: plan.QueryNode) -> bool:
@@ -80,6 +88,7 @@ RULES: Final[tuple[Rule, ...]] = (
     use_index,
     unite_indexes,  # where no single index helps
     use_inverted_index,  # after use_index, whose choice it can replace
+    late_rule("bet_on_page", _is_page_of_subqueries),
     late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
     reduce_groups,  # after join_aggregates, whose groups it can reduce
     join_in_order,

@@ -32,7 +32,7 @@ from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
-from mynode.sql.optimizer.rewriting import change_inputs, replaced
+from mynode.sql.optimizer.rewriting import replaced, with_first_input
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -216,9 +216,7 @@ def _first_groups(page: plan.Limit, rows: Expression) -> plan.QueryNode | None:
 
 
 def _starting_with(node: plan.QueryNode, old: plan.QueryNode, new: plan.QueryNode) -> plan.QueryNode:
-    if node is old:
-        return new
-    return change_inputs(node, lambda below: _starting_with(below, old, new) if below is inputs(node)[0] else below)
+    return new if node is old else with_first_input(node, _starting_with(inputs(node)[0], old, new))
 
 
 def _sorted_like(sort: plan.Sort, union: plan.SetOperation, side: plan.QueryNode) -> plan.QueryNode:

@@ -26,7 +26,7 @@ from mynode.sql.plan.expressions import (
     walk,
     with_children,
 )
-from mynode.sql.plan.parts import nodes
+from mynode.sql.plan.parts import inputs, nodes
 from mynode.values.types import TEXT, SqlType
 
 Rule: TypeAlias = Callable[[plan.QueryNode], plan.QueryNode]
@@ -231,6 +231,11 @@ def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
             changed = change(node.input)
             return node if changed is node.input else replace(node, input=changed)
     assert_never(node)
+
+
+def with_first_input(node: plan.QueryNode, new: plan.QueryNode) -> plan.QueryNode:
+    """The node with another input; for a join, with another left side."""
+    return change_inputs(node, lambda below: new if below is inputs(node)[0] else below)
 
 
 def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expression]) -> plan.QueryNode:

@@ -1,0 +1,42 @@
+"""Keeps the sub-queries that `join_aggregates` would replace, if a page probably needs only few of their runs.
+
+    SELECT * FROM t WHERE (SELECT count(*) FROM u WHERE u.t_id = t.id) > 5 ORDER BY id LIMIT 10
+
+The join would count the rows of all groups first. But the first ten rows that pass may come soon, so the query reads
+`t` in order and runs the sub-query for each row. This is one of the `bets`. If it is lost, the join takes over.
+An EXISTS is a page of one row.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from mynode.sql import plan
+from mynode.sql.optimizer.bets import is_hedged, with_smaller_stake
+from mynode.sql.optimizer.costs import VECTOR_GAIN
+from mynode.sql.optimizer.join_aggregates import join_aggregates
+from mynode.sql.optimizer.join_in_order import page_by_lookups
+from mynode.sql.optimizer.rewriting import rewrite_query
+from mynode.sql.plan.expressions import Constant
+from mynode.values.types import BIGINT
+
+_ONE: Final = Constant(1, BIGINT)
+_SHARE: Final = 0.5 / VECTOR_GAIN
+"""Of the usual stake. The join runs on vectors, and a lost bet should take no longer than it does."""
+
+
+def bet_on_page(node: plan.QueryNode) -> plan.QueryNode:
+    match node:
+        case plan.Limit(limit=limit) if limit is not None and (rows := _staked(node)) is not None:
+            return replace(node, input=rows)
+        case plan.Apply(question=plan.AnyRow(), subquery=plan.Project() as row):
+            if (rows := _staked(plan.Limit(row.input, _ONE, None))) is not None:
+                return replace(node, subquery=replace(row, input=rows))
+    return node
+
+
+def _staked(page: plan.Limit) -> plan.QueryNode | None:
+    joined = rewrite_query(page.input, join_aggregates) if is_hedged(page) else page.input
+    rows = None if joined is page.input else page_by_lookups(page, joined)
+    return rows and with_smaller_stake(rows, _SHARE)
