@@ -198,7 +198,7 @@ class QueryBuilder:
         return self._measured(node)
 
     def _at_once(self, node: plan.QueryNode) -> RowsOf | None:
-        """A fast path for one row by its key, perhaps with a filter and a projection; None for other queries."""
+        """A fast path for one row by its key, perhaps filtered, projected and limited; None for other queries."""
         match node:
             case plan.Scan(path=path, access=plan.KeyPoints((key,), ())) if path is not None and not self._measures:
                 if path.is_unique and len(key) == len(path.columns) and node.partitions is None:
@@ -208,6 +208,8 @@ class QueryBuilder:
                 source = self._at_once(node.input)
                 if source is not None:
                     return operators.computed_at_once(source, rows_function(node))
+            case plan.Limit() if (source := self._at_once(node.input)) is not None:
+                return operators.limited_at_once(source, Compiler().row_counts(node.limit, node.offset))
         return None
 
     def _sources(self, node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:

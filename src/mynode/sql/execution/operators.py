@@ -199,6 +199,17 @@ def computed_at_once(source: RowsOf, compute: RowsFunction) -> RowsOf:
     return rows_of
 
 
+def limited_at_once(source: RowsOf, limit_and_offset: Callable[[ExecutionContext], Row]) -> RowsOf:
+    """Like `limited`, for a source that returns at most one row. ORMs add a limit to most look-ups by key."""
+
+    def rows_of(context: ExecutionContext) -> list[Row]:
+        limit, offset = limit_and_offset(context)
+        most, skip = row_count(limit, "LIMIT"), row_count(offset, "OFFSET")
+        return [] if most == 0 else source(context)[skip:]
+
+    return rows_of
+
+
 def gathered(source: Batches) -> Batches:
     """The same rows, but all of them are read before the first one is returned."""
 
@@ -216,7 +227,7 @@ def limited(source: Batches, limit_and_offset: Callable[[ExecutionContext], Row]
     """LIMIT and OFFSET. Raises `InvalidLimitError` or `InvalidOffsetError` if one of them is negative."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        left, skip = map(_row_count, limit_and_offset(context), ("LIMIT", "OFFSET"))
+        left, skip = map(row_count, limit_and_offset(context), ("LIMIT", "OFFSET"))
         skip = skip or 0
         if left == 0:
             return
@@ -241,7 +252,7 @@ def limited_with_ties(
     """Like `limited`, but also returns the following rows that tie with the last one."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        left, skip = map(_row_count, limit_and_offset(context), ("LIMIT", "OFFSET"))
+        left, skip = map(row_count, limit_and_offset(context), ("LIMIT", "OFFSET"))
         skip, last = skip or 0, None
         if left == 0:
             return
@@ -268,7 +279,7 @@ def limited_to_keys(source: Batches, limit: Callable[[ExecutionContext], Row], k
     """The rows of a sorted source that have one of its first keys. `limit` returns their number as its first value."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        most, seen, last = _row_count(limit(context)[0], "LIMIT"), 0, None
+        most, seen, last = row_count(limit(context)[0], "LIMIT"), 0, None
         for batch in source(context):
             for ordinal, key in enumerate(key_of(batch, context)):
                 if key != last:
@@ -281,7 +292,8 @@ def limited_to_keys(source: Batches, limit: Callable[[ExecutionContext], Row], k
     return run
 
 
-def _row_count(value: Value, word: str) -> int | None:
+def row_count(value: Value, word: str) -> int | None:
+    """The value of a LIMIT or OFFSET, as `word` says. Raises an error if it is negative."""
     if not isinstance(value, int):
         return None
     if value < 0:
