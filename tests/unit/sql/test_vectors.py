@@ -109,6 +109,10 @@ QUERIES = (
     "SELECT id FROM t ORDER BY price / 3 NULLS FIRST LIMIT 4",
     "SELECT id FROM t ORDER BY b DESC LIMIT 30",
     "SELECT id FROM t ORDER BY 100 / k LIMIT 3",
+    *(f"SELECT count(*), sum(k) FROM (SELECT k FROM t WHERE b OFFSET {n}) s" for n in (0, 1, 70, 300, "NULL")),
+    "SELECT id FROM (SELECT id, k FROM t WHERE k + 0 <> 0 OFFSET 0) s WHERE 100 / k > 9",
+    "SELECT sum(k) FROM (SELECT b.k FROM t a JOIN t b ON b.last = a.k * 100 ORDER BY a.id OFFSET 100) s",
+    "SELECT count(*) FROM (SELECT FROM t WHERE b OFFSET -1) s, t WHERE t.b",
 )
 LOOKUPS = (
     "SELECT a.id, b.s FROM t a JOIN t b ON b.id = a.k AND b.price < a.price WHERE a.s = md5('4')",

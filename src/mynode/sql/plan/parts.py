@@ -133,6 +133,8 @@ def filter_conditions(node: plan.QueryNode) -> Sequence[Expression]:
 def are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, bool]:
     """For the first and the second input, whether the node reads all their rows."""
     match node:
+        case plan.Limit(limit=None):
+            return is_read_whole, False
         case plan.Limit() | plan.TiedLimit() | plan.Recursion():
             return False, False
         case plan.Sort() | plan.Aggregation():

@@ -22,7 +22,7 @@ from mynode.sql.execution.analyze import B, Source
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining, lookup_joined
-from mynode.sql.execution.operators import behind
+from mynode.sql.execution.operators import behind, row_count
 from mynode.sql.execution.scan import Ranges, key_range
 from mynode.sql.execution.sort import limits_of, rows_wanted, sort_passes, sorted_rows
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
@@ -239,6 +239,8 @@ class _Builder:
                 return self._filter(node, wanted)
             case plan.Project():
                 return self._project(node)
+            case plan.Limit():
+                return _after_offset(node, self.input(node.input, wanted))
             case plan.Distinct():
                 keys = {column.id: ColumnValue(column) for column in node.columns}
                 return Aggregation(self.input(node.input, set(node.columns)), keys, ())
@@ -351,6 +353,19 @@ def _range_of(lookup: Lookup) -> tuple[list[Expression], Callable[[Row], KeyLimi
         return key_range(path, access)
     encode = path.encoder()
     return [value for value, _ in lookup.keys], lambda key: (low := encode(key), low + ABOVE)
+
+
+def _after_offset(node: plan.Limit, source: Vectors) -> Vectors:
+    counts = Compiler().row_counts(None, node.offset)
+
+    def run(context: ExecutionContext) -> Iterator[Batch]:
+        skip = row_count(counts(context)[1], "OFFSET") or 0
+        for batch in source(context):
+            if skip < len(batch):
+                yield batch.take(np.arange(skip, len(batch))) if skip else batch
+            skip = max(skip - len(batch), 0)
+
+    return run
 
 
 def _later(source: Vectors, context: ExecutionContext) -> Iterator[Batch]:

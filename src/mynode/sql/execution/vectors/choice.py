@@ -63,7 +63,8 @@ _ROW_US: Final = 0.5
 """That of a row in the operators for rows."""
 _FEW_LOOKUPS: Final = 32
 
-_WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply)
+_WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply, plan.Limit)
+_OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
 _AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.second is None)
 
 
@@ -96,7 +97,7 @@ def _sorts_vectors(node: plan.QueryNode) -> TypeGuard[plan.Sort]:
 
 def _fetching(node: plan.QueryNode) -> list[Large]:
     """The scan that `fetches_many`, if it is the only source of a part."""
-    while isinstance(node, plan.Filter | plan.Project | plan.Aggregation | plan.Distinct) and has_vector_form(node):
+    while isinstance(node, _OF_ONE_INPUT) and has_vector_form(node):
         node = node.input
     return [node] if isinstance(node, plan.Scan) and fetches_many(node) else []
 
@@ -340,7 +341,7 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return node.scanned > LARGE_ROWS
         case plan.Filter():
             return not node.kept
-        case plan.Project():
+        case plan.Project() | plan.Limit(limit=None):  # Prisma adds an OFFSET to each query.
             return True
         case plan.Barrier():  # The keys of a scan decide whether vectors are used, so they would precede the guards.
             return not (node.guards and computes_keys(node))
