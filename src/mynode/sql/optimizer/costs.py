@@ -11,7 +11,7 @@ other. Row counts come from `estimate`. For example, to join 10,000 rows with 10
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import pairwise
+from itertools import accumulate
 from typing import Final
 
 from mynode.relation.paths import AccessPath
@@ -156,11 +156,15 @@ def _cost_of_seeks(scan: plan.Scan) -> float:
 
 
 def _cost_of_sifting(scan: plan.Scan, grid: plan.KeyGrid) -> float:
-    """It tests the keys up to some column, and jumps once for each combination of the columns before that one."""
+    """It tests the keys up to some column, and jumps once for each combination of the columns before that one.
+
+    The jump for a combination is needed even if none of its keys passes the later tests.
+    """
     if len(grid.tests) <= grid.listed + 1 and not grid.distinct:
         return 0
     sizes = [keys_in(scan, grid, width) for width in range(grid.listed, max(len(grid.tests), grid.distinct) + 2)]
-    costs = [combinations * _JUMP + keys * _SIFTED for (_, combinations), (keys, _) in pairwise(sizes)]
+    jumps = accumulate((combinations for _, combinations in sizes), max)
+    costs = [count * _JUMP + keys * _SIFTED for count, (keys, _) in zip(jumps, sizes[1:], strict=False)]
     if len(grid.tests) <= grid.distinct + 1 and grid.distinct:
         costs.append(estimated_rows(scan) * _JUMP)
     return min(costs)

@@ -17,7 +17,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import IS_NULL, Comparison, comparisons
-from mynode.sql.optimizer.costs import FETCHED, READ, RUN, VECTOR_GAIN, cost_of, seeks
+from mynode.sql.optimizer.costs import FETCHED, READ, RUN, VECTOR_GAIN, cost_of, row_cost, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics, table_rows
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.sort_by_index import is_reversed
@@ -56,8 +56,9 @@ def _may_sift(scan: plan.Scan, grid: plan.KeyGrid) -> bool:
     """Testing entries beats fetching their rows. But it beats reading rows in order only if it jumps far."""
     if _has_outer_values(grid.tests) and not _has_outer_values(grid.tests[: grid.listed]):
         return False  # A join would test the same entries again for each row.
-    if grid.tests[0] is None:
-        return has_statistics(scan) and cost_of(scan) < scan.table_rows * READ / VECTOR_GAIN
+    if grid.tests[0] is None:  # Vectors would be faster for many rows, but they cannot skip any page.
+        for_rows = VECTOR_GAIN * estimated_rows(scan) * row_cost(scan.path)
+        return has_statistics(scan) and cost_of(scan) + for_rows < scan.table_rows * READ
     return scan.path is not None and (not scan.path.is_primary or has_statistics(scan))
 
 
