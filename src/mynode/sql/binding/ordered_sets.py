@@ -17,7 +17,7 @@ from mynode.base.sql_errors import (
     UndefinedFunctionError,
     WrongObjectTypeError,
 )
-from mynode.sql.binding.aggregate_calls import sort_keys
+from mynode.sql.binding.aggregate_calls import names_aggregate, sort_keys
 from mynode.sql.binding.predicates import is_distinct
 from mynode.sql.binding.row_values import row_value
 from mynode.sql.binding.typed_calls import TypedCalls
@@ -31,7 +31,8 @@ from mynode.sql.functions.ordered_sets import (
     percentile,
     same_in_group,
 )
-from mynode.sql.functions.registry import resolve_aggregate, undefined_function
+from mynode.sql.functions.registry import is_function, resolve_aggregate, undefined_function
+from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import (
     AggregateCall,
     And,
@@ -54,6 +55,10 @@ if TYPE_CHECKING:
 
 def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Expression:
     """The bound call. Raises an `SqlError` if there is no such aggregate."""
+    is_known = node.name in ORDERED_SETS or node.name in WINDOW_FUNCTIONS or is_function(node.name)
+    if not is_known and not names_aggregate(node):
+        arguments = (*node.arguments, *(item.expression for item in node.order_by))
+        raise undefined_function(node.name, [binder.bind(each).type for each in arguments], node.position)
     _check(node)
     with binder.inside_aggregate() as mark:
         filter_ = None if node.filter is None else binder.condition(node.filter, "FILTER")
