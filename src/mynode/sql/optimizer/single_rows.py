@@ -60,6 +60,10 @@ def _is_unique(node: plan.QueryNode, given: Set[Expression]) -> bool:
             return _is_unique(node.input, {value for column, value in pairs if column in given})
         case plan.Aggregation(more_keys=()):
             return given >= set(map(ColumnValue, node.columns[: len(node.keys)]))
+        case plan.Distinct():
+            return given >= set(map(ColumnValue, node.columns))
+        case plan.FirstOfEach():
+            return given >= set(node.keys) and not any(map(is_volatile, node.keys))
         case plan.Limit(limit=Constant(value=0 | 1)):
             return True
         case plan.Limit() | plan.Sort() | plan.Apply() | plan.Barrier():
