@@ -17,7 +17,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import IS_NULL, Comparison, comparisons
-from mynode.sql.optimizer.costs import FETCHED, READ, RUN, VECTOR_GAIN, cost_of, row_cost, seeks
+from mynode.sql.optimizer.costs import FETCHED, PAIRED, READ, RUN, VECTOR_GAIN, cost_of, row_cost, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics, table_rows
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.sort_by_index import is_reversed
@@ -58,7 +58,7 @@ def _may_sift(scan: plan.Scan, grid: plan.KeyGrid) -> bool:
         return False  # A join would test the same entries again for each row.
     if grid.tests[0] is None:  # Vectors would be faster for many rows, but they cannot skip any page.
         for_rows = VECTOR_GAIN * estimated_rows(scan) * row_cost(scan.path)
-        return has_statistics(scan) and cost_of(scan) + for_rows < scan.table_rows * READ
+        return has_statistics(scan) and cost_of(scan) + for_rows < scan.table_rows * (READ + PAIRED)
     return scan.path is not None and (not scan.path.is_primary or has_statistics(scan))
 
 
