@@ -249,7 +249,7 @@ def test_lookups_that_were_not_expected_become_a_scan(decodings, monkeypatch, re
     assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
     expected = twin(database).rows(sql)
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 1_000)
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice._FEW_LOOKUPS", 300)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.FEW_LOOKUPS", 300)
     assert database.rows(f"{sql} LIMIT 600") == expected[:600]
     assert not decodings
     assert database.run(Transaction(database.view), sql).rows == expected
@@ -343,6 +343,35 @@ def test_an_index_that_leads_to_many_rows_gives_way_to_a_scan(tenants, decodings
     assert sum(decodings) == 5000
 
 
+def test_an_index_below_a_join_gives_way_to_a_scan(tenants, decodings):
+    sql = "SELECT count(*), sum(n) FROM t JOIN item ON price = t.id - 1 WHERE tenant = 2 AND n + t.id + tenant > 0"
+    plan = str(tenants.rows(f"EXPLAIN {sql}"))
+    assert "Index Scan" in plan
+    assert "Hash Join" in plan
+    for _ in range(5):
+        assert tenants.rows(sql) == [(5000, 10_000)]
+    assert sum(decodings) == 2 * 5000
+    transaction = Transaction(tenants.view)
+    tenants.run(transaction, sql)
+    other = Transaction(tenants.view)
+    tenants.run(other, sql)
+    tenants.execute("UPDATE t SET id = 0 WHERE id = 13")
+    assert tenants.commit(transaction)
+    tenants.execute("UPDATE t SET id = 0 WHERE id = 12")
+    assert not tenants.commit(other)
+
+
+@pytest.mark.parametrize(("tenant", "expected", "decoded"), [(2, (500, 1_248_500), 5000), (77, (1, 0), 0)])
+def test_one_look_up_becomes_a_scan_only_for_a_large_tenant(tenants, decodings, monkeypatch, tenant, expected, decoded):
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 1_000)
+    tenants.execute("INSERT INTO t VALUES (0, 77, 0)")
+    sql = f"SELECT count(*), sum(t.id) FROM item JOIN t ON tenant = code + 0 WHERE item.id = {tenant}"
+    assert "Nested Loop" in str(tenants.rows(f"EXPLAIN {sql}"))
+    for _ in range(10):
+        assert tenants.rows(sql) == [expected]
+    assert sum(decodings) == decoded + bool(decoded)
+
+
 @pytest.mark.parametrize("summed", ["id", "n"])
 @pytest.mark.parametrize(
     ("change", "matters_to"),
@@ -399,7 +428,7 @@ def readings(monkeypatch):
     """Twenty devices with a hundred readings each, of which `chosen` names four."""
     monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice._FEW_LOOKUPS", 3)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.FEW_LOOKUPS", 3)
     monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_ROW_US", 0.1)
     database = SqlDatabase()
     database.execute("CREATE TABLE chosen (device) AS VALUES (3), (NULL), (5), (5), (99), (0), (7)")

@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sized
-from typing import TypeAlias, TypeVar
+from collections.abc import Iterator, Mapping
 
 from mynode.sql import plan
-from mynode.sql.execution.context import Execute, Execution, ExecutionContext, in_batches
+from mynode.sql.execution.context import B, Execute, Execution, ExecutionContext, Source, in_batches
 from mynode.sql.plan import explain
 from mynode.sql.plan.result import Completion
-
-B = TypeVar("B", bound=Sized)
-Source: TypeAlias = Callable[[ExecutionContext], Iterator[B]]
-"""An operator that yields batches: lists of rows, or vectors."""
 
 
 def measured(source: Source[B], node: plan.QueryNode) -> Source[B]:

@@ -10,7 +10,7 @@ Expressions become Python functions over batches (see `compiler`).
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from copy import copy
 from dataclasses import replace
 from functools import cache, partial
@@ -43,7 +43,7 @@ from mynode.sql.execution import (
     with_queries,
 )
 from mynode.sql.execution.compiler import Compiler, RowsFunction
-from mynode.sql.execution.context import Batches, RowsOf
+from mynode.sql.execution.context import B, Batches, RowsOf, Source
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, lookup_joined, tested_match
 from mynode.sql.execution.read_ahead import first_rows_below
 from mynode.sql.execution.scan import (
@@ -68,6 +68,7 @@ from mynode.sql.execution.sort import limits_of, sort_passes, sorted_rows
 from mynode.sql.execution.variants import staked
 from mynode.sql.execution.vectors.choice import (
     Counts,
+    Instead,
     Large,
     chosen_parts,
     counts_in,
@@ -256,14 +257,16 @@ class QueryBuilder:
         scans = self._chosen.get(id(node), [])
         tables = [each for each in scans if isinstance(each, plan.Scan)]
         if scans and fetches_many(scans[0]):
-            if not self._measures:  # EXPLAIN ANALYZE runs the plan that it shows.
-                by_vectors = cache(lambda: vectors.instead_of_index(node, self._fresh()))
-                operator = if_many_entries(tables[0], self.ranges(tables[0]), by_vectors, operator)
+            operator = self.or_table(tables[0], lambda: vectors.instead_of_index(node, self._fresh()), operator)
         elif scans:
             is_whole = any(isinstance(each.access, plan.FullScan) and not each.partitions for each in tables)
             counts = [] if is_whole or len(tables) < len(scans) else list(map(self._counts, tables))
             operator = if_large(counts, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
         return self.measured(operator, node)
+
+    def or_table(self, scan: plan.Scan, by_table: Callable[[], Instead[B]], usual: Source[B]) -> Source[B]:
+        """See `if_many_entries`. EXPLAIN ANALYZE runs the plan that it shows."""
+        return usual if self._measures else if_many_entries(scan, self.ranges(scan), cache(by_table), usual)
 
     def _counts(self, scan: plan.Scan) -> Counts:
         if scan.partitions is None:
@@ -272,7 +275,7 @@ class QueryBuilder:
             lambda node, table: counts_in(list(map(self.for_partition(table).ranges, stored_scans(node))))
         )
 
-    def measured(self, operator: analyze.Source[analyze.B], node: plan.QueryNode) -> analyze.Source[analyze.B]:
+    def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
         return analyze.measured(operator, node) if self._measures else operator
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence, Sized
 from contextlib import closing, contextmanager
 from datetime import datetime
 from random import Random
@@ -285,6 +285,9 @@ class ExecutionContext(Struct):
         )
 
 
+B = TypeVar("B", bound=Sized)
+Source: TypeAlias = Callable[[ExecutionContext], Iterator[B]]
+"""An operator that yields batches: lists of rows, or vectors."""
 Batches: TypeAlias = Callable[[ExecutionContext], Iterator[list[Row]]]
 """An operator. Each call is a run, which returns its rows in batches, some of which can be empty. The caller can stop
 before the last batch."""

@@ -13,20 +13,18 @@ import numpy as np
 from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
-from mynode.relation.keys import ABOVE
 from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
-from mynode.sql.execution.analyze import B, Source
 from mynode.sql.execution.compiler import Compiler
-from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
 from mynode.sql.execution.joins import Joining, lookup_joined
 from mynode.sql.execution.operators import behind, row_count
-from mynode.sql.execution.scan import Ranges, key_range
+from mynode.sql.execution.scan import Ranges
 from mynode.sql.execution.sort import limits_of, rows_wanted, sort_passes, sorted_rows
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
-from mynode.sql.execution.vectors.choice import Instead, Lookup, has_vector_form, lookup_of
+from mynode.sql.execution.vectors.choice import Instead, fetches_many, has_vector_form, lookup_of
 from mynode.sql.execution.vectors.columns import (
     PYTHON_ROWS,
     Batch,
@@ -76,6 +74,9 @@ class RowBuilder(Protocol):
 
     def ranges(self, node: plan.Scan) -> Ranges:
         """The ranges of keys that a scan reads."""
+
+    def or_table(self, scan: plan.Scan, by_table: Callable[[], Instead[B]], usual: Source[B]) -> Source[B]:
+        """An operator that can read the whole table instead of the scan's index."""
 
     def for_partition(self, table: Table) -> RowBuilder:
         """A builder for the plan of a partition."""
@@ -139,13 +140,18 @@ def _sort_key(key: plan.SortKey) -> Key:
     return Key(key.value, key.descending, key.nulls_first, by_python)
 
 
-def instead_of_index(node: plan.QueryNode, builder: RowBuilder) -> Instead:
+def instead_of_index(node: plan.QueryNode, builder: RowBuilder) -> Instead[list[Row]]:
     """Like `as_rows`, for a part that `choice.fetches_many` rows. It reads their whole table, unrecorded."""
+    source = _instead_of_index(node, _used(node), builder)
+    return lambda us, context: None if (batches := source(us, context)) is None else _rows(batches, node.columns)
+
+
+def _instead_of_index(node: plan.QueryNode, wanted: Set[PlanColumn], builder: RowBuilder) -> Instead[Batch]:
     whole, vectors = _from_table(node), _Builder(builder)
-    source = vectors.operator(whole, _used(node))
+    source = vectors.operator(whole, wanted)
     scan, table_rows = vectors.scans[0]
     scan.is_recorded, choice = False, ScanChoice(scan, table_rows)
-    return lambda us, context: _rows(source(context), node.columns) if choice.is_worth(us, context) else None
+    return lambda us, context: _later(source, context) if choice.is_worth(us, context) else None
 
 
 def _from_table(node: plan.QueryNode) -> plan.QueryNode:
@@ -216,7 +222,13 @@ class _Builder:
             operator: Vectors = self._rows.measured(self.operator(node, wanted), node)
             return operator
         source = self._rows.query(node)
-        return lambda context: _from_rows(source(context), node.columns, wanted)
+
+        def from_rows(context: ExecutionContext) -> Iterator[Batch]:
+            return _from_rows(source(context), node.columns, wanted)
+
+        if isinstance(node, plan.Scan) and fetches_many(node):
+            return self._rows.or_table(node, lambda: _instead_of_index(node, wanted, self._rows), from_rows)
+        return from_rows
 
     def operator(self, node: plan.QueryNode, wanted: Set[PlanColumn]) -> Vectors:
         match node:
@@ -332,27 +344,13 @@ class _Builder:
         def look_up(batch: Batch, context: ExecutionContext) -> Iterator[Batch]:
             return _from_rows(by_rows(_rows([batch], columns), context), result, wanted)
 
-        given, limits = _range_of(lookup)
-        keys_of = Compiler(columns).rows(None, [as_inner(each, own) for each in given])
+        ranges = lookup.ranges(columns)
 
         def ranges_for(batch: Batch, context: ExecutionContext) -> Iterator[KeyLimits]:
-            seen: set[Row] = set()
-            for rows in _rows([batch], columns):
-                new = [key for key in dict.fromkeys(keys_of(rows, context)) if key not in seen and None not in key]
-                seen.update(new)
-                yield from ((low, high) for low, high in map(limits, new) if low < high)
+            return ranges(_rows([batch], columns), context)
 
         scan = self._scan(lookup.scan, needed | columns_of(lookup.bounds), by_path=False)
         return scanned_or_looked_up(join, scan, lookup, look_up, ranges_for, id(node)), set(columns)
-
-
-def _range_of(lookup: Lookup) -> tuple[list[Expression], Callable[[Row], KeyLimits]]:
-    """Like `key_range`, for the keys that one look-up reads."""
-    path, access = lookup.scan.path or unreachable("a look-up has a path"), lookup.scan.access
-    if isinstance(access, plan.KeyRange):
-        return key_range(path, access)
-    encode = path.encoder()
-    return [value for value, _ in lookup.keys], lambda key: (low := encode(key), low + ABOVE)
 
 
 def _after_offset(node: plan.Limit, source: Vectors) -> Vectors:

@@ -7,8 +7,9 @@ A part reaches down as far as `has_vector_form`. It is chosen if
 - all its rows will be read, because a batch is much more than a LIMIT may need,
 - it does not depend on an outer row, and calls nothing whose order of calls could matter.
 
-The estimates for joins are often far too low. So a join by look-ups also changes to vectors once it has met many rows.
-Likewise, a part whose index leads to many rows can read the columns of the whole table instead (`if_many_entries`).
+The estimates for joins are often far too low. So a join by look-ups also changes to vectors once it has met many rows,
+or a few with many partners. Likewise, a scan whose index leads to many rows can read the columns of the whole table
+instead (`if_many_entries`).
 """
 
 from __future__ import annotations
@@ -21,14 +22,17 @@ from math import inf, prod
 from typing import Final, TypeAlias, TypeGuard
 
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Transaction, runs_of
+from mynode.relation.keys import ABOVE
 from mynode.relation.paths import KeyLimits, access_paths
 from mynode.sql import plan
-from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.compiler import Compiler
+from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
 from mynode.sql.execution.joins import Joining
-from mynode.sql.execution.scan import Ranges
+from mynode.sql.execution.scan import Ranges, key_range
 from mynode.sql.execution.vectors.kinds import kind_of
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
@@ -36,17 +40,28 @@ from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.barriers import computes_keys
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import column_for
-from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Expression, columns_of, outer_columns_of
+from mynode.sql.plan.expressions import (
+    AggregateCall,
+    Call,
+    ColumnValue,
+    Expression,
+    PlanColumn,
+    as_inner,
+    columns_of,
+    outer_columns_of,
+)
 from mynode.sql.plan.parts import are_read_whole, expressions, inputs, is_volatile_plan, nodes, outer_columns
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import NUMERIC, Row, has_rows
 
-Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[list[Row]] | None]
+Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[B] | None]
 """Takes the µs that another operator would need. Returns the same rows, or None if it would not be faster."""
 Large: TypeAlias = plan.Scan | plan.WithScan
 """A source of many rows: a table, or a WITH query that reads one."""
 Counts: TypeAlias = Callable[[ExecutionContext], Iterator[float]]
 """Estimates the rows of a scan, for one of its partitions after another."""
+RangesFor: TypeAlias = Callable[[Iterable[list[Row]], ExecutionContext], Iterator[KeyLimits]]
+"""The ranges that the look-ups for batches of left rows read, each only once."""
 
 LARGE_ROWS = plan.UNKNOWN_ROWS
 """A scan of more rows than this is worth numpy's memory and its time to begin. Tests lower it."""
@@ -61,7 +76,7 @@ KEPT_ROW_US: Final = 0.01
 """The approximate cost of a look-up, of each row that it finds, and of scanning a row that is in the cache."""
 _ROW_US: Final = 0.5
 """That of a row in the operators for rows."""
-_FEW_LOOKUPS: Final = 32
+FEW_LOOKUPS: Final = 32
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
@@ -120,9 +135,9 @@ def ranges_of(access: plan.Access) -> list[plan.KeyRange]:
             return [access]
         case plan.KeyRanges(ranges):
             return list(ranges)
-        case plan.KeyPoints(keys, ()) if len(keys) <= _FEW_LOOKUPS:
+        case plan.KeyPoints(keys, ()) if len(keys) <= FEW_LOOKUPS:
             return [plan.KeyRange(key[:-1], *(plan.Bound(key[-1], inclusive=True),) * 2) for key in keys]
-        case plan.KeyGrid((*first, plan.KeyTest((), low, high)), 0, 0) if access.ranges <= _FEW_LOOKUPS:
+        case plan.KeyGrid((*first, plan.KeyTest((), low, high)), 0, 0) if access.ranges <= FEW_LOOKUPS:
             listed = [test.values for test in first if test and test.values and not test.is_null]
             return [plan.KeyRange(key, low, high) for key in product(*listed)] if len(listed) == len(first) else []
     return []
@@ -136,16 +151,16 @@ def _scan_us(scan: plan.Scan) -> float:
     return LARGE_ROWS * _ROW_US + scan.table_rows * KEPT_ROW_US
 
 
-def if_many_entries(scan: plan.Scan, ranges: Ranges, by_vectors: Callable[[], Instead], by_rows: Batches) -> Batches:
+def if_many_entries(scan: plan.Scan, ranges: Ranges, by_table: Callable[[], Instead[B]], usual: Source[B]) -> Source[B]:
     """An operator that reads the whole table in the executions in which that pays."""
     most, record = _most_entries(scan), recorder(scan)
 
-    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+    def run(context: ExecutionContext) -> Iterator[B]:
         transaction, keys = context.transaction.for_scan(), ranges(context)
         count = rows_in(transaction, keys)
-        rows = by_vectors()(count * _FOUND_ROW_US, context) if count > most else None
+        rows = by_table()(count * _FOUND_ROW_US, context) if count > most else None
         if rows is None:
-            return by_rows(context)
+            return usual(context)
         record(transaction, keys)
         return rows
 
@@ -262,14 +277,13 @@ def until_many(
     Args:
         by_vectors: None if the join may not read ahead, as below a LIMIT.
     """
-    most_rows = cache(lambda: _most_lookups(node))
+    most_rows, finds_many = cache(lambda: _most_lookups(node)), cache(lambda: _finding_many(node))
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         batches, count = left(context), 0
         for batch in batches:
             count += len(batch)
-            are_many = count > _FEW_LOOKUPS and count > most_rows()
-            if are_many and by_vectors:
+            if by_vectors and count > most_rows() and (count > FEW_LOOKUPS or finds_many()(batch, context)):
                 yield from by_vectors()(chain([batch], batches), context)
                 return
             yield from by_rows([batch], context)
@@ -284,6 +298,15 @@ def _most_lookups(node: plan.LookupJoin) -> float:
     if lookup.scan.table_rows <= LARGE_ROWS:
         return LARGE_ROWS
     return _scan_us(lookup.scan) / lookup.cost_us()
+
+
+def _finding_many(node: plan.LookupJoin) -> Callable[[list[Row], ExecutionContext], bool]:
+    """Counts the index entries for a few left rows, because the average says little about a small tenant."""
+    lookup = lookup_of(node)
+    if lookup is None or node.kind in plan.ONE_SIDED or lookup.scan.path is None or lookup.scan.path.is_primary:
+        return lambda *_: False
+    ranges, most = lookup.ranges(node.left.columns), _most_entries(lookup.scan)
+    return lambda rows, context: rows_in(context.transaction, list(ranges([rows], context))) > most
 
 
 def is_large(transaction: Transaction, ranges: Sequence[KeyLimits]) -> bool:
@@ -406,6 +429,28 @@ class Lookup(Frozen):
         """About how long it takes for one outer row, whose key has so many rows; by default as statistics say."""
         found = estimated_rows(self.scan) if rows is None else rows
         return _LOOKUP_US + (1 if self.needs_one else found) * _FOUND_ROW_US
+
+    def ranges(self, columns: Sequence[PlanColumn]) -> RangesFor:
+        """For left rows with these columns."""
+        path, access = self.scan.path or unreachable("a look-up has a path"), self.scan.access
+        if isinstance(access, plan.KeyRange):
+            given, limits = key_range(path, access)
+        else:
+            given, encode = [value for value, _ in self.keys], path.encoder()
+
+            def limits(key: Row) -> KeyLimits:
+                return (low := encode(key)), low + ABOVE
+
+        keys_of = Compiler(columns).rows(None, [as_inner(each, set(columns)) for each in given])
+
+        def ranges(batches: Iterable[list[Row]], context: ExecutionContext) -> Iterator[KeyLimits]:
+            seen: set[Row] = set()
+            for rows in batches:
+                new = [key for key in dict.fromkeys(keys_of(rows, context)) if key not in seen and None not in key]
+                seen.update(new)
+                yield from ((low, high) for low, high in map(limits, new) if low < high)
+
+        return ranges
 
 
 def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False) -> Lookup | None:
