@@ -54,7 +54,7 @@ def test_a_lost_bet_ends_early(database, sql, found):
     assert max(careful) < first - 100, "it does not make the same bet again at once"
 
 
-def test_look_ups_in_groups_end_early_if_a_join_has_far_more_rows_than_estimated():
+def test_look_ups_in_groups_are_given_up_if_a_join_has_far_more_rows_than_estimated():
     database = SqlDatabase()
     database.execute("CREATE TABLE day AS SELECT n AS id, n / 10 AS year FROM generate_series(1, 9900) AS n")
     database.execute("CREATE TABLE sale AS SELECT n % 10 AS day, n AS item FROM generate_series(1, 9000) AS n")
@@ -65,7 +65,7 @@ def test_look_ups_in_groups_end_early_if_a_join_has_far_more_rows_than_estimated
     query = f"SELECT count(*), sum(count) FROM sale JOIN day ON id = day AND year = 0 AND id < 20 {groups}"
     rows, looked_up = fetched(database, query)
     assert rows == [(8100, 5400)]
-    assert 100 < looked_up < 1000
+    assert looked_up < 100
 
 
 def test_no_bet_is_made_on_rejecting_the_partners_of_a_skewed_key(database):
@@ -170,19 +170,83 @@ def test_a_page_is_the_start_of_the_whole_result(partitions, monkeypatch):
         assert database.rows(f"SELECT EXISTS (SELECT {rows})") == [(bool(everything),)]
 
 
+@pytest.fixture(scope="module")
+def owners():
+    """Each but the last has three rows in `t`. The first three have half of the rows of `skewed`."""
+    database = SqlDatabase()
+    database.execute("CREATE TABLE owner (id INT PRIMARY KEY)")
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, owner INT, late BOOL)")
+    database.execute("INSERT INTO owner SELECT generate_series(0, 2001)")
+    database.execute(f"INSERT INTO t SELECT n, n / 3, n > 5400 FROM generate_series(1, {ROWS}) AS n")
+    database.execute("CREATE TABLE skewed AS SELECT CASE id % 2 WHEN 0 THEN id % 3 ELSE owner END owner, id n FROM t")
+    database.execute("CREATE INDEX ON t (owner)")
+    database.execute("CREATE INDEX ON skewed (owner)")
+    database.execute("CREATE TABLE long AS SELECT id, id AS owner FROM generate_series(1, 80000) AS id")
+    database.execute("CREATE INDEX ON long (owner)")
+    database.execute("ANALYZE")
+    return database
+
+
 @pytest.mark.parametrize(
     "source",
     ["owner o WHERE (SELECT count(*) {})", "owner o, LATERAL (SELECT count(*) n {}) x WHERE n"],
 )
-def test_a_page_counts_for_each_row_only_until_it_has_lost(source):
-    database = SqlDatabase()
-    database.execute("CREATE TABLE owner (id INT PRIMARY KEY)")
-    database.execute("CREATE TABLE t (id INT PRIMARY KEY, owner INT, late BOOL)")
-    database.execute("INSERT INTO owner SELECT generate_series(0, 2000)")
-    database.execute(f"INSERT INTO t SELECT n, n / 3, n > 5400 FROM generate_series(1, {ROWS}) AS n")
-    database.execute("CREATE INDEX ON t (owner)")
-    database.execute("ANALYZE")
+def test_a_page_counts_for_each_row_only_until_it_has_lost(owners, source):
     sql = f"SELECT id FROM {source.format('FROM t WHERE owner = o.id AND late = $1')} > 2 ORDER BY id LIMIT 2"
-    (early, few), (late, many) = (fetched(database, sql, (value,)) for value in (False, True))
+    (early, few), (late, many) = (fetched(owners, sql, (value,)) for value in (False, True))
     assert (early, late) == ([(1,), (2,)], [(1801,), (1802,)])
     assert 0 < few < 100 < many < ROWS // 3
+
+
+TOTALS = "owner o CROSS JOIN LATERAL (SELECT sum(id) n FROM t WHERE owner = o.id) x"
+GROUPS = "owner o LEFT JOIN (SELECT owner, sum(id) n FROM long GROUP BY 1) x ON owner = o.id"
+
+
+@pytest.mark.parametrize(
+    ("sql", "value"),
+    [
+        (f"SELECT n FROM {TOTALS} JOIN t ON t.owner = o.id WHERE t.id < $1", 5),
+        (f"SELECT DISTINCT id, n FROM {TOTALS} ORDER BY id LIMIT $1", 4),
+        (f"SELECT n FROM {TOTALS} WHERE id > (SELECT max(id) - $1 FROM owner)", 4),
+        (f"SELECT n FROM {GROUPS} ORDER BY id LIMIT $1", 4),
+    ],
+)
+def test_a_few_rows_read_only_their_own_groups(owners, sql, value):
+    transaction = Transaction(owners.view)
+    assert len(owners.run(transaction, sql, (value,)).rows) == 4
+    for table in ("t", "long"):
+        owners.execute(f"UPDATE {table} SET owner = owner WHERE id = 3000")
+    assert owners.commit(transaction)
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        f"SELECT n FROM {TOTALS} LIMIT ALL OFFSET $1 - 2002",
+        f"SELECT n FROM {GROUPS} ORDER BY id LIMIT $1",
+        "SELECT count(t.late) FROM owner o LEFT JOIN t ON owner = o.id GROUP BY o.id LIMIT $1",
+    ],
+)
+def test_many_rows_look_up_no_groups(owners, sql):
+    rows, looked_up = fetched(owners, sql, (2002,))
+    assert len(rows) == 2002
+    assert looked_up < 10
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT id FROM owner o WHERE (SELECT sum(n) FROM skewed WHERE owner = o.id) > 5 ORDER BY id LIMIT 3",
+        "SELECT id, sum(n) FROM owner o LEFT JOIN skewed ON owner = o.id GROUP BY id LIMIT 3",
+    ],
+)
+def test_a_page_does_not_look_up_the_groups_of_a_skewed_key(owners, sql):
+    rows, looked_up = fetched(owners, sql)
+    assert len(rows) == 3
+    assert looked_up < 10
+
+
+@pytest.mark.parametrize("owner", ["owner", "owner + 0"])
+def test_a_lateral_does_not_fail_for_a_row_beyond_the_page(owners, owner):
+    totals = f"LATERAL (SELECT 6 / count(*) n FROM t WHERE {owner} = o.id) x"
+    assert owners.rows(f"SELECT n FROM owner o, {totals} WHERE n > 0 ORDER BY id LIMIT 2") == [(3,), (2,)]

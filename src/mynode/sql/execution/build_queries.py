@@ -452,10 +452,11 @@ class QueryBuilder:
 
     def _lookup_join(self, node: plan.LookupJoin) -> Batches:
         left, used = self.query(node.left), outer_columns(node.right)
-        left = left if node.stake is None else staked(left, node.stake, knowledge_in(node))
+        is_read_whole = id(node) in self._read_whole
+        if node.stake is not None:
+            left = staked(left, node.stake, knowledge_in(node), is_read_whole=is_read_whole)
         bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
         by_rows = lookup_joined(self.query(node.right), bindings, len(node.right.columns), node.kind)
-        is_read_whole = id(node) in self._read_whole
         if not (self._measures or self._calls_writers):
             by_rows = batched_lookups.batched(node, self.tables, by_rows, self._carried, is_read_whole=is_read_whole)
         by_vectors = cache(lambda: vectors.joining_rows(node, self._fresh()))

@@ -38,6 +38,7 @@ _STEP: Final = 4
 _LEAST_SHARE: Final = _STEP**-12
 
 _CAREFUL_RUNS: Final = 15
+_MOST_HELD_ROWS: Final = 10_000
 
 _LENGTHS: Final = (0, 1, 4, 12, 32)
 _MOST_COMBINATIONS: Final = 512
@@ -182,15 +183,22 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) 
     return run
 
 
-def staked(source: Batches, stake: int, knowledge: Knowledge | None) -> Batches:
-    """An operator that makes its plan give up after so many rows, if it is `hedged`."""
+def staked(source: Batches, stake: int, knowledge: Knowledge | None, *, is_read_whole: bool = False) -> Batches:
+    """An operator that makes its plan give up after so many rows, if it is `hedged`.
+
+    If all rows are needed, it counts the first ones before it returns any, so that a bet is lost early and cheaply.
+    """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        left = stake
+        left, held = stake, list[list[Row]]()
         for batch in source(context):
-            yield batch
+            held.append(batch)
             left -= len(batch)
+            if not is_read_whole or knowledge not in context.kept or stake - left > _MOST_HELD_ROWS:
+                yield from held
+                held.clear()
             if left < 0 and knowledge in context.kept:
                 raise _BetLostError
+        yield from held
 
     return run

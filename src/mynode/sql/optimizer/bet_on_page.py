@@ -13,17 +13,15 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.bets import is_hedged, with_smaller_stake
-from mynode.sql.optimizer.costs import VECTOR_GAIN
+from mynode.sql.optimizer.bets import SHARE_ON_VECTORS, is_hedged, with_smaller_stake
 from mynode.sql.optimizer.join_aggregates import join_aggregates
-from mynode.sql.optimizer.join_in_order import page_by_lookups
+from mynode.sql.optimizer.join_in_order import has_skewed_key, page_by_lookups
 from mynode.sql.optimizer.rewriting import rewrite_query
 from mynode.sql.plan.expressions import Constant
+from mynode.sql.plan.parts import nodes
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
-_SHARE: Final = 0.5 / VECTOR_GAIN
-"""Of the usual stake. The join runs on vectors, and a lost bet should take no longer than it does."""
 
 
 def bet_on_page(node: plan.QueryNode) -> plan.QueryNode:
@@ -37,6 +35,12 @@ def bet_on_page(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _staked(page: plan.Limit) -> plan.QueryNode | None:
-    joined = rewrite_query(page.input, join_aggregates) if is_hedged(page) else page.input
+    may_bet = is_hedged(page) and not any(map(has_skewed_key, nodes(page)))
+    joined = rewrite_query(page.input, _joined) if may_bet else page.input
     rows = None if joined is page.input else page_by_lookups(page, joined)
-    return rows and with_smaller_stake(rows, _SHARE)
+    return rows and with_smaller_stake(rows, SHARE_ON_VECTORS)
+
+
+def _joined(node: plan.QueryNode) -> plan.QueryNode:
+    """A LATERAL makes its own bet."""
+    return join_aggregates(node) if isinstance(node, plan.Apply) else node

@@ -16,15 +16,18 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.costs import cost_of, cost_of_lookup
+from mynode.sql.optimizer.costs import VECTOR_GAIN, cost_of, cost_of_lookup
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import change_inputs, with_first_input
+from mynode.sql.plan.expressions import Constant
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import inputs, nodes, outer_columns
 
 _PATIENCE: Final = 2
 """The stake is so many times the cost of the other plan. That cost assumes rows in the cache, and is often too low."""
 _LEAST_ROWS: Final = 100
+SHARE_ON_VECTORS: Final = 0.5 / VECTOR_GAIN
+"""Of the usual stake, if the other plan runs on vectors. A lost bet should take no longer than that plan does."""
 
 
 def rows_worth(ordered: plan.QueryNode, other_cost: float) -> float:
@@ -64,17 +67,26 @@ def has_stake(node: plan.QueryNode) -> bool:
 
 
 def bet_on_few(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin | None:
-    """The join with a stake, if its left side is a costly join. None if it needs one and bets are not wanted.
+    """The join with a stake, if its left side is a costly join or a page of unknown size.
+
+    None if it needs one and bets are not wanted.
 
     Args:
         other_cost: the cost of running the right side once, for all left rows.
     """
     kinds, knowledge = set(map(type, nodes(lookups.left))), knowledge_in(lookups)
     is_in_doubt = plan.Join in kinds and plan.Limit not in kinds and other_cost <= cost_of(lookups.left)
+    limits = (each.limit for each in nodes(lookups.left) if isinstance(each, plan.Limit))
+    is_in_doubt |= not all(isinstance(each, Constant | None) for each in limits)
     if knowledge is None or not is_in_doubt or outer_columns(lookups):
         return lookups
+    return bet_on_runs(lookups, other_cost)
+
+
+def bet_on_runs(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin | None:
+    """The join with as many runs of its right side at stake as this cost is worth; None if bets are not wanted."""
     stake = max(_LEAST_ROWS, round(_PATIENCE * other_cost / cost_of_lookup(lookups.kind, lookups.right)))
-    return replace(lookups, stake=stake) if knowledge.may_bet else None
+    return replace(lookups, stake=stake) if (knowledge := knowledge_in(lookups)) and knowledge.may_bet else None
 
 
 def knowledge_in(node: plan.QueryNode) -> Knowledge | None:

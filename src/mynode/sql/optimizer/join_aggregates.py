@@ -8,7 +8,7 @@ becomes
     FROM t LEFT JOIN (SELECT t_id, count(*) FROM u GROUP BY t_id) AS groups ON t.id = groups.t_id
 
 The ELSE value is the aggregate over no rows. For `max` it is NULL, and no CASE is needed.
-A LATERAL with several such aggregates becomes one join.
+A LATERAL with several such aggregates becomes one join. If an index finds its rows, it first bets on few runs.
 
 A sub-query stays as it is if the outer query has only one row, or if an index finds the rows of `u`, unless
 statistics show that so many look-ups cost more than computing the groups. See also `bet_on_page`.
@@ -30,7 +30,7 @@ from mynode.sql.functions.attempts import RAISE_ERROR, attempts, is_attempt
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.registry import resolve_aggregate
 from mynode.sql.optimizer import uncorrelate
-from mynode.sql.optimizer.bets import has_stake, is_hedged
+from mynode.sql.optimizer.bets import SHARE_ON_VECTORS, bet_on_runs, has_stake, is_hedged
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.fold_constants import folded
@@ -44,6 +44,7 @@ from mynode.sql.optimizer.rewriting import (
     rewrite_query,
     with_first_input,
 )
+from mynode.sql.optimizer.single_rows import has_one_row
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.plan.expressions import (
@@ -78,6 +79,7 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
             totals = _totals(subquery, (column,)) if is_safe else None
         case plan.LookupJoin(plan.JoinKind.INNER | plan.JoinKind.LEFT, rows, subquery):
             totals = _totals(subquery, subquery.columns)
+            totals = totals if totals and _are_safe([totals]) else None  # A later join or limit may drop the row.
         case _:
             return node
     if totals is None or estimated_rows(rows) <= 1 or has_stake(rows) or calls_volatile(subquery):
@@ -95,8 +97,13 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
         others.append(rows)
         rows = rows.input
     joined: plan.QueryNode | None = _joined(rows, totals)
-    if joined is None and (isinstance(node, plan.Apply) or is_hedged(rows)):  # A page of a LATERAL needs its bet.
+    if joined is None and (isinstance(node, plan.Apply) or is_hedged(rows)):
         joined = _instead_of_index(rows, totals, with_first_input(node, rows))
+        if joined is not None and isinstance(node, plan.LookupJoin):
+            # Joins and limits above it are not planned yet, and they can leave it only a few rows.
+            staked = bet_on_runs(node, final_cost(joined) * SHARE_ON_VECTORS)
+            if staked is not None:
+                return staked
     for other in reversed(others):
         joined = joined and replace(other, input=joined)
     return joined or node
@@ -107,7 +114,7 @@ def _totals(subquery: plan.QueryNode, columns: tuple[PlanColumn, ...]) -> plan.P
     totals = plan.Project(subquery, tuple(map(ColumnValue, subquery.columns)), columns)
     while (merged := merged_projections(totals)) is not None:
         totals = merged
-    return totals if isinstance(totals.input, plan.Aggregation) and not totals.input.keys else None
+    return totals if isinstance(totals.input, plan.Aggregation) and has_one_row(totals.input) else None
 
 
 def _aggregation_of(totals: plan.Project) -> plan.Aggregation:

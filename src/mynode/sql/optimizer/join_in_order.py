@@ -255,15 +255,16 @@ def _above(joined: plan.QueryNode, node: plan.QueryNode) -> plan.QueryNode | Non
 
 
 def _may_reject_many(condition: Expression, joined: plan.QueryNode) -> bool:
-    """Whether it tests rows that are looked up by a skewed key. One key can find more than the stake is worth."""
+    """Whether it tests rows that are looked up by a skewed key."""
     used = columns_in(condition)
-    scans = (each for each in nodes(joined) if isinstance(each, plan.Scan) and not used.isdisjoint(each.columns))
-    keys = (
-        key_column(scan, number)
-        for scan in scans
-        if scan.path is not None and outer_columns(scan) and not finds_single_rows(scan)
-        for number in range(len(scan.path.columns))
-    )
+    return any(has_skewed_key(each) for each in nodes(joined) if not used.isdisjoint(each.columns))
+
+
+def has_skewed_key(scan: plan.QueryNode) -> bool:
+    """Whether it is a look-up in which one key can find more rows than a stake is worth."""
+    if not isinstance(scan, plan.Scan) or scan.path is None or not outer_columns(scan) or finds_single_rows(scan):
+        return False
+    keys = (key_column(scan, number) for number in range(len(scan.path.columns)))
     return any(key is not None and key.statistics.is_skewed for key in keys)
 
 

@@ -21,6 +21,7 @@ from dataclasses import replace
 
 from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import with_first_input
+from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.optimizer.single_rows import adds_no_rows, is_one_to_one
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.parts import calls_volatile, expressions, inputs, outer_columns
@@ -29,6 +30,8 @@ from mynode.sql.plan.parts import calls_volatile, expressions, inputs, outer_col
 def limit_first(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Limit):
         return node
+    if node.limit is not None and not are_known_at_start((node.limit,)):
+        return node  # The joins would be planned for a short page, whatever its length.
     later: list[plan.QueryNode] = []
     rows = _without_later(node.input, later)
     if not any(isinstance(each, plan.Join | plan.LookupJoin) for each in later):

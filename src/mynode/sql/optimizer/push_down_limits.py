@@ -27,12 +27,13 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.optimizer.comparisons import comparisons
-from mynode.sql.optimizer.costs import wanted_rows
+from mynode.sql.optimizer.costs import page_rows
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
 from mynode.sql.optimizer.rewriting import replaced, with_first_input
+from mynode.sql.optimizer.selectivity import are_known_at_start, known
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -44,7 +45,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, inputs, is_plain_left_join
+from mynode.sql.plan.parts import below_filter, inputs, is_plain_left_join, nodes
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS
@@ -188,6 +189,7 @@ def _first_groups(page: plan.Limit, rows: Expression) -> plan.QueryNode | None:
     """Limits the first table of left joins, if each of its rows has groups of its own, and it decides their order.
 
     If each has exactly one group, a small limit moves there whole, with its offset, and needs no order.
+    Returns the changed page, or None for all other pages.
     """
     groups, keys = (page.input.input, page.input.keys) if isinstance(page.input, plan.Sort) else (page.input, ())
     match groups:
@@ -210,9 +212,22 @@ def _first_groups(page: plan.Limit, rows: Expression) -> plan.QueryNode | None:
         return None
     ordered = plan.Sort(first, tuple(replace(key, value=own[key.value]) for key in keys)) if keys else first
     is_exact = columns_of(grouped) <= set(scan.table_columns) and not any(map(is_volatile, grouped))
-    if is_exact and wanted_rows(page.limit) <= _SMALL_PAGE * estimated_rows(first):
+    if is_exact and _is_short(page, first, scan) and (keys or not _has_skewed_keys(table)):
         return _starting_with(page.input, first, replace(page, input=ordered))
     return _starting_with(page, first, _limited(ordered, rows)) if keys else None
+
+
+def _is_short(page: plan.Limit, rows: plan.QueryNode, scan: plan.Scan) -> bool:
+    if page.limit is None or not are_known_at_start((page.limit,)):
+        return False
+    return page_rows((page.limit,), scan) <= _SMALL_PAGE * estimated_rows(rows)
+
+
+def _has_skewed_keys(joins: plan.Join) -> bool:
+    """Whether a few rows can have most of the partners. Fetching these takes longer than grouping all on vectors."""
+    used = columns_of(each.condition for each in nodes(joins) if isinstance(each, plan.Join) and each.condition)
+    keys = filter(None, (known(ColumnValue(each), nodes(joins)) for each in used))
+    return any(key.statistics.is_skewed for key in keys)
 
 
 def _starting_with(node: plan.QueryNode, old: plan.QueryNode, new: plan.QueryNode) -> plan.QueryNode:
