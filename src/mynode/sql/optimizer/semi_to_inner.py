@@ -36,6 +36,8 @@ from mynode.sql.plan.parts import below_filter, computed_keys, is_volatile_plan,
 
 _FEW: Final = 0.1
 """The right side counts as small if it has at most this share of the left side's rows, or of the join's cost."""
+_CHEAPER: Final = 0.25
+"""A scan whose rows are in the cache takes about this share of its cost."""
 
 
 def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:
@@ -46,13 +48,21 @@ def semi_to_inner(node: plan.QueryNode) -> plan.QueryNode:
     pairs = [pair for part in conditions if (pair := equated_sides(part, *sides)) is not None]
     if len(pairs) < len(conditions):
         return _each_once(node, node.condition) or node
-    if not (_is_by_key(node, {left for left, _ in pairs}) or _is_run_again(node)):
+    is_better = _is_by_key(node, {left for left, _ in pairs}) or _is_run_again(node)
+    if not is_better and not _locks_filtered(node.left):
         return node
     values = {right: column_for(right) for _, right in pairs}
     different = plan.Distinct(plan.Project(node.right, tuple(values), tuple(values.values())))
     condition = substitute(node.condition, lambda part: ColumnValue(values[part]) if part in values else None)
     joined = plan.Join(plan.JoinKind.INNER, node.left, different, condition)
+    if not is_better and cost_of(choose_joins(joined)) > _CHEAPER * cost_of(choose_joins(node)):
+        return node
     return plan.Project(joined, tuple(map(ColumnValue, node.left.columns)), node.left.columns)
+
+
+def _locks_filtered(node: plan.QueryNode) -> bool:
+    """Whether it finds rows to change or lock by a filter. That can read many rows for a few, and without vectors."""
+    return isinstance(node, plan.Filter) and isinstance(node.input, plan.Scan) and node.input.is_locked
 
 
 def _each_once(node: plan.Join, condition: Expression) -> plan.QueryNode | None:
