@@ -54,6 +54,13 @@ def test_a_lost_bet_ends_early(database, sql, found):
     assert max(careful) < first - 100, "it does not make the same bet again at once"
 
 
+def test_an_anti_join_in_the_order_of_an_index_gives_up_if_no_row_passes(database):
+    sql = "SELECT late FROM t WHERE NOT EXISTS (SELECT FROM owner o WHERE o.id + 0 = owner) ORDER BY n LIMIT 1"
+    rows, count = fetched(database, sql)
+    assert rows == []
+    assert 100 < count < ROWS // 2
+
+
 def test_look_ups_in_groups_are_given_up_if_a_join_has_far_more_rows_than_estimated():
     database = SqlDatabase()
     database.execute("CREATE TABLE day AS SELECT n AS id, n / 10 AS year FROM generate_series(1, 9900) AS n")

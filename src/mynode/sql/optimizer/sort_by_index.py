@@ -54,7 +54,8 @@ def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Sort):
         return node
     if isinstance(node.input, plan.Join):
-        return _below_join(node, node.input) or node
+        joined = _below_join(node, node.input)
+        return (joined and bet(joined, rows_worth(joined, cost_of(node)))) or node
     if isinstance(barrier := below_filter(node.input), plan.Barrier):
         return _behind(node, barrier) or node
     if (ordered := _without_sort(node)) is not node:
