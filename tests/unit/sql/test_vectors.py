@@ -361,6 +361,25 @@ def test_an_index_below_a_join_gives_way_to_a_scan(tenants, decodings):
     assert not tenants.commit(other)
 
 
+@pytest.mark.parametrize("source", ["facts", "facts JOIN item ON price = facts.id"])
+def test_a_prefix_still_guards_a_cast_if_a_scan_replaces_its_index(tenants, decodings, source):
+    tenants.execute("CREATE TABLE facts AS SELECT id / 10 id, 'k' || n || id k, translate(n::text, '3', 'x') v FROM t")
+    tenants.execute("CREATE INDEX ON facts (k)")
+    tenants.execute("ANALYZE facts")
+    sql = f"SELECT min(v) FROM {source} WHERE v::int > 1 AND k LIKE 'k2%'"
+    assert "Index Scan" in str(tenants.rows(f"EXPLAIN {sql}"))
+    for _ in range(10):
+        assert tenants.rows(sql) == [("2",)]
+    assert decodings
+
+
+def test_look_ups_that_fetch_no_rows_stay(tenants, decodings, monkeypatch):
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 1_000)
+    for _ in range(10):
+        assert tenants.rows("SELECT count(*) FROM item JOIN t ON tenant = code + 0 WHERE item.id = 2") == [(500,)]
+    assert not decodings
+
+
 @pytest.mark.parametrize(("tenant", "expected", "decoded"), [(2, (500, 1_248_500), 5000), (77, (1, 0), 0)])
 def test_one_look_up_becomes_a_scan_only_for_a_large_tenant(tenants, decodings, monkeypatch, tenant, expected, decoded):
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 1_000)

@@ -277,7 +277,7 @@ def until_many(
     Args:
         by_vectors: None if the join may not read ahead, as below a LIMIT.
     """
-    most_rows, finds_many = cache(lambda: _most_lookups(node)), cache(lambda: _finding_many(node))
+    most_rows, finds_many = cache(lambda: _most_lookups(node)), cache(lambda: _test_for_many(node))
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         batches, count = left(context), 0
@@ -300,10 +300,10 @@ def _most_lookups(node: plan.LookupJoin) -> float:
     return _scan_us(lookup.scan) / lookup.cost_us()
 
 
-def _finding_many(node: plan.LookupJoin) -> Callable[[list[Row], ExecutionContext], bool]:
-    """Counts the index entries for a few left rows, because the average says little about a small tenant."""
+def _test_for_many(node: plan.LookupJoin) -> Callable[[list[Row], ExecutionContext], bool]:
+    """Whether a few left rows would fetch many. It counts, because the average says little about a small tenant."""
     lookup = lookup_of(node)
-    if lookup is None or node.kind in plan.ONE_SIDED or lookup.scan.path is None or lookup.scan.path.is_primary:
+    if lookup is None or node.kind in plan.ONE_SIDED or not lookup.scan.fetches:
         return lambda *_: False
     ranges, most = lookup.ranges(node.left.columns), _most_entries(lookup.scan)
     return lambda rows, context: rows_in(context.transaction, list(ranges([rows], context))) > most
