@@ -69,7 +69,7 @@ from mynode.values.types import (
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
 _CTID: Final = re.compile(r"ctid(?<![a-z_]ctid)(?![a-z_0-9])")
-"""It begins with the word and then looks behind, because `re` finds a literal at the start much faster."""
+"""The whole word. It looks behind only after the letters, because `re` finds these much faster at the start."""
 _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
 
 

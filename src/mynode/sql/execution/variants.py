@@ -23,7 +23,7 @@ from typing import Final, TypeAlias
 
 from msgspec.structs import replace
 
-from mynode.base.limits import PLAN_VARIANTS
+from mynode.base.limits import MIB, PLAN_VARIANTS
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
@@ -32,13 +32,15 @@ from mynode.sql.optimizer.optional_conditions import Answers
 from mynode.sql.plan.expressions import Expression, ParameterValue
 from mynode.sql.plan.knowledge import Knowledge, SearchTest, Test
 from mynode.sql.plan.result import Completion
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
 
 _STEP: Final = 4
 _LEAST_SHARE: Final = _STEP**-12
 
 _CAREFUL_RUNS: Final = 15
-_MOST_HELD_ROWS: Final = 10_000
+_MOST_HELD_BYTES: Final = 4 * MIB
+"""Of the rows that `staked` counts before it returns any."""
 
 _LENGTHS: Final = (0, 1, 4, 12, 32)
 _MOST_COMBINATIONS: Final = 512
@@ -190,14 +192,15 @@ def staked(source: Batches, stake: int, knowledge: Knowledge | None, *, is_read_
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        left, held = stake, list[list[Row]]()
+        seen, seen_bytes, held = 0, 0, list[list[Row]]()
         for batch in source(context):
             held.append(batch)
-            left -= len(batch)
-            if not is_read_whole or knowledge not in context.kept or stake - left > _MOST_HELD_ROWS:
+            seen += len(batch)
+            may_hold = is_read_whole and knowledge in context.kept
+            if not may_hold or (seen_bytes := seen_bytes + estimated_bytes(batch)) > _MOST_HELD_BYTES:
                 yield from held
                 held.clear()
-            if left < 0 and knowledge in context.kept:
+            if seen > stake and knowledge in context.kept:
                 raise _BetLostError
         yield from held
 

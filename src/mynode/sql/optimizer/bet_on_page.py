@@ -42,5 +42,5 @@ def _staked(page: plan.Limit) -> plan.QueryNode | None:
 
 
 def _joined(node: plan.QueryNode) -> plan.QueryNode:
-    """A LATERAL makes its own bet."""
+    """A scalar sub-query as a join. A LATERAL stays, because it makes its own bet."""
     return join_aggregates(node) if isinstance(node, plan.Apply) else node

@@ -75,10 +75,10 @@ def bet_on_few(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin |
         other_cost: the cost of running the right side once, for all left rows.
     """
     kinds, knowledge = set(map(type, nodes(lookups.left))), knowledge_in(lookups)
-    is_in_doubt = plan.Join in kinds and plan.Limit not in kinds and other_cost <= cost_of(lookups.left)
+    is_costly_join = plan.Join in kinds and plan.Limit not in kinds and other_cost <= cost_of(lookups.left)
     limits = (each.limit for each in nodes(lookups.left) if isinstance(each, plan.Limit))
-    is_in_doubt |= not all(isinstance(each, Constant | None) for each in limits)
-    if knowledge is None or not is_in_doubt or outer_columns(lookups):
+    has_unknown_limit = not all(isinstance(each, Constant | None) for each in limits)
+    if knowledge is None or not (is_costly_join or has_unknown_limit) or outer_columns(lookups):
         return lookups
     return bet_on_runs(lookups, other_cost)
 
