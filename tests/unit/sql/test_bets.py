@@ -254,6 +254,7 @@ def test_a_page_does_not_look_up_the_groups_of_a_skewed_key(owners, sql):
 
 
 @pytest.mark.parametrize("owner", ["owner", "owner + 0"])
-def test_a_lateral_does_not_fail_for_a_row_beyond_the_page(owners, owner):
-    totals = f"LATERAL (SELECT 6 / count(*) n FROM t WHERE {owner} = o.id) x"
+@pytest.mark.parametrize("value", ["6 / count(*)", "max((2 - owner) * 1200 / (1200 - owner) + 1)"])
+def test_a_lateral_does_not_fail_for_a_row_beyond_the_page(owners, owner, value):
+    totals = f"LATERAL (SELECT {value} n FROM t WHERE {owner} = o.id) x"
     assert owners.rows(f"SELECT n FROM owner o, {totals} WHERE n > 0 ORDER BY id LIMIT 2") == [(3,), (2,)]

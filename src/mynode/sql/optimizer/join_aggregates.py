@@ -79,7 +79,8 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
             totals = _totals(subquery, (column,)) if is_safe else None
         case plan.LookupJoin(plan.JoinKind.INNER | plan.JoinKind.LEFT, rows, subquery):
             totals = _totals(subquery, subquery.columns)
-            totals = totals if totals and _are_safe([totals]) else None  # A later join or limit may drop the row.
+            if totals is None or not _are_safe([totals, totals.input]):
+                return node  # It could fail for a row that a later join or limit drops.
         case _:
             return node
     if totals is None or estimated_rows(rows) <= 1 or has_stake(rows) or calls_volatile(subquery):
