@@ -249,7 +249,7 @@ def test_lookups_that_were_not_expected_become_a_scan(decodings, monkeypatch, re
     assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
     expected = twin(database).rows(sql)
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 1_000)
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice.FEW_LOOKUPS", 300)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice._FEW_LOOKUPS", 300)
     assert database.rows(f"{sql} LIMIT 600") == expected[:600]
     assert not decodings
     assert database.run(Transaction(database.view), sql).rows == expected
@@ -447,7 +447,7 @@ def readings(monkeypatch):
     """Twenty devices with a hundred readings each, of which `chosen` names four."""
     monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
     monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice.FEW_LOOKUPS", 3)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice._FEW_LOOKUPS", 3)
     monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_ROW_US", 0.1)
     database = SqlDatabase()
     database.execute("CREATE TABLE chosen (device) AS VALUES (3), (NULL), (5), (5), (99), (0), (7)")

@@ -76,7 +76,7 @@ KEPT_ROW_US: Final = 0.01
 """The approximate cost of a look-up, of each row that it finds, and of scanning a row that is in the cache."""
 _ROW_US: Final = 0.5
 """That of a row in the operators for rows."""
-FEW_LOOKUPS: Final = 32
+_FEW_LOOKUPS: Final = 32
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
@@ -135,9 +135,9 @@ def ranges_of(access: plan.Access) -> list[plan.KeyRange]:
             return [access]
         case plan.KeyRanges(ranges):
             return list(ranges)
-        case plan.KeyPoints(keys, ()) if len(keys) <= FEW_LOOKUPS:
+        case plan.KeyPoints(keys, ()) if len(keys) <= _FEW_LOOKUPS:
             return [plan.KeyRange(key[:-1], *(plan.Bound(key[-1], inclusive=True),) * 2) for key in keys]
-        case plan.KeyGrid((*first, plan.KeyTest((), low, high)), 0, 0) if access.ranges <= FEW_LOOKUPS:
+        case plan.KeyGrid((*first, plan.KeyTest((), low, high)), 0, 0) if access.ranges <= _FEW_LOOKUPS:
             listed = [test.values for test in first if test and test.values and not test.is_null]
             return [plan.KeyRange(key, low, high) for key in product(*listed)] if len(listed) == len(first) else []
     return []
@@ -283,7 +283,7 @@ def until_many(
         batches, count = left(context), 0
         for batch in batches:
             count += len(batch)
-            if by_vectors and count > most_rows() and (count > FEW_LOOKUPS or finds_many()(batch, context)):
+            if by_vectors and count > most_rows() and (count > _FEW_LOOKUPS or finds_many()(batch, context)):
                 yield from by_vectors()(chain([batch], batches), context)
                 return
             yield from by_rows([batch], context)
@@ -429,6 +429,10 @@ class Lookup(Frozen):
         """About how long it takes for one outer row, whose key has so many rows; by default as statistics say."""
         found = estimated_rows(self.scan) if rows is None else rows
         return _LOOKUP_US + (1 if self.needs_one else found) * _FOUND_ROW_US
+
+    def is_counted(self, left_rows: int) -> bool:
+        """Whether statistics can be far off for these look-ups, as for a recent time or a small tenant."""
+        return bool(self.bounds) or (left_rows <= _FEW_LOOKUPS and not finds_single_rows(self.scan))
 
     def ranges(self, columns: Sequence[PlanColumn]) -> RangesFor:
         """For left rows with these columns."""

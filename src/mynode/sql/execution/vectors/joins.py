@@ -13,7 +13,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.relation.paths import KeyLimits
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors.choice import FEW_LOOKUPS, Lookup, recorder, rows_in
+from mynode.sql.execution.vectors.choice import Lookup, recorder, rows_in
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
@@ -39,7 +39,6 @@ from mynode.sql.execution.vectors.spilling import (
     stored,
     without_numbers,
 )
-from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.plan import ONE_SIDED, JoinKind
 from mynode.sql.plan.expressions import conjunction
 from mynode.values.types import BOOLEAN, SqlType
@@ -254,7 +253,7 @@ _NO_ROWS: Final = np.zeros(0, np.intp)
 
 
 def _average_rows(ranges: Iterable[KeyLimits], context: ExecutionContext) -> float:
-    """In the first of these ranges. Statistics can be far off, as for a recent time or a small tenant."""
+    """In the first of these ranges."""
     sample = list(islice(ranges, _SAMPLED_RANGES))
     return rows_in(context.transaction, sample) / max(1, len(sample))
 
@@ -284,8 +283,7 @@ def scanned_or_looked_up(
 
     def run(left: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         for batch in enlarged(left, rows=4 * BATCH_ROWS):
-            is_counted = lookup.bounds or (len(batch) <= FEW_LOOKUPS and not finds_single_rows(lookup.scan))
-            found = _average_rows(ranges_for(batch, context), context) if is_counted else None
+            found = _average_rows(ranges_for(batch, context), context) if lookup.is_counted(len(batch)) else None
             if choice.is_worth(len(batch) * lookup.cost_us(found), context):
                 record(context.transaction.for_scan(), ranges_for(batch, context))
                 if measure in context.measures:
