@@ -158,13 +158,13 @@ def _cost_of_seeks(scan: plan.Scan) -> float:
 def _cost_of_sifting(scan: plan.Scan, grid: plan.KeyGrid) -> float:
     """It tests the keys up to some column, and jumps once for each combination of the columns before that one.
 
-    The jump for a combination is needed even if none of its keys passes the later tests.
+    The jump for a combination is needed even if none of its keys passes the later tests. The first is the scan's start.
     """
     if len(grid.tests) <= grid.listed + 1 and not grid.distinct:
         return 0
     sizes = [keys_in(scan, grid, width) for width in range(grid.listed, max(len(grid.tests), grid.distinct) + 2)]
     jumps = accumulate((combinations for _, combinations in sizes), max)
-    costs = [count * _JUMP + keys * _SIFTED for count, (keys, _) in zip(jumps, sizes[1:], strict=False)]
+    costs = [max(0, count - 1) * _JUMP + keys * _SIFTED for count, (keys, _) in zip(jumps, sizes[1:], strict=False)]
     if len(grid.tests) <= grid.distinct + 1 and grid.distinct:
         costs.append(estimated_rows(scan) * _JUMP)
     return min(costs)

@@ -17,7 +17,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import IS_NULL, Comparison, comparisons
-from mynode.sql.optimizer.costs import FETCHED, PAIRED, READ, RUN, VECTOR_GAIN, cost_of, row_cost, seeks
+from mynode.sql.optimizer.costs import FETCHED, PAIRED, READ, RUN, VECTOR_GAIN, cost_of, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics, table_rows
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.sort_by_index import is_reversed
@@ -27,6 +27,9 @@ from mynode.sql.plan.expressions import Expression, is_steady
 from mynode.values.key_parts import is_flat
 
 MOST_RANGES: Final = 2_000
+_ON_VECTORS: Final = READ / VECTOR_GAIN
+_RARE: Final = 0.002
+"""For this share of the rows, jumps need not beat vectors. They skip most pages, and conflict with few writers."""
 
 
 def grid_scans(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[plan.Scan]:
@@ -56,9 +59,9 @@ def _may_sift(scan: plan.Scan, grid: plan.KeyGrid) -> bool:
     """Testing entries beats fetching their rows. But it beats reading rows in order only if it jumps far."""
     if _has_outer_values(grid.tests) and not _has_outer_values(grid.tests[: grid.listed]):
         return False  # A join would test the same entries again for each row.
-    if grid.tests[0] is None:  # Vectors would be faster for many rows, but they cannot skip any page.
-        for_rows = VECTOR_GAIN * estimated_rows(scan) * row_cost(scan.path)
-        return has_statistics(scan) and cost_of(scan) + for_rows < scan.table_rows * (READ + PAIRED)
+    if grid.tests[0] is None:
+        is_rare = estimated_rows(scan) < _RARE * scan.table_rows
+        return has_statistics(scan) and cost_of(scan) < scan.table_rows * (READ + PAIRED if is_rare else _ON_VECTORS)
     return scan.path is not None and (not scan.path.is_primary or has_statistics(scan))
 
 
