@@ -58,8 +58,8 @@ def _is_at_subquery(node: plan.QueryNode) -> bool:
 
 def _is_page_of_subqueries(node: plan.QueryNode) -> bool:
     if isinstance(node, plan.Apply) and isinstance(node.question, plan.AnyRow):
-        return any(map(_is_at_subquery, nodes(node.subquery)))
-    return isinstance(node, plan.Limit) and any(map(_is_at_subquery, nodes(node)))
+        return any(isinstance(each, plan.Apply) for each in nodes(node.subquery))
+    return isinstance(node, plan.Limit) and any(isinstance(each, plan.Apply) for each in nodes(node))
 
 
 def _is_page_of_joins(node: plan.QueryNode) -> bool:
