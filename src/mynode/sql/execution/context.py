@@ -288,7 +288,7 @@ class ExecutionContext(Struct):
 B = TypeVar("B", bound=Sized)
 Source: TypeAlias = Callable[[ExecutionContext], Iterator[B]]
 """An operator that yields batches: lists of rows, or vectors."""
-Batches: TypeAlias = Callable[[ExecutionContext], Iterator[list[Row]]]
+Batches: TypeAlias = Source[list[Row]]
 """An operator. Each call is a run, which returns its rows in batches, some of which can be empty. The caller can stop
 before the last batch."""
 

@@ -203,8 +203,7 @@ def limited_at_once(source: RowsOf, limit_and_offset: Callable[[ExecutionContext
     """Like `limited`, for a source that returns at most one row. ORMs add a limit to most look-ups by key."""
 
     def rows_of(context: ExecutionContext) -> list[Row]:
-        limit, offset = limit_and_offset(context)
-        most, skip = row_count(limit, "LIMIT"), row_count(offset, "OFFSET")
+        most, skip = checked_counts(limit_and_offset(context))
         return [] if most == 0 else source(context)[skip:]
 
     return rows_of
@@ -227,8 +226,7 @@ def limited(source: Batches, limit_and_offset: Callable[[ExecutionContext], Row]
     """LIMIT and OFFSET. Raises `InvalidLimitError` or `InvalidOffsetError` if one of them is negative."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        left, skip = map(row_count, limit_and_offset(context), ("LIMIT", "OFFSET"))
-        skip = skip or 0
+        left, skip = checked_counts(limit_and_offset(context))
         if left == 0:
             return
         for source_batch in source(context):
@@ -252,8 +250,8 @@ def limited_with_ties(
     """Like `limited`, but also returns the following rows that tie with the last one."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        left, skip = map(row_count, limit_and_offset(context), ("LIMIT", "OFFSET"))
-        skip, last = skip or 0, None
+        left, skip = checked_counts(limit_and_offset(context))
+        last = None
         if left == 0:
             return
         for source_batch in source(context):
@@ -279,7 +277,7 @@ def limited_to_keys(source: Batches, limit: Callable[[ExecutionContext], Row], k
     """The rows of a sorted source that have one of its first keys. `limit` returns their number as its first value."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        most, seen, last = row_count(limit(context)[0], "LIMIT"), 0, None
+        most, seen, last = _row_count(limit(context)[0], "LIMIT"), 0, None
         for batch in source(context):
             for ordinal, key in enumerate(key_of(batch, context)):
                 if key != last:
@@ -292,8 +290,13 @@ def limited_to_keys(source: Batches, limit: Callable[[ExecutionContext], Row], k
     return run
 
 
-def row_count(value: Value, word: str) -> int | None:
-    """The value of a LIMIT or OFFSET, as `word` says. Raises an error if it is negative."""
+def checked_counts(limit_and_offset: Row) -> tuple[int | None, int]:
+    """How many rows to return, None for all, and how many to skip. Raises an error if one of them is negative."""
+    limit, offset = limit_and_offset
+    return _row_count(limit, "LIMIT"), _row_count(offset, "OFFSET") or 0
+
+
+def _row_count(value: Value, word: str) -> int | None:
     if not isinstance(value, int):
         return None
     if value < 0:

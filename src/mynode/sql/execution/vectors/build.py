@@ -20,7 +20,7 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
 from mynode.sql.execution.joins import Joining, lookup_joined
-from mynode.sql.execution.operators import behind, row_count
+from mynode.sql.execution.operators import behind, checked_counts
 from mynode.sql.execution.scan import Ranges
 from mynode.sql.execution.sort import limits_of, rows_wanted, sort_passes, sorted_rows
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
@@ -373,7 +373,7 @@ def _after_offset(node: plan.Limit, source: Vectors) -> Vectors:
     counts = Compiler().row_counts(None, node.offset)
 
     def run(context: ExecutionContext) -> Iterator[Batch]:
-        skip = row_count(counts(context)[1], "OFFSET") or 0
+        _, skip = checked_counts(counts(context))
         for batch in source(context):
             if skip < len(batch):
                 yield batch.take(np.arange(skip, len(batch))) if skip else batch

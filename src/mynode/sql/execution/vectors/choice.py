@@ -436,15 +436,7 @@ class Lookup(Frozen):
 
     def ranges(self, columns: Sequence[PlanColumn]) -> RangesFor:
         """For left rows with these columns."""
-        path, access = self.scan.path or unreachable("a look-up has a path"), self.scan.access
-        if isinstance(access, plan.KeyRange):
-            given, limits = key_range(path, access)
-        else:
-            given, encode = [value for value, _ in self.keys], path.encoder()
-
-            def limits(key: Row) -> KeyLimits:
-                return (low := encode(key)), low + ABOVE
-
+        given, limits = self._range()
         keys_of = Compiler(columns).rows(None, [as_inner(each, set(columns)) for each in given])
 
         def ranges(batches: Iterable[list[Row]], context: ExecutionContext) -> Iterator[KeyLimits]:
@@ -455,6 +447,14 @@ class Lookup(Frozen):
                 yield from ((low, high) for low, high in map(limits, new) if low < high)
 
         return ranges
+
+    def _range(self) -> tuple[list[Expression], Callable[[Row], KeyLimits]]:
+        """Like `key_range`, for the keys that one look-up reads."""
+        path, access = self.scan.path or unreachable("a look-up has a path"), self.scan.access
+        if isinstance(access, plan.KeyRange):
+            return key_range(path, access)
+        encode = path.encoder()
+        return [value for value, _ in self.keys], lambda key: (low := encode(key), low + ABOVE)
 
 
 def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False) -> Lookup | None:
