@@ -16,12 +16,12 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.costs import VECTOR_GAIN, cost_of, cost_of_lookup
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.costs import FETCHED, VECTOR_GAIN, cost_of, cost_of_lookup, reads_most_rows
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import change_inputs, with_first_input
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import inputs, nodes, outer_columns
+from mynode.sql.plan.parts import inputs, nodes, nodes_read_whole, outer_columns
 
 _PATIENCE: Final = 2
 """The stake is so many times the cost of the other plan. That cost assumes rows in the cache, and is often too low."""
@@ -51,6 +51,26 @@ def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
         return replace(scan, stake=stake if is_risky else None) if node is scan else change_inputs(node, staked)
 
     return staked(ordered)
+
+
+def bet_on_index(rows: plan.QueryNode, wanted: float) -> plan.QueryNode | None:
+    """The rows of a scan or its filter, with a stake if its index leads to most rows; None if bets are not wanted.
+
+    `WHERE deleted_at IS NULL AND code = 'x' LIMIT 1` may have to fetch nearly all of them, one by one.
+    """
+    scan = rows.input if isinstance(rows, plan.Filter) and not rows.kept else rows
+    if not isinstance(scan, plan.Scan) or not is_hedged(rows) or finds_single_rows(scan):
+        return rows
+    if not reads_most_rows(unordered := replace(scan, is_ordered=False)):
+        return rows
+    stake = _PATIENCE * cost_of(unordered) / FETCHED
+    is_likely = wanted * estimated_rows(scan) <= stake * estimated_rows(rows)
+    return bet(rows, stake if is_likely else stake * SHARE_ON_VECTORS)
+
+
+def is_hopeless(top: plan.QueryNode) -> bool:
+    """Whether the query bets on the early end of a scan that nothing stops."""
+    return any(isinstance(each, plan.Scan) and each.stake for each in nodes_read_whole(top))
 
 
 def with_smaller_stake(node: plan.QueryNode, share: float) -> plan.QueryNode:

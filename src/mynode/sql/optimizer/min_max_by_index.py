@@ -26,7 +26,7 @@ from itertools import chain
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.bets import bet, rows_worth
+from mynode.sql.optimizer.bets import bet, bet_on_index, rows_worth
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.late import key_grids
@@ -122,7 +122,7 @@ def _first_by(node: plan.QueryNode, value: Expression, call: AggregateCall) -> p
             if ordered is None:
                 return None
             filtered = replace(below, input=ordered)
-            chosen = filtered if scan.path else bet(filtered, rows_worth(filtered, cost_of(below)))
+            chosen = bet_on_index(filtered, 1) if scan.path else bet(filtered, rows_worth(filtered, cost_of(below)))
             return None if chosen is None else plan.Limit(chosen, _ONE, None)
     return None
 

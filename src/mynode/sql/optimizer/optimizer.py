@@ -12,6 +12,7 @@ from mynode.sql import plan
 from mynode.sql.optimizer import with_queries
 from mynode.sql.optimizer.assumptions import note_knowledge
 from mynode.sql.optimizer.barriers import with_guards
+from mynode.sql.optimizer.bets import is_hopeless
 from mynode.sql.optimizer.choose_joins import choose_joins
 from mynode.sql.optimizer.drop_empty import drop_empty
 from mynode.sql.optimizer.fold_constants import fold_constants
@@ -24,7 +25,6 @@ from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
 from mynode.sql.optimizer.late import given_values, late_rule
 from mynode.sql.optimizer.memo import memo
-from mynode.sql.optimizer.min_max_by_index import min_max_by_index
 from mynode.sql.optimizer.or_to_in import or_to_in
 from mynode.sql.optimizer.order_joins import order_joins
 from mynode.sql.optimizer.outer_to_inner import outer_to_inner
@@ -34,7 +34,7 @@ from mynode.sql.optimizer.push_down_limits import push_down_limits
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
 from mynode.sql.optimizer.push_down_subqueries import push_down_subqueries
 from mynode.sql.optimizer.reduce_groups import reduce_groups
-from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query
+from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query, tops_of
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
 from mynode.sql.optimizer.share_results import share_results
 from mynode.sql.optimizer.single_rows import has_one_row
@@ -64,6 +64,10 @@ def _is_page_of_subqueries(node: plan.QueryNode) -> bool:
 
 def _is_page_of_joins(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Limit) and any(isinstance(each, plan.Join | plan.LookupJoin) for each in nodes(node))
+
+
+def _has_extremes(node: plan.QueryNode) -> bool:
+    return isinstance(node, plan.Aggregation) and any(call.aggregate.name in ("min", "max") for call in node.aggregates)
 
 
 FIRST_RULES: Final[tuple[Rule, ...]] = (
@@ -97,7 +101,7 @@ RULES: Final[tuple[Rule, ...]] = (
     choose_joins,
     keep_filtered,  # where neither an index nor a join helps
     top_n,
-    min_max_by_index,
+    late_rule("min_max_by_index", _has_extremes),
     late_rule("group_twice", lambda node: isinstance(node, plan.Aggregation) and node.more_keys),
     skip_duplicates,
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
@@ -146,4 +150,7 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
         return top if without is prune_columns else prune_columns(top)
 
     with memo():
-        return share_results(change_top(node, optimized))
+        better = share_results(change_top(node, optimized))
+    if knowledge.can_restart and knowledge.may_bet and any(map(is_hopeless, tops_of(better))):
+        return optimize(node, knowledge.without_bets(), without)
+    return better

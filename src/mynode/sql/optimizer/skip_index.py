@@ -6,14 +6,18 @@
               Index Cond: (state = 'done')                          Filter: (state = 'done')
 
 Fetching a row by an index entry costs as much as reading dozens of rows in order. The index stays if the query needs
-its order, only counts its entries, or stops after a few rows. It also stays for UPDATE and DELETE, which conflict with
-fewer transactions if they read fewer keys.
+its order or only counts its entries. Below a LIMIT, it is one of the `bets`. It also stays for UPDATE and DELETE, which
+conflict with fewer transactions if they note only its keys (see `vectors.choice.if_many_entries`).
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
+from math import inf
+
 from mynode.sql import plan
-from mynode.sql.optimizer.costs import reads_most_rows
+from mynode.sql.optimizer.bets import bet_on_index
+from mynode.sql.optimizer.costs import reads_most_rows, wanted_rows
 from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.optimizer.use_index import without_index
@@ -22,10 +26,14 @@ from mynode.sql.plan.parts import below_filter, expressions
 
 
 def skip_index(node: plan.QueryNode) -> plan.QueryNode:
-    if isinstance(node, plan.Filter | plan.Limit):
-        return node
-    if isinstance(node, plan.Aggregation) and isinstance(node.input, plan.Scan) and not columns_of(expressions(node)):
-        return node
+    match node:
+        case plan.Limit(plan.Filter(plan.Scan(is_ordered=False)) as rows, limit, offset):
+            first = bet_on_index(rows, wanted_rows(limit, offset) if limit else inf) or without_index(rows)
+            return node if first is rows else replace(node, input=first)
+        case plan.Filter() | plan.Limit():
+            return node
+        case plan.Aggregation(plan.Scan()) if not columns_of(expressions(node)):
+            return node
     return change_inputs(node, _whole_table)
 
 
