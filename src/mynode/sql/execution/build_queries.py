@@ -57,6 +57,7 @@ from mynode.sql.execution.scan import (
     key_points,
     key_range,
     key_ranges,
+    point_ranges,
     row_at,
     scan,
     united,
@@ -74,8 +75,10 @@ from mynode.sql.execution.vectors.choice import (
     counts_in,
     fetches_many,
     has_vector_form,
+    if_dense,
     if_large,
     if_many_entries,
+    is_settled,
     ranges_of,
     stored_scans,
     until_many,
@@ -85,12 +88,14 @@ from mynode.sql.optimizer.bets import knowledge_in
 from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
 from mynode.sql.plan.expressions import (
     AggregateCall,
+    And,
     Call,
     ColumnValue,
     Constant,
     Expression,
     PlanColumn,
     columns_in,
+    columns_of,
     conjunction,
     conjuncts,
     is_volatile,
@@ -230,9 +235,21 @@ class QueryBuilder:
         """The operator of a node whose rows go to a filter with this condition."""
         if condition is None or not self._can_sift(node):
             return self.query(node)
-        if node.fetches and id(node) in self._read_whole:  # An index is sifted only if its scan is exact.
-            return self._scan(node)
-        return self._scan(node, _sieve(node, condition))
+        if not (node.fetches and id(node) in self._read_whole):
+            return self._scan(node, _sieve(node, condition))
+        by_index = self._scan(node)  # An index is sifted only if its scan is exact.
+        if self.uses_routines or not (fetches_many(replace(node, key=None)) and is_settled(node)):
+            return by_index
+        return self.or_table(node, partial(self._sifted_table, node, condition), by_index)
+
+    def _sifted_table(self, node: plan.Scan, condition: Expression) -> Instead[list[Row]]:
+        """The rows of an index scan that may pass the condition, found by reading their table."""
+        rows = self.tables[node.table.key]
+        tested = {node.table_columns.index(each) for each in columns_of(node.settled)}
+        table = replace(node, path=None, unused=self._carried.get(id(node), node.unused) - tested)
+        give = replace(_given(table, is_read_whole=True), sieve=_sieve(table, And((*node.settled, condition))))
+        test = Compiler(node.columns).rows(conjunction(node.settled), None)
+        return if_dense(self.ranges(node), lambda part: operators.computed(scan(rows, whole(part), give), test))
 
     def _is_merged(self, node: plan.QueryNode) -> bool:
         """Whether the operator of this node also does the filter and the projection directly above it."""
@@ -287,9 +304,12 @@ class QueryBuilder:
 
     def ranges(self, node: plan.Scan) -> Ranges:
         """The keys that a scan reads, if that is a whole path or `ranges_of` knows them."""
+        rows = self.tables[node.table.key]
         if node.path is None or isinstance(node.access, plan.FullScan):
-            rows = self.tables[node.table.key]
             return united([whole((rows.low, rows.high) if node.path is None else node.path.limits)])
+        if isinstance(points := node.access, plan.KeyPoints) and points.null_ordinals:
+            keys = Compiler().value_rows(points.keys)
+            return point_ranges(rows, node.path, keys, len(points.keys[0]), points.null_ordinals)
         return united([_limits(node.path, each) for each in ranges_of(node.access)])
 
     def _operator(self, node: plan.QueryNode) -> Batches:

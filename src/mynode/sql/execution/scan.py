@@ -329,7 +329,7 @@ def key_points(
     Args:
         counts_few: the rows are only counted, and a key probably has few.
     """
-    wanted = _wanted(rows, path, keys, width, null_ordinals, give)
+    wanted = _wanted(rows, path, keys, width, null_ordinals, reverse=give.reverse)
     if path.is_unique and width == len(path.columns) and not null_ordinals:
         return _single_rows(rows, path, wanted, give)
     ahead = give.first_lookups
@@ -353,6 +353,12 @@ def key_points(
                 yield from _batches(rows, runs, give, transaction)
 
     return run
+
+
+def point_ranges(rows: TableRows, path: AccessPath, keys: Keys, width: int, null_ordinals: Sequence[int]) -> Ranges:
+    """The ranges that `key_points` reads."""
+    wanted = _wanted(rows, path, keys, width, null_ordinals, reverse=False)
+    return lambda context: [(low, low + ABOVE) for low in wanted(context)]
 
 
 def _entries_with(transaction: Transaction, prefixes: Iterable[bytes], *, reverse: bool, ahead: int) -> Iterator[Item]:
@@ -379,7 +385,7 @@ def _key_encoder(rows: TableRows, path: AccessPath) -> KeyEncoder:
 
 
 def _wanted(
-    rows: TableRows, path: AccessPath, keys: Keys, width: int, null_ordinals: Sequence[int], give: Given
+    rows: TableRows, path: AccessPath, keys: Keys, width: int, null_ordinals: Sequence[int], *, reverse: bool
 ) -> Callable[[ExecutionContext], list[bytes]]:
     encode = _key_encoder(rows, path)
     compared = [ordinal for ordinal in range(width) if ordinal not in null_ordinals]
@@ -389,7 +395,7 @@ def _wanted(
             found = [encode(key) for key in keys(context) if None not in [key[ordinal] for ordinal in compared]]
         else:
             found = [encode(key) for key in keys(context) if None not in key]
-        return found if len(found) <= 1 else sorted(set(found), reverse=give.reverse)
+        return found if len(found) <= 1 else sorted(set(found), reverse=reverse)
 
     return wanted
 

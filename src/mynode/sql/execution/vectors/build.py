@@ -24,7 +24,7 @@ from mynode.sql.execution.operators import behind, checked_counts
 from mynode.sql.execution.scan import Ranges
 from mynode.sql.execution.sort import limits_of, rows_wanted, sort_passes, sorted_rows
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
-from mynode.sql.execution.vectors.choice import Instead, fetches_many, has_vector_form, lookup_of, ranges_of
+from mynode.sql.execution.vectors.choice import Instead, fetches_many, has_vector_form, is_settled, lookup_of
 from mynode.sql.execution.vectors.columns import (
     PYTHON_ROWS,
     Batch,
@@ -42,7 +42,6 @@ from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
 from mynode.sql.execution.vectors.sorting import Key, Sort
 from mynode.sql.execution.vectors.spilling import for_readers
 from mynode.sql.execution.with_queries import WithQuery, offered, scanned, shared
-from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.rewriting import change_inputs
@@ -158,13 +157,6 @@ def _instead_of_index(node: plan.QueryNode, wanted: Set[PlanColumn], builder: Ro
     return lambda us, context: _later(source, context) if choice.is_worth(us, context) else None
 
 
-def _is_settled(scan: plan.Scan) -> bool:
-    """Whether its own conditions give its ranges. Otherwise a scan of the table would return more rows."""
-    width = max(len(each.prefix) + 1 for each in ranges_of(scan.access))
-    tested = {test.operand for test in comparisons(scan.settled)}
-    return scan.path is not None and tested.issuperset(keys_of(scan, scan.path)[:width])
-
-
 def _from_table(node: plan.QueryNode) -> plan.QueryNode:
     """The part without its index. A prefix such as `LIKE 'a%'` is tested first, because it may guard a cast."""
     if isinstance(node, plan.Filter) and isinstance(scan := node.input, plan.Scan) and scan.path is not None:
@@ -242,7 +234,7 @@ class _Builder:
         def from_rows(context: ExecutionContext) -> Iterator[Batch]:
             return _from_rows(source(context), node.columns, wanted)
 
-        if isinstance(node, plan.Scan) and fetches_many(node) and _is_settled(node):
+        if isinstance(node, plan.Scan) and fetches_many(node) and is_settled(node):
             return self._rows.or_table(node, lambda: _instead_of_index(node, wanted, self._rows), from_rows)
         return from_rows
 

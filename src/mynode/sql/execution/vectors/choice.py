@@ -21,11 +21,13 @@ from itertools import accumulate, chain, product, starmap
 from math import inf, prod
 from typing import Final, TypeAlias, TypeGuard
 
+from msgspec import structs
+
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.mvcc.transaction import Transaction, runs_of
+from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import KeyLimits, access_paths
 from mynode.sql import plan
@@ -38,8 +40,10 @@ from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.barriers import computes_keys
+from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import column_for
+from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -129,18 +133,25 @@ def fetches_many(node: plan.QueryNode) -> bool:
 
 
 def ranges_of(access: plan.Access) -> list[plan.KeyRange]:
-    """The ranges that the access reads; empty unless they are few and simple."""
+    """The ranges that the access reads; empty unless they are few and simple. A NULL can stand for IS NULL."""
     match access:
         case plan.KeyRange():
             return [access]
         case plan.KeyRanges(ranges):
             return list(ranges)
-        case plan.KeyPoints(keys, ()) if len(keys) <= _FEW_LOOKUPS:
+        case plan.KeyPoints(keys) if len(keys) <= _FEW_LOOKUPS:
             return [plan.KeyRange(key[:-1], *(plan.Bound(key[-1], inclusive=True),) * 2) for key in keys]
         case plan.KeyGrid((*first, plan.KeyTest((), low, high)), 0, 0) if access.ranges <= _FEW_LOOKUPS:
             listed = [test.values for test in first if test and test.values and not test.is_null]
             return [plan.KeyRange(key, low, high) for key in product(*listed)] if len(listed) == len(first) else []
     return []
+
+
+def is_settled(scan: plan.Scan) -> bool:
+    """Whether its own conditions give its ranges. Otherwise a scan of the table would return more rows."""
+    width = max(len(each.prefix) + 1 for each in ranges_of(scan.access))
+    tested = {test.operand for test in comparisons(scan.settled)}
+    return scan.path is not None and tested.issuperset(keys_of(scan, scan.path)[:width])
 
 
 def _most_entries(scan: plan.Scan) -> float:
@@ -167,6 +178,20 @@ def if_many_entries(scan: plan.Scan, ranges: Ranges, by_table: Callable[[], Inst
     return run
 
 
+def if_dense(ranges: Ranges, between: Callable[[KeyLimits], Batches]) -> Instead[list[Row]]:
+    """For `if_many_entries`, without vectors: reads the part of the table to which these ranges of an index lead."""
+
+    def run(us: float, context: ExecutionContext) -> Iterator[list[Row]] | None:
+        reader, part = context.transaction.unrecorded(), tuple[bytes, ...]()
+        for keys in (keys for each in ranges(context) for keys in _row_keys(reader, *each)):
+            part = low, high = min((min(keys), *part)), max((max(keys) + b"\0", *part))
+            if rows_in(reader, [(low, high)]) * _ROW_US > us:
+                return None
+        return between((low, high))(structs.replace(context, transaction=reader)) if part else None
+
+    return run
+
+
 def recorder(scan: plan.Scan) -> Callable[[Transaction, Iterable[KeyLimits]], None]:
     """A function that adds to the read set what the scan would read in these ranges of its path.
 
@@ -177,15 +202,24 @@ def recorder(scan: plan.Scan) -> Callable[[Transaction, Iterable[KeyLimits]], No
     def record(transaction: Transaction, ranges: Iterable[KeyLimits]) -> None:
         if not transaction.record_reads:
             return
-        reads, entries_in = transaction.reads, transaction.unrecorded().items_in
+        reads, reader = transaction.reads, transaction.unrecorded()
         for low, high in with_pauses(ranges):
             reads.add_range(low, high)
-            entries = entries_in(low, high, reverse=False, ahead=ROWS_PER_BATCH) if fetches else ()
-            for _, row_keys in runs_of(entries, ROWS_PER_BATCH, ROWS_PER_BATCH, ROWS_PER_BATCH):
-                pause_if_due()
+            for row_keys in _row_keys(reader, low, high) if fetches else ():
                 reads.add_keys(row_keys)
 
     return record
+
+
+def _row_keys(reader: Transaction, low: bytes, high: bytes) -> Iterator[list[bytes]]:
+    """The keys to which a range of an index leads, in runs that are not empty."""
+    if (few := reader.few_items(low, high, ROWS_PER_BATCH)) is None:
+        for _, keys in reader.scan_runs(low, high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH):
+            pause_if_due()
+            if keys:
+                yield keys
+    elif few:
+        yield [key for _, key in few]
 
 
 def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[Large]] | None:
@@ -437,12 +471,12 @@ class Lookup(Frozen):
     def ranges(self, columns: Sequence[PlanColumn]) -> RangesFor:
         """For left rows with these columns."""
         given, limits = self._range()
-        keys_of = Compiler(columns).rows(None, [as_inner(each, set(columns)) for each in given])
+        outer_keys = Compiler(columns).rows(None, [as_inner(each, set(columns)) for each in given])
 
         def ranges(batches: Iterable[list[Row]], context: ExecutionContext) -> Iterator[KeyLimits]:
             seen: set[Row] = set()
             for rows in batches:
-                new = [key for key in dict.fromkeys(keys_of(rows, context)) if key not in seen and None not in key]
+                new = [key for key in dict.fromkeys(outer_keys(rows, context)) if key not in seen and None not in key]
                 seen.update(new)
                 yield from ((low, high) for low, high in map(limits, new) if low < high)
 

@@ -1,0 +1,130 @@
+"""An index that leads to most rows of a table is used only while it saves work."""
+
+import pytest
+
+from mynode.mvcc.decoded import Decoder
+from mynode.mvcc.transaction import Transaction
+from tests.support.sql_database import SqlDatabase
+from tests.support.vectors import twin
+
+ROWS = 6000
+LIVE = "FROM doc WHERE deleted IS NULL AND"
+
+
+@pytest.fixture(scope="module")
+def loaded():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE doc (id INT PRIMARY KEY, deleted DATE, born DATE, code INT, price NUMERIC)")
+    database.execute(f"""INSERT INTO doc SELECT n, CASE WHEN n <= 600 THEN DATE '2020-01-01' END,
+        DATE '2000-01-01' + n, n, n / 4.0 FROM generate_series(1, {ROWS}) n""")
+    database.execute("CREATE INDEX ON doc (deleted)")
+    database.execute("CREATE INDEX ON doc (born)")
+    database.execute("ANALYZE")
+    return database
+
+
+@pytest.fixture
+def database(loaded, monkeypatch):
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 1_000)
+    return twin(loaded)
+
+
+@pytest.fixture
+def fetches(monkeypatch):
+    """The keys of the rows that are read one by one."""
+    keys, rows_at = [], Decoder.rows_at
+    monkeypatch.setattr(Decoder, "rows_at", lambda self, tree, some: keys.extend(some) or rows_at(self, tree, some))
+    return keys
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        f"SELECT code {LIVE} code = $1 LIMIT 1",
+        f"SELECT code {LIVE} code = $1 ORDER BY id LIMIT 1",
+        "SELECT code FROM doc WHERE born > '2001-08-23' AND code = $1 ORDER BY born LIMIT 1",
+        "SELECT min(born) - DATE '2000-01-01' FROM doc WHERE born > '2001-08-23' AND code = $1",
+    ],
+)
+def test_the_first_rows_are_a_bet(database, fetches, sql):
+    assert database.rows(sql, (602,)) == [(602,)]
+    assert 0 < len(fetches) < 10
+    assert database.rows(sql, (5999,)) == [(5999,)]
+    assert 100 < len(fetches) < ROWS // 10
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        (f"SELECT code {LIVE} code IN (5, 700, 800) ORDER BY id DESC", [800, 700]),
+        ("SELECT code FROM doc WHERE deleted IS NULL ORDER BY id", range(601, ROWS + 1)),
+        ("SELECT code FROM doc WHERE born > '2001-01-01' AND code IN (5, 700, 800) ORDER BY born DESC", [800, 700]),
+    ],
+)
+def test_all_rows_come_from_the_table(database, fetches, sql, expected):
+    assert "doc_deleted_idx" not in str(database.rows(f"EXPLAIN {sql}"))
+    assert database.rows(sql) == [(n,) for n in expected]
+    assert not fetches
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT code FROM doc WHERE born > '2001-01-01' AND code > 5 ORDER BY born",
+        "SELECT * FROM (SELECT code FROM doc WHERE deleted IS NULL ORDER BY id) d WHERE md5(code::text) > '1' LIMIT 1",
+    ],
+)
+def test_the_index_stays_if_the_first_rows_come_soon(database, sql):
+    assert "_idx" in str(database.rows(f"EXPLAIN {sql}"))
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        (f"DELETE {LIVE} code IN (5, 700) RETURNING id", [(700,)]),
+        (f"SELECT id {LIVE} code IN (5, 700) FOR UPDATE", [(700,)]),
+        (f"DELETE {LIVE} 1 / (code - 5) = 1 RETURNING id", []),
+        ("UPDATE doc SET born = born + 1 WHERE born > '2001-01-01' AND code IN (5, 700) RETURNING price", [(175,)]),
+        ("UPDATE doc SET code = 0 WHERE born > '2001-01-01' AND code IN (5, 700) RETURNING id", [(700,)]),
+    ],
+)
+def test_a_change_reads_the_table(database, fetches, sql, expected):
+    assert database.run(Transaction(database.view), sql).rows == expected
+    assert not fetches
+
+
+def test_a_change_keeps_an_index_whose_rows_are_far_apart(database, fetches, monkeypatch):
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+    sql = "DELETE FROM doc WHERE born < '2000-12-31' AND code = 5 RETURNING id"
+    assert database.run(Transaction(database.view), sql).rows == [(5,)]
+    assert not fetches
+    database.execute(f"UPDATE doc SET born = '2000-01-01', code = 5 WHERE id = {ROWS}")
+    assert sorted(database.run(Transaction(database.view), sql).rows) == [(5,), (ROWS,)]
+    assert len(fetches) == 365
+
+
+def test_a_change_sees_the_writes_of_its_transaction_once(database, fetches):
+    transaction = Transaction(database.view)
+    database.run(transaction, "UPDATE doc SET deleted = nullif(born, '2000-01-06') WHERE id IN (5, 700)")
+    moved = "UPDATE doc SET id = id + 10000 WHERE deleted IS NULL AND code IN (5, 700, 800) RETURNING id, price"
+    assert database.run(transaction, moved).rows == [(10_005, 1.25), (10_800, 200)]
+    assert len(fetches) < 10
+
+
+@pytest.mark.parametrize(
+    ("change", "matters"),
+    [
+        ("INSERT INTO doc VALUES (9000, NULL, '2030-01-01', 7)", False),
+        ("UPDATE doc SET code = 7 WHERE id = 5000", False),
+        ("INSERT INTO doc VALUES (9000, NULL, '2000-01-01', 7)", True),
+        ("UPDATE doc SET born = '2000-01-01' WHERE id = 5000", True),
+        ("UPDATE doc SET code = 7 WHERE id = 2000", True),
+        ("DELETE FROM doc WHERE id = 7", True),
+    ],
+)
+def test_such_a_change_conflicts_as_the_index_would(database, fetches, change, matters):
+    transaction = Transaction(database.view)
+    assert database.run(transaction, "DELETE FROM doc WHERE born < '2010-01-01' AND code = 7 RETURNING 1").rows
+    assert not fetches
+    database.execute(change)
+    assert database.commit(transaction) != matters
