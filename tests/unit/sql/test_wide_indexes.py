@@ -53,6 +53,25 @@ def test_the_first_rows_are_a_bet(database, fetches, sql):
     assert 100 < len(fetches) < ROWS // 10
 
 
+@pytest.mark.parametrize("extreme", ["max(born) - DATE '2000-01-01'", "max(id)"])
+def test_an_extreme_needs_few_rows(database, extreme):
+    transaction = Transaction(database.view)
+    assert database.run(transaction, f"SELECT {extreme} FROM doc WHERE deleted IS NULL").rows == [(ROWS,)]
+    database.execute("UPDATE doc SET code = 0, deleted = born WHERE id = 3000")
+    database.run(transaction, "INSERT INTO doc VALUES (-1, '2020-01-01')")
+    assert database.commit(transaction)
+
+
+def test_an_extreme_by_another_index_is_a_bet_that_ends_soon(database, fetches):
+    assert database.rows("SELECT min(born) - DATE '2000-01-01' FROM doc WHERE deleted IS NULL") == [(601,)]
+    assert 100 < len(fetches) < 200
+
+
+def test_an_extreme_for_each_row_makes_no_bet(database):
+    sql = "SELECT (SELECT max(born) FROM doc WHERE deleted = d.born) FROM doc AS d WHERE id = 1"
+    assert "doc_born_idx" not in str(database.rows(f"EXPLAIN {sql}"))
+
+
 @pytest.mark.parametrize(
     ("sql", "expected"),
     [

@@ -20,19 +20,18 @@ The aggregates stay, because they return NULL for a table without rows.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from itertools import chain
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.bets import bet, bet_on_index, rows_worth
+from mynode.sql.optimizer.bets import bet, bet_on_index, is_hedged, rows_worth
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.rewriting import replaced, would_swell
+from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
-from mynode.sql.optimizer.use_index import uses, without_index
 from mynode.sql.plan.expressions import (
     AggregateCall,
     ColumnValue,
@@ -42,10 +41,12 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, looked_up
+from mynode.sql.plan.parts import below_filter, is_volatile_plan, looked_up
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
+_STAKE: Final = 0.02
+"""Of the usual one. Vectors find the extreme of many rows far sooner than their cost says."""
 
 
 def min_max_by_index(node: plan.QueryNode) -> plan.QueryNode:
@@ -89,21 +90,26 @@ def _first_row(node: plan.QueryNode, call: AggregateCall) -> plan.Limit | None:
         return None
     if call.argument.type.labels:
         return None  # No index has the order of an enumerated type.
-    ways = chain([node], _other_ways(node))
-    return next(filter(None, (_first_by(way, call.argument, call) for way in ways)), None)
+    return _first_by(node, call.argument, call) or _as_sorted(node, call.argument, call)
 
 
-def _other_ways(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
-    """The same rows by other paths that settle at least the same conditions."""
-    scan, whole = below_filter(node), without_index(node)
-    if not isinstance(scan, plan.Scan) or not isinstance(scan.access, plan.KeyPoints) or finds_single_rows(scan):
-        return
-    if isinstance(whole, plan.Filter) and isinstance(whole.input, plan.Scan) and whole.input.path is None:
-        parts = conjuncts(whole.condition)
-        for use in sorted(uses(whole.input, parts), key=lambda use: estimated_rows(use.scan)):
-            is_narrow = estimated_rows(use.scan) <= estimated_rows(scan)
-            if is_narrow and all(each in use.scan.settled for each in scan.settled):
-                yield use.filtered(parts)
+def _as_sorted(node: plan.QueryNode, value: Expression, call: AggregateCall) -> plan.Limit | None:
+    """By the path that `ORDER BY value LIMIT 1` would take. If a filter rejects its rows, it is one of the `bets`."""
+    scan = node.input if isinstance(node, plan.Filter) and not node.kept else node
+    if not isinstance(scan, plan.Scan) or scan.path is None or finds_single_rows(scan) or is_volatile_plan(node):
+        return None
+    for nulls_first in (False, True) if is_nullable(value) else (False,):
+        key = plan.SortKey(value, call.aggregate.name == "max", nulls_first)
+        rows = sort_by_index(plan.Sort(node, (key,), (_ONE, None)))
+        first = _first_by(rows, value, call) if is_nullable(value) else plan.Limit(rows, _ONE, None)
+        if first is None or not isinstance(other := below_filter(rows), plan.Scan):
+            continue
+        if rows is not other and is_hedged(node):
+            staked = bet(first.input, _STAKE * rows_worth(first.input, cost_of(node)))
+            return None if staked is None else replace(first, input=staked)
+        is_narrow = all(each in other.settled for each in scan.settled)
+        return first if is_narrow and estimated_rows(other) <= estimated_rows(scan) else None
+    return None
 
 
 def _first_by(node: plan.QueryNode, value: Expression, call: AggregateCall) -> plan.Limit | None:
