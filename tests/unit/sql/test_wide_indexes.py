@@ -50,7 +50,13 @@ def test_the_first_rows_are_a_bet(database, fetches, sql):
     assert database.rows(sql, (602,)) == [(602,)]
     assert 0 < len(fetches) < 10
     assert database.rows(sql, (5999,)) == [(5999,)]
-    assert 100 < len(fetches) < ROWS // 10
+    assert 100 < len(fetches) < ROWS // 5
+
+
+@pytest.mark.parametrize("rest", ["deleted IS NULL ORDER BY id DESC", "born > '2001-01-01' ORDER BY born DESC"])
+def test_so_are_a_few_rows_in_order(database, fetches, rest):
+    assert database.rows(f"SELECT code FROM doc WHERE code IN (5, 700, 5999) AND {rest}") == [(5999,), (700,)]
+    assert 100 < len(fetches) < ROWS // 5
 
 
 @pytest.mark.parametrize("extreme", ["max(born) - DATE '2000-01-01'", "max(id)"])
@@ -72,29 +78,14 @@ def test_an_extreme_for_each_row_makes_no_bet(database):
     assert "doc_born_idx" not in str(database.rows(f"EXPLAIN {sql}"))
 
 
-@pytest.mark.parametrize(
-    ("sql", "expected"),
-    [
-        (f"SELECT code {LIVE} code IN (5, 700, 800) ORDER BY id DESC", [800, 700]),
-        ("SELECT code FROM doc WHERE deleted IS NULL ORDER BY id", range(601, ROWS + 1)),
-        ("SELECT code FROM doc WHERE born > '2001-01-01' AND code IN (5, 700, 800) ORDER BY born DESC", [800, 700]),
-    ],
-)
-def test_all_rows_come_from_the_table(database, fetches, sql, expected):
-    assert "doc_deleted_idx" not in str(database.rows(f"EXPLAIN {sql}"))
-    assert database.rows(sql) == [(n,) for n in expected]
-    assert not fetches
+def test_the_index_stays_once_rows_have_been_sent(database, fetches):
+    assert database.rows(f"SELECT code {LIVE} code > 5 ORDER BY id") == [(n,) for n in range(601, ROWS + 1)]
+    assert len(fetches) == ROWS - 600
 
 
-@pytest.mark.parametrize(
-    "sql",
-    [
-        "SELECT code FROM doc WHERE born > '2001-01-01' AND code > 5 ORDER BY born",
-        "SELECT * FROM (SELECT code FROM doc WHERE deleted IS NULL ORDER BY id) d WHERE md5(code::text) > '1' LIMIT 1",
-    ],
-)
-def test_the_index_stays_if_the_first_rows_come_soon(database, sql):
-    assert "_idx" in str(database.rows(f"EXPLAIN {sql}"))
+def test_an_index_for_a_quarter_of_the_rows_is_no_bet(database, fetches):
+    assert database.rows("SELECT code FROM doc WHERE born < '2004-01-02' AND code = 0 ORDER BY born") == []
+    assert len(fetches) == 1461
 
 
 @pytest.mark.parametrize(

@@ -21,11 +21,13 @@ from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import change_inputs, with_first_input
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import inputs, nodes, nodes_read_whole, outer_columns
+from mynode.sql.plan.parts import inputs, nodes, outer_columns
 
 _PATIENCE: Final = 2
 """The stake is so many times the cost of the other plan. That cost assumes rows in the cache, and is often too low."""
 _LEAST_ROWS: Final = 100
+_WIDE: Final = 0.4
+"""For a smaller share of the table, going on with an index costs less than a scan whose columns are not cached."""
 SHARE_ON_VECTORS: Final = 0.5 / VECTOR_GAIN
 """Of the usual stake, if the other plan runs on vectors. A lost bet should take no longer than that plan does."""
 
@@ -53,24 +55,18 @@ def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
     return staked(ordered)
 
 
-def bet_on_index(rows: plan.QueryNode, wanted: float) -> plan.QueryNode | None:
-    """The rows of a scan or its filter, with a stake if its index leads to most rows; None if bets are not wanted.
+def bet_on_index(rows: plan.Filter) -> plan.QueryNode | None:
+    """The filter, with a stake on its scan if that index leads to most rows; None if bets are not wanted.
 
     `WHERE deleted_at IS NULL AND code = 'x' LIMIT 1` may have to fetch nearly all of them, one by one.
     """
-    scan = rows.input if isinstance(rows, plan.Filter) and not rows.kept else rows
-    if not isinstance(scan, plan.Scan) or not is_hedged(rows) or finds_single_rows(scan):
+    scan = rows.input
+    if not isinstance(scan, plan.Scan) or rows.kept or finds_single_rows(scan) or not is_hedged(rows):
         return rows
-    if not reads_most_rows(unordered := replace(scan, is_ordered=False)):
+    unordered = replace(scan, is_ordered=False)
+    if not reads_most_rows(unordered) or estimated_rows(scan) < _WIDE * scan.table_rows:
         return rows
-    stake = _PATIENCE * cost_of(unordered) / FETCHED
-    is_likely = wanted * estimated_rows(scan) <= stake * estimated_rows(rows)
-    return bet(rows, stake if is_likely else stake * SHARE_ON_VECTORS)
-
-
-def is_hopeless(top: plan.QueryNode) -> bool:
-    """Whether the query bets on the early end of a scan that nothing stops."""
-    return any(isinstance(each, plan.Scan) and each.stake for each in nodes_read_whole(top))
+    return bet(rows, _PATIENCE * cost_of(unordered) / FETCHED)
 
 
 def with_smaller_stake(node: plan.QueryNode, share: float) -> plan.QueryNode:

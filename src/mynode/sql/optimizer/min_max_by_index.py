@@ -128,7 +128,7 @@ def _first_by(node: plan.QueryNode, value: Expression, call: AggregateCall) -> p
             if ordered is None:
                 return None
             filtered = replace(below, input=ordered)
-            chosen = bet_on_index(filtered, 1) if scan.path else bet(filtered, rows_worth(filtered, cost_of(below)))
+            chosen = bet_on_index(filtered) if scan.path else bet(filtered, rows_worth(filtered, cost_of(below)))
             return None if chosen is None else plan.Limit(chosen, _ONE, None)
     return None
 

@@ -12,7 +12,6 @@ from mynode.sql import plan
 from mynode.sql.optimizer import with_queries
 from mynode.sql.optimizer.assumptions import note_knowledge
 from mynode.sql.optimizer.barriers import with_guards
-from mynode.sql.optimizer.bets import is_hopeless
 from mynode.sql.optimizer.choose_joins import choose_joins
 from mynode.sql.optimizer.drop_empty import drop_empty
 from mynode.sql.optimizer.fold_constants import fold_constants
@@ -34,7 +33,7 @@ from mynode.sql.optimizer.push_down_limits import push_down_limits
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
 from mynode.sql.optimizer.push_down_subqueries import push_down_subqueries
 from mynode.sql.optimizer.reduce_groups import reduce_groups
-from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query, tops_of
+from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
 from mynode.sql.optimizer.share_results import share_results
 from mynode.sql.optimizer.single_rows import has_one_row
@@ -150,7 +149,4 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
         return top if without is prune_columns else prune_columns(top)
 
     with memo():
-        better = share_results(change_top(node, optimized))
-    if knowledge.can_restart and knowledge.may_bet and any(map(is_hopeless, tops_of(better))):
-        return optimize(node, knowledge.without_bets(), without)
-    return better
+        return share_results(change_top(node, optimized))

@@ -13,11 +13,10 @@ conflict with fewer transactions if they note only its keys (see `vectors.choice
 from __future__ import annotations
 
 from dataclasses import replace
-from math import inf
 
 from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet_on_index
-from mynode.sql.optimizer.costs import reads_most_rows, wanted_rows
+from mynode.sql.optimizer.costs import reads_most_rows
 from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.optimizer.use_index import without_index
@@ -27,8 +26,8 @@ from mynode.sql.plan.parts import below_filter, expressions
 
 def skip_index(node: plan.QueryNode) -> plan.QueryNode:
     match node:
-        case plan.Limit(plan.Filter(plan.Scan(is_ordered=False)) as rows, limit, offset):
-            first = bet_on_index(rows, wanted_rows(limit, offset) if limit else inf) or without_index(rows)
+        case plan.Limit(plan.Filter(plan.Scan(is_ordered=False)) as rows):
+            first = bet_on_index(rows) or without_index(rows)
             return node if first is rows else replace(node, input=first)
         case plan.Filter() | plan.Limit():
             return node

@@ -25,7 +25,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import takewhile
-from math import inf, sqrt
+from math import sqrt
 from typing import Final
 
 from mynode.relation.paths import AccessPath, primary_path
@@ -48,8 +48,6 @@ from mynode.values.types import BIGINT
 
 _FEW: Final = 0.02
 _COMMON: Final = 0.5
-_MOST_SORTED: Final = 0.25
-"""If a larger share of an index's rows is wanted, a sort saves little, and keeps a cursor waiting for the first."""
 
 
 def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
@@ -139,26 +137,21 @@ def _without_sort(node: plan.Sort) -> plan.QueryNode:
     elif ordered is None:
         is_chosen = finds_single_rows(scan) or (isinstance(scan.access, plan.KeyGrid) and scan.access.distinct)
         return node if is_chosen else _by_other_path(node, scan) or node
-    elif scan.path is not None and not scan.path.is_primary:
-        return _by_own_path(node, ordered)
+    elif isinstance(below, plan.Filter):
+        return _by_own_path(node, replace(below, input=ordered))
     if ordered is None:
         return node
     return replace(below, input=ordered) if isinstance(below, plan.Filter) else ordered
 
 
-def _by_own_path(node: plan.Sort, ordered: plan.Scan) -> plan.QueryNode:
-    """The sort's input, whose path has the order. But fetching most rows takes longer than sorting the table's."""
-    rows = replace(node.input, input=ordered) if isinstance(node.input, plan.Filter) else ordered
-    table, primary = below_filter(whole := without_index(node.input)), primary_path(ordered.table)
-    in_order = _ordered_by(table, primary, node.keys) if primary and isinstance(table, plan.Scan) else None
-    if rows is ordered and (node.first is not None or in_order is None):
-        return rows
-    if (staked := bet_on_index(rows, inf if node.first is None else wanted_rows(*node.first))) is rows:
-        return rows
-    if in_order is not None:
-        return staked or Use(in_order).filtered(filter_conditions(whole))
-    is_long = node.first is None and estimated_rows(rows) > _MOST_SORTED * estimated_rows(ordered)
-    return rows if is_long else staked or node
+def _by_own_path(node: plan.Sort, rows: plan.Filter) -> plan.QueryNode:
+    """The sort's input, whose index has the order. If it leads to most rows, the filter must accept some soon."""
+    if staked := bet_on_index(rows):
+        return staked
+    table = below_filter(whole := without_index(node.input))
+    ways = _whole_paths(table, (), node.keys) if isinstance(table, plan.Scan) else ()
+    ordered = next((each for each in ways if each.path is None or each.path.is_primary), None)
+    return node if ordered is None else Use(ordered).filtered(filter_conditions(whole))
 
 
 def _instead_of_search(node: plan.Sort, scan: plan.Scan, search: plan.IndexSearch) -> plan.QueryNode | None:
