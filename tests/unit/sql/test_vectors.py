@@ -614,6 +614,42 @@ def test_columns_without_room_are_decoded_only_for_rows_that_pass(long, decoding
     assert "Rows Removed by Filter: 497" in str(long.rows(f"EXPLAIN ANALYZE {sql}"))
 
 
+@pytest.fixture
+def bulky(long, monkeypatch):
+    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
+    monkeypatch.setattr("mynode.sql.execution.vectors.build._BULKY_BYTES", 10_000)
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan._SIFTED_PER_TWIG", 12)
+    long.execute("ALTER TABLE t ADD k INT, ADD note JSON")
+    long.execute("UPDATE t SET k = id % 100, note = to_json(repeat('x', id % 200 * 100))")
+    long.execute("DELETE FROM t WHERE id BETWEEN 205 AND 210")
+    long.execute("ANALYZE")
+    return long
+
+
+def test_bulky_columns_are_decoded_only_for_rows_that_pass(bulky, decodings):
+    sql, expected = "SELECT id, length(note::text) FROM t WHERE k = $1", [(7, 702), (107, 10_702), (307, 10_702)]
+    assert bulky.rows(sql, (7,)) == [*expected, (407, 702)]
+    assert COLUMN_CACHE.kept_bytes < 100_000
+    decodings.clear()
+    assert bulky.rows(sql, (7,)) == [*expected, (407, 702)]
+    assert bulky.rows(sql, (777,)) == []
+    assert decodings == [1] * 4
+    assert "Rows Removed by Filter: 490" in str(bulky.rows("EXPLAIN ANALYZE SELECT * FROM t WHERE k = 7"))
+    transaction = Transaction(bulky.view)
+    bulky.run(transaction, "UPDATE t SET k = 0 WHERE id = 407")
+    assert bulky.run(transaction, sql, (7,)).rows == expected
+    bulky.execute("UPDATE t SET k = 7, note = '1' WHERE id = 1")
+    assert bulky.rows(sql, (7,)) == [(1, 1), *expected, (407, 702)]
+    assert not bulky.commit(transaction)
+
+
+def test_bulky_columns_are_kept_once_that_would_have_paid(bulky, decodings):
+    for _ in range(40):
+        decodings.clear()
+        assert bulky.rows("SELECT count(note) FROM t WHERE k < 5") == [(25,)]
+    assert not decodings
+
+
 def test_own_writes_leave_the_other_stretches_in_the_cache(long, decodings):
     long.rows("SELECT sum(v) FROM t")
     transaction = Transaction(long.view)

@@ -38,6 +38,7 @@ from mynode.sql.execution.vectors.columns import (
 from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
+from mynode.sql.execution.vectors.kinds import kind_of
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
 from mynode.sql.execution.vectors.sorting import Key, Sort
 from mynode.sql.execution.vectors.spilling import for_readers
@@ -65,6 +66,8 @@ _DISTINCT_VALUE: Final = -1_000_000
 _CONVERTED_BYTES: Final = 2 * 2**20
 _FEW: Final = 0.25
 """A filter that keeps a smaller share of the rows is worth testing twice, as a `Sieve`."""
+_BULKY_BYTES: Final = 8 * 2**20
+_OBJECT_BYTES: Final = 60
 
 
 class RowBuilder(Protocol):
@@ -246,11 +249,9 @@ class _Builder:
                 )
             case plan.Scan():
                 scan, ranges = self._scan(node, wanted), self._rows.ranges(node)
-                sieve = self._sieves.get(id(node))
+                scan.sieve = self._sieves.get(id(node))
                 self.scans.append((scan, node.table_rows))
-                return lambda context: (
-                    batch for each in ranges(context) for batch in scan.batches(each, context, sieve)
-                )
+                return lambda context: (batch for each in ranges(context) for batch in scan.batches(each, context))
             case plan.WithScan():
                 return _with_scan(node, wanted)
             case plan.Barrier():
@@ -286,9 +287,10 @@ class _Builder:
     def _filter(self, node: plan.Filter, wanted: Set[PlanColumn]) -> Vectors:
         test, tested, scan = tester(node.condition), columns_of([node.condition]), node.input
         needed = wanted | tested
-        is_wide = isinstance(scan, plan.Scan) and len(needed) > 2 * len(tested)
-        if is_wide and estimated_rows(node) < _FEW * estimated_rows(scan):
-            self._sieves[id(scan)] = Sieve(test, sorted(_ids(tested)), id(scan))
+        if isinstance(scan, plan.Scan):
+            is_bulky = _object_bytes(scan, needed - tested) > _BULKY_BYTES
+            if (is_bulky or len(needed) > 2 * len(tested)) and estimated_rows(node) < _FEW * estimated_rows(scan):
+                self._sieves[id(scan)] = Sieve(test, sorted(_ids(tested)), id(scan), is_bulky)
         source = self.input(scan, needed)
         return lambda context: filter(None, (batch.where(test(batch, context)) for batch in source(context)))
 
@@ -359,6 +361,15 @@ class _Builder:
 
         scan = self._scan(lookup.scan, needed | columns_of(lookup.bounds), by_path=False)
         return scanned_or_looked_up(join, scan, lookup, look_up, ranges_for, id(node)), set(columns)
+
+
+def _object_bytes(scan: plan.Scan, columns: Set[PlanColumn]) -> float:
+    """About how much memory the different values of these columns take, unless they are kept as numbers."""
+    statistics = scan.knowledge and scan.knowledge.statistics.get(scan.table.id)
+    stored = (each for each, own in zip(scan.table.columns, scan.table_columns, strict=True) if own in columns)
+    found = (statistics.in_slot(each.slot, each.type) for each in stored if statistics and not kind_of(each.type))
+    values = (each.values for each in found if each is not None)
+    return sum((each.distinct or scan.table_rows) * (each.width + _OBJECT_BYTES) for each in values)
 
 
 def _after_offset(node: plan.Limit, source: Vectors) -> Vectors:

@@ -1,7 +1,8 @@
 """Reads the columns of a table, a stretch at a time: from the cache, or else from its records.
 
-Once the cache has refused some columns, further ones would be decoded for a single use. So a scan with a `Sieve` then
-decodes only the rows that pass it. In `SELECT * FROM wide WHERE rare`, that saves most of the work.
+In `SELECT * FROM wide WHERE rare`, most values are never used, and texts would fill the cache. So a scan with a `Sieve`
+keeps only the tested columns and the keys, and decodes the rows that pass. It keeps the other columns if they are
+small, or once it has decoded so many rows that this would have paid, and only while the cache takes them.
 """
 
 from __future__ import annotations
@@ -11,7 +12,10 @@ from dataclasses import replace
 from itertools import compress
 from typing import Final
 
+import numpy as np
+
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.stretches import COLUMN_CACHE, Sized, Stretch, stretches
@@ -19,7 +23,7 @@ from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.choice import KEPT_ROW_US
-from mynode.sql.execution.vectors.columns import BATCH_ROWS, Batch, joined
+from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, joined
 from mynode.sql.execution.vectors.decoding import decoded
 from mynode.sql.execution.vectors.expressions import Test
 from mynode.values.compare import exact
@@ -36,6 +40,8 @@ _SAMPLE: Final = 4
 _MOST_PATIENCE: Final = 16
 _STRETCH_BYTES: Final = 16 * MIB
 """A stretch whose vectors are larger is returned in parts, and is not kept."""
+_SIFTED_PER_TWIG: Final = 500
+"""Decoding so many scattered rows takes about as long as decoding all rows of a twig."""
 
 
 class _Length(Frozen):
@@ -45,17 +51,45 @@ class _Length(Frozen):
     size_bytes: int = 2_000
 
 
+class _Keys(Frozen):
+    """The keys of a stretch, one after another, as an item of the cache. `starts` also has the end of the last."""
+
+    data: bytes
+    starts: Array
+
+    @classmethod
+    def of(cls, keys: Sequence[bytes]) -> _Keys:
+        return cls(b"".join(keys), np.cumsum([0, *map(len, keys)], dtype=np.int32))
+
+    @property
+    def size_bytes(self) -> int:
+        return len(self.data) + self.starts.nbytes
+
+    def at(self, positions: Array) -> Iterator[bytes]:
+        ends = zip(self.starts[positions].tolist(), self.starts[positions + 1].tolist(), strict=True)
+        return (self.data[start:end] for start, end in ends)
+
+
 class Sieve(Frozen):
     """A condition that few rows of a scan pass. The scan may leave out the other rows.
 
     Attributes:
         columns: the ids of the condition's columns.
         measure: the scan's key in `ExecutionContext.measures`. EXPLAIN ANALYZE counts the rows that are left out, too.
+        is_bulky: whether the other columns would take much of the cache.
     """
 
     test: Test
     columns: Sequence[int]
     measure: int
+    is_bulky: bool
+
+    def passing(self, batch: Batch, context: ExecutionContext) -> Array:
+        """For each row, whether it passes."""
+        passes = self.test(batch, context)
+        if self.measure in context.measures:
+            context.measures[self.measure].rows += len(batch) - int(passes.sum())
+        return passes
 
 
 class ColumnScan:
@@ -68,6 +102,7 @@ class ColumnScan:
 
     Attributes:
         is_recorded: whether its ranges enter the read set. If not, its user records what the result depends on.
+        sieve: given if the filter above it accepts few rows.
     """
 
     def __init__(self, table: TableRows, ordinals: Mapping[int, int], whole: KeyLimits, *, keeps_cuts: bool) -> None:
@@ -76,15 +111,18 @@ class ColumnScan:
         self._ordinals = ordinals
         self.whole = whole
         self.is_recorded = True
+        self.sieve: Sieve | None = None
         columns = {id_: table.table.columns[ordinal] for id_, ordinal in ordinals.items()}
         self._names: dict[int, Hashable] = {
             id_: (column.slot, column.type, exact(column.missing)) for id_, column in columns.items()
         }
         """What a vector depends on besides the records."""
+        self._sifted_rows = 0
+        """The rows that were decoded without their stretches, less the price of each attempt to keep one."""
 
-    def batches(self, limits: KeyLimits, context: ExecutionContext, sieve: Sieve | None = None) -> Iterator[Batch]:
+    def batches(self, limits: KeyLimits, context: ExecutionContext) -> Iterator[Batch]:
         """The rows in the range. Each stretch enters the read set before its rows are returned."""
-        transaction, began = context.transaction.for_scan(), COLUMN_CACHE.now()
+        transaction, began, sieve = context.transaction.for_scan(), COLUMN_CACHE.now(), self.sieve
         transaction, has_room = transaction if self.is_recorded else transaction.unrecorded(), True
         for stretch in stretches(transaction, *limits) if limits[0] < limits[1] else ():
             pause_if_due()
@@ -92,16 +130,21 @@ class ColumnScan:
                 transaction.reads.add_range(stretch.low, stretch.high)
             is_cut = any(edge in limits and edge not in self.whole for edge in (stretch.low, stretch.high))
             part = replace(stretch, twigs=()) if is_cut and not self._keeps_cuts else stretch
-            if sieve is None or self._is_kept(part) or (has_room and part.twigs):
-                has_room &= yield from self._read(part, began)
+            price = len(part.twigs) * _SIFTED_PER_TWIG if sieve is not None and sieve.is_bulky else 0
+            if sieve is None or self._is_kept(part):
+                yield from self._read(part, began)
+            elif has_room and part.twigs and self._sifted_rows >= price:
+                has_room = yield from self._read(part, began)
+                self._sifted_rows -= price if has_room else price * _MOST_PATIENCE
             else:
-                passed = (self._passing(records, sieve, context) for records in _records(part))
-                yield from (self._decoded(records, list(self._names)) for records in _regrouped(passed))
+                for records in _regrouped(self._sifted(part, sieve, context, began)):
+                    self._sifted_rows += len(records)
+                    yield self._decoded(records, list(self._names))
 
     def decoding_us(self, context: ExecutionContext) -> float:
         """About how long the stretches that are not in the cache take to decode, per row of the whole table."""
         whole = list(stretches(context.transaction, *self.whole))
-        missing = [each for each in whole if not self._is_kept(each)]
+        missing = [each for each in whole if not (self._is_kept(each) or self._can_sift(COLUMN_CACHE.find(each)))]
         if not missing:
             return 0
         runs = missing[0].reader.unrecorded().scan_runs(missing[0].low, missing[0].high, first=_SAMPLE, longest=_SAMPLE)
@@ -113,15 +156,32 @@ class ColumnScan:
         items = COLUMN_CACHE.find(stretch)
         return _Length in items and all(name in items for name in self._names.values())
 
+    def _can_sift(self, kept: Mapping[Hashable, Sized]) -> bool:
+        return self.sieve is not None and _Keys in kept and all(self._names[id_] in kept for id_ in self.sieve.columns)
+
     def _decoded(self, records: Sequence[bytes], ids: Sequence[int]) -> Batch:
         vectors = decoded(records, self._table, [self._ordinals[id_] for id_ in ids])
         return Batch(len(records), dict(zip(ids, vectors, strict=True)))
 
-    def _passing(self, records: Sequence[bytes], sieve: Sieve, context: ExecutionContext) -> list[bytes]:
-        passed = list(compress(records, sieve.test(self._decoded(records, sieve.columns), context).tolist()))
-        if sieve.measure in context.measures:
-            context.measures[sieve.measure].rows += len(records) - len(passed)
-        return passed
+    def _sifted(self, stretch: Stretch, sieve: Sieve, context: ExecutionContext, began: int) -> Iterator[list[bytes]]:
+        """The records that pass. If the cache has the tested columns, no others are read."""
+        kept, names = COLUMN_CACHE.find(stretch), {id_: self._names[id_] for id_ in sieve.columns}
+        if self._can_sift(kept):
+            tested = Batch(kept[_Length].rows, {id_: kept[name] for id_, name in names.items()})
+            for key in kept[_Keys].at(np.flatnonzero(sieve.passing(tested, context))):
+                yield [stretch.reader.get(key) or unreachable("the stretch has not changed")]
+            return
+        keys: list[bytes] = []
+        parts: list[Batch] = []
+        size_bytes = 0
+        for records in _records(stretch, keys if stretch.twigs else None):
+            tested = self._decoded(records, sieve.columns)
+            size_bytes += tested.size_bytes
+            parts = [*parts, tested] if stretch.twigs and size_bytes <= _STRETCH_BYTES else []
+            yield list(compress(records, sieve.passing(tested, context).tolist()))
+        if parts and len(keys) <= BATCH_ROWS:
+            items: dict[Hashable, Sized] = {names[id_]: each for id_, each in joined(parts).compact().vectors().items()}
+            COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(len(keys)), _Keys: _Keys.of(keys)}, began)
 
     def _read(self, stretch: Stretch, began: int) -> Generator[Batch, None, bool]:
         """All rows of the stretch. Returns whether the cache has them afterwards."""
@@ -183,9 +243,14 @@ class ScanChoice:
         return True
 
 
-def _records(stretch: Stretch) -> Iterator[Sequence[bytes]]:
-    runs = stretch.reader.scan_runs(stretch.low, stretch.high, first=_RUN, longest=_RUN)
-    return _regrouped(values for _, values in runs)
+def _records(stretch: Stretch, all_keys: list[bytes] | None = None) -> Iterator[Sequence[bytes]]:
+    def runs() -> Iterator[list[bytes]]:
+        for keys, values in stretch.reader.scan_runs(stretch.low, stretch.high, first=_RUN, longest=_RUN):
+            if all_keys is not None:
+                all_keys.extend(keys)
+            yield values
+
+    return _regrouped(runs())
 
 
 def _regrouped(runs: Iterable[Sequence[bytes]]) -> Iterator[Sequence[bytes]]:
