@@ -650,6 +650,24 @@ def test_bulky_columns_are_kept_once_that_would_have_paid(bulky, decodings):
     assert not decodings
 
 
+def test_many_rows_can_pass_a_filter_that_seemed_strict(bulky):
+    for _ in range(3):
+        found = bulky.rows("SELECT id, note FROM t WHERE k / 20 + id * 0 = v - 1")
+        assert [row[0] for row in found] == [n for n in range(1, 501) if n % 100 < 20 and not 205 <= n <= 210]
+        assert all(len(note.text) == n % 200 * 100 + 2 for n, note in found)
+
+
+@pytest.mark.parametrize(("limit_bytes", "is_kept"), [(2**30, True), (2**20, False)])
+def test_a_large_cache_takes_wide_stretches(bulky, decodings, monkeypatch, limit_bytes, is_kept):
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan._STRETCH_BYTES", 1_000)
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_BYTES", 1_000)
+    monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", limit_bytes)
+    for _ in range(2):
+        decodings.clear()
+        assert bulky.rows("SELECT count(note) FROM t") == [(494,)]
+    assert bool(decodings) != is_kept
+
+
 def test_own_writes_leave_the_other_stretches_in_the_cache(long, decodings):
     long.rows("SELECT sum(v) FROM t")
     transaction = Transaction(long.view)

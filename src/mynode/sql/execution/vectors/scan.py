@@ -23,7 +23,7 @@ from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.choice import KEPT_ROW_US
-from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, joined
+from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Mask, joined
 from mynode.sql.execution.vectors.decoding import decoded
 from mynode.sql.execution.vectors.expressions import Test
 from mynode.values.compare import exact
@@ -39,7 +39,9 @@ _DECODED_BYTE_US: Final = 0.003
 _SAMPLE: Final = 4
 _MOST_PATIENCE: Final = 16
 _STRETCH_BYTES: Final = 16 * MIB
-"""A stretch whose vectors are larger is returned in parts, and is not kept."""
+_STRETCHES_IN_CACHE: Final = 8
+_SCATTERED: Final = 0.1
+"""Up to this share of a stretch's rows, searching for each is faster than passing over the others."""
 _SIFTED_PER_TWIG: Final = 500
 """Decoding so many scattered rows takes about as long as decoding all rows of a twig."""
 
@@ -84,7 +86,7 @@ class Sieve(Frozen):
     measure: int
     is_bulky: bool
 
-    def passing(self, batch: Batch, context: ExecutionContext) -> Array:
+    def passing(self, batch: Batch, context: ExecutionContext) -> Mask:
         """For each row, whether it passes."""
         passes = self.test(batch, context)
         if self.measure in context.measures:
@@ -168,8 +170,7 @@ class ColumnScan:
         kept, names = COLUMN_CACHE.find(stretch), {id_: self._names[id_] for id_ in sieve.columns}
         if self._can_sift(kept):
             tested = Batch(kept[_Length].rows, {id_: kept[name] for id_, name in names.items()})
-            for key in kept[_Keys].at(np.flatnonzero(sieve.passing(tested, context))):
-                yield [stretch.reader.get(key) or unreachable("the stretch has not changed")]
+            yield from _chosen(stretch, kept[_Keys], sieve.passing(tested, context))
             return
         keys: list[bytes] = []
         parts: list[Batch] = []
@@ -177,7 +178,7 @@ class ColumnScan:
         for records in _records(stretch, keys if stretch.twigs else None):
             tested = self._decoded(records, sieve.columns)
             size_bytes += tested.size_bytes
-            parts = [*parts, tested] if stretch.twigs and size_bytes <= _STRETCH_BYTES else []
+            parts = [*parts, tested] if stretch.twigs and size_bytes <= _most_bytes() else []
             yield list(compress(records, sieve.passing(tested, context).tolist()))
         if parts and len(keys) <= BATCH_ROWS:
             items: dict[Hashable, Sized] = {names[id_]: each for id_, each in joined(parts).compact().vectors().items()}
@@ -200,7 +201,7 @@ class ColumnScan:
             return Batch(length, {**{id_: vector.take(rows) for id_, vector in known.items()}, **new})
 
         for records in _records(stretch):
-            if size_bytes > _STRETCH_BYTES or length > BATCH_ROWS:
+            if size_bytes > _most_bytes() or length > BATCH_ROWS:
                 yield gathered()
                 parts, returned, length, size_bytes = [], returned + length, 0, 0
             parts.append(self._decoded(records, missing))
@@ -241,6 +242,21 @@ class ScanChoice:
             return False
         self._wasted_us = 0
         return True
+
+
+def _most_bytes() -> int:
+    """A stretch whose vectors are larger is returned in parts, and is not kept."""
+    return max(_STRETCH_BYTES, COLUMN_CACHE.limit_bytes // _STRETCHES_IN_CACHE)
+
+
+def _chosen(stretch: Stretch, keys: _Keys, passes: Mask) -> Iterator[list[bytes]]:
+    """The records in the mask."""
+    if len(positions := np.flatnonzero(passes)) < _SCATTERED * len(passes):
+        for key in keys.at(positions):
+            yield [stretch.reader.get(key) or unreachable("the stretch has not changed")]
+    else:
+        flags = iter(passes.tolist())
+        yield from (list(compress(records, flags)) for records in _records(stretch))
 
 
 def _records(stretch: Stretch, all_keys: list[bytes] | None = None) -> Iterator[Sequence[bytes]]:
