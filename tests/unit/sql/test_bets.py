@@ -85,6 +85,15 @@ def test_no_bet_is_made_on_rejecting_the_partners_of_a_skewed_key(database):
     assert count < 100
 
 
+def test_a_page_of_distinct_values_jumps_over_a_common_one(database):
+    database.execute("CREATE TABLE common AS SELECT n, CASE WHEN n BETWEEN 2 AND 3000 THEN 2 ELSE n END k FROM t")
+    database.execute("CREATE INDEX ON common (k)")
+    database.execute("ANALYZE common")
+    sql = "SELECT DISTINCT k FROM common ORDER BY k LIMIT 3"
+    assert "First of Each: k" in str(database.rows(f"EXPLAIN {sql}"))
+    assert database.rows(sql) == [(1,), (2,), (3001,)]
+
+
 def test_the_same_plan_still_wins_for_other_values(database):
     sql = "SELECT n FROM t WHERE late = $1 ORDER BY n DESC LIMIT 2"
     assert fetched(database, sql, (False,))[0] == [(5400,), (5399,)]

@@ -86,7 +86,8 @@ def _first_rows(node: plan.Limit, below: plan.QueryNode, limit: Expression) -> p
             return _in_order(joins, below.keys, below, wanted) or _by_first_key(below, wanted, node, limit)
         case plan.Sort(input=plan.Distinct(input=plan.Project() as chosen)):
             keys = _keys_below(below, chosen.columns, chosen.values)
-            ordered = keys and _groups_in_order(chosen.input, keys, below, _wanted(counts, chosen.input))
+            jumps = isinstance(chosen.input, plan.Scan) and {key.value for key in keys} == set(chosen.values)
+            ordered = keys and _groups_in_order(chosen.input, keys, below, _wanted(counts, chosen.input), jumps=jumps)
             return plan.Distinct(replace(chosen, input=ordered)) if ordered else None
         case plan.Sort(input=plan.Aggregation(more_keys=()) as groups) if is_hedged(groups):
             keys = _keys_below(below, groups.columns, groups.keys)
@@ -148,10 +149,10 @@ def _keys_below(sort: plan.Sort, columns: Sequence[PlanColumn], values: Sequence
 
 
 def _groups_in_order(
-    rows: plan.QueryNode, keys: Sequence[plan.SortKey], sort: plan.Sort, wanted: float
+    rows: plan.QueryNode, keys: Sequence[plan.SortKey], sort: plan.Sort, wanted: float, *, jumps: bool = False
 ) -> plan.QueryNode | None:
-    """Like `_in_order`, for the rows of the first groups of the sort."""
-    if (first := known(keys[0].value, (rows,))) is not None and first.statistics.is_skewed:
+    """Like `_in_order`, for the rows of the first groups of the sort. For `jumps`, see `skip_duplicates`."""
+    if not jumps and (first := known(keys[0].value, (rows,))) is not None and first.statistics.is_skewed:
         return None  # One of the first values may have most of the rows.
     runs = estimated_rows(plan.FirstOfEach(rows, tuple(key.value for key in keys)))
     return _in_order(rows, keys, sort, wanted * estimated_rows(rows) / max(1, runs))

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from math import inf
 
 from mynode.relation.paths import primary_path
 from mynode.sql import plan
@@ -17,6 +18,7 @@ from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import VECTOR_GAIN, cost_of
 from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.late import key_grids
+from mynode.sql.optimizer.selectivity import known
 from mynode.sql.optimizer.usable_paths import usable_paths
 from mynode.sql.optimizer.use_index import without_index
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conjuncts, is_nullable
@@ -71,5 +73,7 @@ def _firsts(
         is_merged = isinstance(old.access, plan.KeyGrid) and old.access.merged
         path = None if order or is_merged else old.path or primary_path(old.table)
         scans = (replace(each, reverse=old.reverse) for each in scans if each.path == path)
+        if any(column.statistics.is_skewed for each in groups if (column := known(each, (old,)))):
+            most = inf  # One of the first values may have most of the rows.
     best = min(scans, key=cost_of, default=None)
     return best if best and cost_of(best) < (most or cost_of(rows) / VECTOR_GAIN) else None
