@@ -73,6 +73,11 @@ def test_an_extreme_by_another_index_is_a_bet_that_ends_soon(database, fetches):
     assert 100 < len(fetches) < 200
 
 
+def test_an_extreme_in_a_change_makes_no_bet(database, fetches):
+    assert database.rows(f"DELETE FROM doc WHERE id = (SELECT max(id) {LIVE} code = 700) RETURNING id") == [(700,)]
+    assert not fetches
+
+
 def test_an_extreme_for_each_row_makes_no_bet(database):
     sql = "SELECT (SELECT max(born) FROM doc WHERE deleted = d.born) FROM doc AS d WHERE id = 1"
     assert "doc_born_idx" not in str(database.rows(f"EXPLAIN {sql}"))

@@ -41,7 +41,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, is_volatile_plan, looked_up
+from mynode.sql.plan.parts import below_filter, is_volatile_plan, looked_up, outer_columns
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
@@ -104,8 +104,9 @@ def _as_sorted(node: plan.QueryNode, value: Expression, call: AggregateCall) -> 
         first = _first_by(rows, value, call) if is_nullable(value) else plan.Limit(rows, _ONE, None)
         if first is None or not isinstance(other := below_filter(rows), plan.Scan):
             continue
-        if rows is not other and is_hedged(node):
-            staked = bet(first.input, _STAKE * rows_worth(first.input, cost_of(node)))
+        if rows is not other and not outer_columns(node):
+            stake = _STAKE * rows_worth(first.input, cost_of(node))
+            staked = bet(first.input, stake) if is_hedged(node) else None
             return None if staked is None else replace(first, input=staked)
         is_narrow = all(each in other.settled for each in scan.settled)
         return first if is_narrow and estimated_rows(other) <= estimated_rows(scan) else None
