@@ -288,7 +288,8 @@ class _Builder:
         test, tested, scan = tester(node.condition), columns_of([node.condition]), node.input
         needed = wanted | tested
         if isinstance(scan, plan.Scan):
-            is_bulky = _object_bytes(scan, needed - tested) > _BULKY_BYTES
+            key = {scan.table_columns[at] for at in scan.table.primary_key.columns} if scan.table.primary_key else set()
+            is_bulky = _object_bytes(scan, needed - tested - key) > max(_BULKY_BYTES, _object_bytes(scan, key))
             if (is_bulky or len(needed) > 2 * len(tested)) and estimated_rows(node) < _FEW * estimated_rows(scan):
                 self._sieves[id(scan)] = Sieve(test, sorted(_ids(tested)), id(scan), is_bulky)
         source = self.input(scan, needed)

@@ -53,23 +53,21 @@ class _Length(Frozen):
     size_bytes: int = 2_000
 
 
-class _Keys(Frozen):
-    """The keys of a stretch, one after another, as an item of the cache. `starts` also has the end of the last."""
+class _Keys:
+    """The keys of a stretch, as an item of the cache.
 
-    data: bytes
-    starts: Array
+    Attributes:
+        credit: the rows that scans have decoded one by one, less what they have spent on keeping whole columns.
+    """
 
-    @classmethod
-    def of(cls, keys: Sequence[bytes]) -> _Keys:
-        return cls(b"".join(keys), np.cumsum([0, *map(len, keys)], dtype=np.int32))
-
-    @property
-    def size_bytes(self) -> int:
-        return len(self.data) + self.starts.nbytes
+    def __init__(self, keys: Sequence[bytes], credit: int) -> None:
+        self._data, self._starts = b"".join(keys), np.cumsum([0, *map(len, keys)], dtype=np.int32)
+        self.size_bytes = len(self._data) + self._starts.nbytes
+        self.credit = credit
 
     def at(self, positions: Array) -> Iterator[bytes]:
-        ends = zip(self.starts[positions].tolist(), self.starts[positions + 1].tolist(), strict=True)
-        return (self.data[start:end] for start, end in ends)
+        ends = zip(self._starts[positions].tolist(), self._starts[positions + 1].tolist(), strict=True)
+        return (self._data[start:end] for start, end in ends)
 
 
 class Sieve(Frozen):
@@ -119,8 +117,6 @@ class ColumnScan:
             id_: (column.slot, column.type, exact(column.missing)) for id_, column in columns.items()
         }
         """What a vector depends on besides the records."""
-        self._sifted_rows = 0
-        """The rows that were decoded without their stretches, less the price of each attempt to keep one."""
 
     def batches(self, limits: KeyLimits, context: ExecutionContext) -> Iterator[Batch]:
         """The rows in the range. Each stretch enters the read set before its rows are returned."""
@@ -132,16 +128,15 @@ class ColumnScan:
                 transaction.reads.add_range(stretch.low, stretch.high)
             is_cut = any(edge in limits and edge not in self.whole for edge in (stretch.low, stretch.high))
             part = replace(stretch, twigs=()) if is_cut and not self._keeps_cuts else stretch
-            price = len(part.twigs) * _SIFTED_PER_TWIG if sieve is not None and sieve.is_bulky else 0
-            if sieve is None or self._is_kept(part):
-                yield from self._read(part, began)
-            elif has_room and part.twigs and self._sifted_rows >= price:
+            keys, price = COLUMN_CACHE.find(part).get(_Keys), len(part.twigs) * _SIFTED_PER_TWIG
+            if sieve is None or self._is_kept(part) or (has_room and part.twigs and not sieve.is_bulky):
+                has_room &= yield from self._read(part, began)
+            elif has_room and keys is not None and keys.credit >= price:
                 has_room = yield from self._read(part, began)
-                self._sifted_rows -= price if has_room else price * _MOST_PATIENCE
+                keys.credit = 0 if has_room else -price * _MOST_PATIENCE
             else:
-                for records in _regrouped(self._sifted(part, sieve, context, began)):
-                    self._sifted_rows += len(records)
-                    yield self._decoded(records, list(self._names))
+                passed = self._sifted(part, sieve, context, began)
+                yield from (self._decoded(records, list(self._names)) for records in _regrouped(passed))
 
     def decoding_us(self, context: ExecutionContext) -> float:
         """About how long the stretches that are not in the cache take to decode, per row of the whole table."""
@@ -174,15 +169,17 @@ class ColumnScan:
             return
         keys: list[bytes] = []
         parts: list[Batch] = []
-        size_bytes = 0
-        for records in _records(stretch, keys if stretch.twigs else None):
-            tested = self._decoded(records, sieve.columns)
-            size_bytes += tested.size_bytes
-            parts = [*parts, tested] if stretch.twigs and size_bytes <= _most_bytes() else []
-            yield list(compress(records, sieve.passing(tested, context).tolist()))
-        if parts and len(keys) <= BATCH_ROWS:
+        size_bytes = count = 0
+        for records in _records(stretch, keys):
+            parts.append(tested := self._decoded(records, sieve.columns))
+            size_bytes += tested.size_bytes + len(records) * len(keys[-1])
+            if size_bytes > _most_bytes() or not stretch.twigs:
+                del parts[:], keys[:]
+            count += len(passed := list(compress(records, sieve.passing(tested, context).tolist())))
+            yield passed
+        if parts:
             items: dict[Hashable, Sized] = {names[id_]: each for id_, each in joined(parts).compact().vectors().items()}
-            COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(len(keys)), _Keys: _Keys.of(keys)}, began)
+            COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(len(keys)), _Keys: _Keys(keys, count)}, began)
 
     def _read(self, stretch: Stretch, began: int) -> Generator[Batch, None, bool]:
         """All rows of the stretch. Returns whether the cache has them afterwards."""
@@ -251,7 +248,8 @@ def _most_bytes() -> int:
 
 def _chosen(stretch: Stretch, keys: _Keys, passes: Mask) -> Iterator[list[bytes]]:
     """The records in the mask."""
-    if len(positions := np.flatnonzero(passes)) < _SCATTERED * len(passes):
+    keys.credit += len(positions := np.flatnonzero(passes))
+    if len(positions) < _SCATTERED * len(passes):
         for key in keys.at(positions):
             yield [stretch.reader.get(key) or unreachable("the stretch has not changed")]
     else:
