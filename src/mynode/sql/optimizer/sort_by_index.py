@@ -138,20 +138,10 @@ def _without_sort(node: plan.Sort) -> plan.QueryNode:
         is_chosen = finds_single_rows(scan) or (isinstance(scan.access, plan.KeyGrid) and scan.access.distinct)
         return node if is_chosen else _by_other_path(node, scan) or node
     elif isinstance(below, plan.Filter):
-        return _by_own_path(node, replace(below, input=ordered))
+        return bet_on_index(replace(below, input=ordered)) or node
     if ordered is None:
         return node
     return replace(below, input=ordered) if isinstance(below, plan.Filter) else ordered
-
-
-def _by_own_path(node: plan.Sort, rows: plan.Filter) -> plan.QueryNode:
-    """The sort's input, whose index has the order. If it leads to most rows, the filter must accept some soon."""
-    if staked := bet_on_index(rows):
-        return staked
-    table = below_filter(whole := without_index(node.input))
-    ways = _whole_paths(table, (), node.keys) if isinstance(table, plan.Scan) else ()
-    ordered = next((each for each in ways if each.path is None or each.path.is_primary), None)
-    return node if ordered is None else Use(ordered).filtered(filter_conditions(whole))
 
 
 def _instead_of_search(node: plan.Sort, scan: plan.Scan, search: plan.IndexSearch) -> plan.QueryNode | None:
