@@ -67,7 +67,9 @@ _CONVERTED_BYTES: Final = 2 * 2**20
 _FEW: Final = 0.25
 """A filter that keeps a smaller share of the rows is worth testing twice, as a `Sieve`."""
 _BULKY_BYTES: Final = 8 * 2**20
+"""Columns of this size are not kept for the few rows that pass a `Sieve`."""
 _OBJECT_BYTES: Final = 60
+"""What a Python object and its place in a vector take, besides the value."""
 
 
 class RowBuilder(Protocol):
