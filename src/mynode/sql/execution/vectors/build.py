@@ -370,7 +370,7 @@ def _object_bytes(scan: plan.Scan, columns: Set[PlanColumn]) -> float:
     """About how much memory the different values of these columns take, unless they are kept as numbers."""
     statistics = scan.knowledge and scan.knowledge.statistics.get(scan.table.id)
     stored = (each for each, own in zip(scan.table.columns, scan.table_columns, strict=True) if own in columns)
-    found = (statistics.in_slot(each.slot, each.type) for each in stored if statistics and not kind_of(each.type))
+    found = (statistics.column(each) for each in stored if statistics and not kind_of(each.type))
     values = (each.values for each in found if each is not None)
     return sum((each.distinct or scan.table_rows) * (each.width + _OBJECT_BYTES) for each in values)
 

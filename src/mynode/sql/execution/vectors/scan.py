@@ -128,10 +128,10 @@ class ColumnScan:
                 transaction.reads.add_range(stretch.low, stretch.high)
             is_cut = any(edge in limits and edge not in self.whole for edge in (stretch.low, stretch.high))
             part = replace(stretch, twigs=()) if is_cut and not self._keeps_cuts else stretch
-            keys, price = COLUMN_CACHE.find(part).get(_Keys), len(part.twigs) * _SIFTED_PER_TWIG
+            price = len(part.twigs) * _SIFTED_PER_TWIG
             if sieve is None or self._is_kept(part) or (has_room and part.twigs and not sieve.is_bulky):
                 has_room &= yield from self._read(part, began)
-            elif has_room and keys is not None and keys.credit >= price:
+            elif has_room and (keys := COLUMN_CACHE.find(part).get(_Keys)) is not None and keys.credit >= price:
                 has_room = yield from self._read(part, began)
                 keys.credit = 0 if has_room else -price * _MOST_PATIENCE
             else:
@@ -247,7 +247,7 @@ def _most_bytes() -> int:
 
 
 def _chosen(stretch: Stretch, keys: _Keys, passes: Mask) -> Iterator[list[bytes]]:
-    """The records in the mask."""
+    """The records in the mask. They count towards `keys.credit`."""
     keys.credit += len(positions := np.flatnonzero(passes))
     if len(positions) < _SCATTERED * len(passes):
         for key in keys.at(positions):
