@@ -587,7 +587,8 @@ class TreeEditor(TreeReader):
         """Like `put` for each key and value, but keys that go into one leaf share the way down from the root."""
         leaf, last, end = None, b"", b""
         for key, value in writes:
-            if leaf is not None and not leaf.long and (value is None or len(value) <= LONG_VALUE_BYTES):
+            is_short = value is None or len(value) <= LONG_VALUE_BYTES
+            if leaf is not None and is_short and not (leaf.long and key in leaf.long):
                 keys, records = leaf.keys, leaf.records
                 slot, fill = bisect_left(keys, key), len(keys)
                 if slot == fill and keys[-1] is last:  # A second append: find out where the next leaf begins.

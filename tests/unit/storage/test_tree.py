@@ -215,6 +215,17 @@ def test_long_values_stand_beside_their_leaf_and_are_read_as_any_other() -> None
     assert list(after.tombstones(b"", None)) == [(key(9), 2_000)]
 
 
+def test_only_the_keys_of_long_values_go_down_from_the_root_again(monkeypatch) -> None:
+    long, descents = b"l" * (LONG_VALUE_BYTES + 1), []
+    editor = tree_of([0, 8]).edit()
+    editor.put_all([(key(5), long), (key(9), long)], 10)
+    put = type(editor).put
+    monkeypatch.setattr(type(editor), "put", lambda self, at, *rest: descents.append(at) or put(self, at, *rest))
+    editor.put_all([(key(number), b"") for number in range(9)], 11)
+    assert descents == [key(0), key(5)]
+    assert [value for _, (_, value) in editor.commit().scan(b"", None)] == [b""] * 9 + [long]
+
+
 def test_long_values_move_with_their_keys_when_leaves_split_and_merge() -> None:
     long = b"l" * (LONG_VALUE_BYTES + 1)
     editor = Tree.empty().edit()
