@@ -344,7 +344,7 @@ class RandomSchedule:
                 id_ = f"p{self._proposed}".encode()
                 proposals.append(Proposal(id_, EntryKind.COMMAND, id_ * self.random.randint(1, 3)))
                 self.waiting[id_] = node
-            self._step(node_id, Propose(tuple(proposals)))
+            self._step(node_id, Propose(tuple(proposals), is_crowded=len(proposals) == 3))
 
     def _cancel(self, node_id: NodeId) -> None:
         own = [id_ for id_, node in self.waiting.items() if node is self.cluster.nodes[node_id]]

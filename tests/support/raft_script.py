@@ -27,7 +27,7 @@ comment. `run_script` gives the script with its outputs as they are now.
 | `crash NODE... [installed]`, `restart NODE...` | what was not synced is lost |
 | `hello NODE PEER INCARNATION` | NODE hears which incarnation PEER is |
 | `add NODE ID`, `promote NODE ID`, `remove NODE ID` | ask NODE to change the members |
-| `propose NODE NAME[:BYTES]...`, `cancel NODE NAME` | as one event |
+| `propose NODE NAME[:BYTES]... [crowded]`, `cancel NODE NAME` | as one event |
 | `read NODE TOKEN...`, `cancel-read NODE TOKEN` | |
 | `transfer NODE [TO]`, `unreachable NODE PEER` | |
 | `status [NODE...]`, `logs [NODE...]`, `applied [NODE...]`, `network` | show |
@@ -378,11 +378,12 @@ class RaftScript:
 
     def _do_propose(self, words: list[str]) -> None:
         proposals = []
-        for word in words[1:]:
+        is_crowded = words[-1] == "crowded"
+        for word in words[1 : len(words) - is_crowded]:
             name, _, size = word.partition(":")
             payload = name.encode().ljust(int(size or 0), b".")
             proposals.append(Proposal(name.encode(), EntryKind.COMMAND, payload))
-        self._step(int(words[0]), Propose(tuple(proposals)))
+        self._step(int(words[0]), Propose(tuple(proposals), is_crowded))
 
     def _do_cancel(self, words: list[str]) -> None:
         self._step(int(words[0]), CancelProposal(words[1].encode()))

@@ -88,6 +88,7 @@ class ProposeAsk(Frozen):
     id: ProposalId
     command: bytes
     reply: Reply[Outcome | TurnedAway]
+    clients: int = 1
 
 
 class AbandonProposal(Frozen):

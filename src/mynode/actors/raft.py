@@ -89,6 +89,8 @@ log = structlog.get_logger(__name__)
 
 PATIENCE_TICKS: Final = 2 * ELECTION_TICKS
 """Without a leader, a request fails with "no quorum" after one to two times this many ticks."""
+_CROWD: Final = 48
+"""For a commit of fewer clients, the messages for followers that take turns would cost more than they gain."""
 _HEARTBEATS: Final = frozenset((Heartbeat, HeartbeatResponse))
 
 
@@ -252,6 +254,7 @@ class RaftActor:
         steps: list[events.Event] = []
         proposals: list[Proposal] = []
         readers: list[Reply[ReadView]] = []
+        clients = 0
         for message in batch:
             match message:
                 case FromPeer():
@@ -271,6 +274,7 @@ class RaftActor:
                 case ProposeAsk():
                     self._proposers[message.id] = message.reply
                     proposals.append(Proposal(message.id, EntryKind.COMMAND, message.command))
+                    clients += message.clients
                 case AdmitProposals():
                     self._admitting = message.term
                     steps.append(events.Admit(message.term, message.offered))
@@ -311,7 +315,7 @@ class RaftActor:
             self._delivery_paused = not self._delivery_paused
             steps.append(events.DeliveryPaused(self._delivery_paused))
         if proposals:
-            steps.append(events.Propose(tuple(proposals)))
+            steps.append(events.Propose(tuple(proposals), clients >= _CROWD))
         if abandoned:
             steps += map(events.CancelProposal, abandoned)
         if readers:

@@ -167,6 +167,8 @@ class RaftCore:
                     self._persisted(event.number)
                 case Propose():
                     self._proposals.propose(event.proposals)
+                    if event.is_crowded and self._leadership is not None:
+                        self._leadership.is_crowded = True
                 case Admit(term, offered):
                     if self._leadership is not None and term == self._state.term:
                         self._proposals.admit(offered, is_handing_over=self._leadership.is_handing_over)

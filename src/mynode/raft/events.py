@@ -27,6 +27,8 @@ class Propose(Frozen):
     """Put local clients' proposals into the log. Each is answered by its entry in `committed`, or in `rejected`."""
 
     proposals: tuple[Proposal, ...]
+    is_crowded: bool = False
+    """Whether so many clients wait for them that a leader will be busy for a while after the commit."""
 
 
 class Admit(Frozen):

@@ -49,6 +49,8 @@ class Progress:
         self.commit_sent: LogIndex = 0
         self.sends = 0
         """The number of steps since the last heartbeat that sent the follower entries or a commit index."""
+        self.has_had_turn = False
+        """Whether it has got both in a turn since the last heartbeat."""
         self.has_clients_until = 0
         """Until this tick, its clients probably wait for entries."""
         self.heard_at = now

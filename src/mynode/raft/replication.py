@@ -56,11 +56,13 @@ class Leadership:
         self.progress = {peer: Progress(peer, self.first_index, state.now) for peer in state.peers}
         self.newest_round = 0
         """The number of the last heartbeat round that has begun."""
+        self.is_crowded = False
+        """Whether many clients wait for the next commit."""
         self._next_heartbeat = state.now + state.config.heartbeat_ticks
         self._next_sends = self._next_heartbeat
         """When followers that are not needed get entries again. Waiting reads postpone `_next_heartbeat` each tick."""
         self._commit_at_tick = state.commit
-        self._matches = 0
+        self._turns = self._matches = 0
         self._transfer_to: NodeId | None = None
         self._transfer_until = 0
         self._transfer_told = False
@@ -88,7 +90,9 @@ class Leadership:
             is_busy = any(progress.sends > most for progress in self.progress.values())
             for progress in self.progress.values():
                 # While the leader stays busy, a follower that is not needed gets one message with each heartbeat.
-                progress.sends = min(progress.sends, most - 1) if is_busy else 0
+                if is_stalled or not progress.has_had_turn:
+                    progress.sends = min(progress.sends, most - 1) if is_busy else 0
+                progress.has_had_turn = False
         if self._transfer_to is not None and state.now >= self._transfer_until:
             self._give_up_transfer(TransferRefusal.GIVEN_UP)
         if state.now >= self._next_heartbeat and is_last:
@@ -106,7 +110,7 @@ class Leadership:
         The answers prove that this node still leads, and show which earlier appends were lost.
         """
         self._next_heartbeat = self._state.now + self._state.config.heartbeat_ticks
-        round_ = self._begin_round(self.progress.values(), is_for_reads=False)
+        round_ = self._begin_round(self.progress.values())
         for progress in self.progress.values():
             progress.heartbeat_sent(round_, self._state.clock_ms or 0)
         self.snapshots.heartbeat_sent(round_)
@@ -117,7 +121,7 @@ class Leadership:
 
         If one of them has failed, the next round with all members confirms this one too.
         """
-        return self._begin_round(self._quorum(_quickness, asker), is_for_reads=True)
+        return self._begin_round(self._quorum(_quickness, asker))
 
     def _quorum(self, key: Callable[[Progress], tuple[int, ...]], known: NodeId | None = None) -> list[Progress]:
         """The voters with the highest keys, just enough to form a quorum with this node and the known one."""
@@ -126,13 +130,13 @@ class Leadership:
         others.sort(key=key, reverse=True)
         return others[: max(0, self._state.quorum - (len(voters) - len(others)))]
 
-    def _begin_round(self, peers: Iterable[Progress], *, is_for_reads: bool) -> int:
-        """While reads wait, a follower gets no entries to apply unless it needs them; see `send_appends`."""
+    def _begin_round(self, peers: Iterable[Progress]) -> int:
+        """A follower gets no entries to apply unless they are due; see `send_appends`."""
         state = self._state
         self.newest_round += 1
         self._lease.round_begins(self.newest_round)
         for progress in peers:
-            commit = progress.commit_sent if is_for_reads and not self._is_in_a_hurry(progress) else state.commit
+            commit = state.commit if self._is_in_a_hurry(progress) else progress.commit_sent
             progress.commit_sent = min(commit, progress.match_index)
             state.send(progress.peer, Heartbeat(state.term, progress.commit_sent, self.newest_round))
         return self.newest_round
@@ -244,6 +248,14 @@ class Leadership:
             state.commit = index
             if self._leaving:
                 self._tell_leaving()
+            if self.is_crowded and self.progress:
+                self._next_turn()
+
+    def _next_turn(self) -> None:
+        """Let the next follower have everything now, instead of with the next heartbeat; see `send_appends`."""
+        self._turns, self.is_crowded = self._turns + 1, False
+        progress = list(self.progress.values())[self._turns % len(self.progress)]
+        progress.sends, progress.has_had_turn = min(progress.sends, self._state.config.unhurried_sends - 1), True
 
     # --- appends -----------------------------------------------------------------------------------------------------
 
@@ -263,6 +275,9 @@ class Leadership:
         | has clients, or takes over                  | at once            | at once                            |
         | one of the two quickest, which are a quorum | at once            | with the heartbeat                 |
         | any other                                   | with the heartbeat | with the heartbeat                 |
+
+        With very many clients, a heartbeat would give all followers much to apply at once, and delay the next commit.
+        So they take turns: after each commit, one applies its backlog while the leader is busy with these clients.
 
         If a quick follower fails, a tick passes without a commit. Then all get their entries, and another
         takes its place.

@@ -236,7 +236,7 @@ class BatcherActor:
         self._proposed.append(proposal := _Proposal(batch, members, outcome, trio.current_time()))
         try:
             if batch.has_writes:
-                proposal.id = self._access.ask_outcome(batch.command(), outcome)
+                proposal.id = self._access.ask_outcome(batch.command(), outcome, clients=len(members))
             else:
                 self._access.ask_fresh_view(outcome)
         except MyNodeError as error:

@@ -159,11 +159,11 @@ class StateAccess:
         return answer
 
     def ask_outcome(
-        self, command: Command, outcome: Reply[Outcome | TurnedAway], trace: ProposalId | None = None
+        self, command: Command, outcome: Reply[Outcome | TurnedAway], trace: ProposalId | None = None, clients: int = 1
     ) -> ProposalId:
         """Like `propose`, for a small command. The caller waits for the reply, and adds that time to `commits`."""
         id_ = trace or self._proposal_ids.next()
-        self._ask_raft(ProposeAsk(id_, encode_command(command), outcome))
+        self._ask_raft(ProposeAsk(id_, encode_command(command), outcome, clients))
         return id_
 
     def abandon(self, id_: ProposalId) -> None:
