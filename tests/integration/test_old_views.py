@@ -159,3 +159,31 @@ async def test_the_node_limits_statements_unless_their_session_does(autojump_clo
             assert trio.current_time() - started == pytest.approx(limit_s, abs=0.05)
             cluster.network.heal()
             await trio.sleep(5)
+
+
+@pytest.mark.parametrize("at_leader", [True, False])
+@pytest.mark.parametrize(
+    "script",
+    [
+        "SELECT value FROM t WHERE id = 0",
+        "UPDATE t SET value = value + 1 WHERE id = 0",
+        "UPDATE t SET value = 1 WHERE id = 1",
+        "SELECT pg_advisory_lock(1)",
+        "BEGIN; UPDATE t SET value = 1 WHERE id = 0; COMMIT",
+    ],
+)
+async def test_no_actor_keeps_the_view_of_its_last_work(script, at_leader, autojump_clock) -> None:
+    async with opened(size=3) as (cluster, _):
+        leader = await cluster.leader()
+        follower, other = (node for node_id, node in cluster.nodes.items() if node_id != leader)
+        client = SqlClient(cluster.nodes[leader] if at_leader else follower)
+        for sql in script.split("; ") * 3:
+            await client.execute(sql, timeout_s=1_000)
+        await trio.sleep(2 * IDLE_S)
+        epochs = [ref(engine.tree.epoch) for engine in cluster.engines.values()]
+        for number in range(2):
+            await SqlClient(other).execute(f"CREATE TABLE u{number} (id INTEGER)")
+            await trio.sleep(1)
+            for engine in cluster.engines.values():
+                engine.checkpoint()
+        assert not any(map(is_held, epochs))

@@ -263,15 +263,13 @@ class RpcFrontActor:
     # --- the loop -----------------------------------------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Run the actor until it is cancelled."""
+        """Run the actor until it is cancelled. No variable here may hold a view; see `Inbox.drain`."""
         waits, self._now = self._waits, trio.lowlevel.current_clock().current_time
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._tell_members)
             try:
                 while True:
-                    for message in await (self._gather() if waits.is_gathering else self._inbox.drain()):
-                        self._handle(message, nursery)
-                    self._controls.clear()
+                    self._take(await (self._gather() if waits.is_gathering else self._inbox.drain()), nursery)
                     while True:
                         await self._work()
                         waits.flush(len(self._replies))
@@ -307,6 +305,11 @@ class RpcFrontActor:
 
     def _all_slots(self) -> list[_Slot]:
         return [slot for slots in self._slots.values() for slot in slots.values()]
+
+    def _take(self, messages: list[FrontMessage], nursery: trio.Nursery) -> None:
+        for message in messages:
+            self._handle(message, nursery)
+        self._controls.clear()
 
     def _handle(self, message: FrontMessage, nursery: trio.Nursery) -> None:
         match message:

@@ -137,24 +137,21 @@ class BatcherActor:
         self._answers: defaultdict[tuple[NodeId, int], list[tuple[int, BatchAnswer]]] = defaultdict(list)
 
     async def run(self) -> None:
-        """Run the actor until it is cancelled."""
+        """Run the actor until it is cancelled. No variable here may hold a view; see `Inbox.drain`."""
         try:
             while True:
-                messages = await self._inbox.drain()
-                now = trio.current_time()
-                for message in messages:
-                    self._take(message, now)
+                now = self._take(await self._inbox.drain())
                 if self._proposed:
                     self._follow_proposals(now)
                 deadline = await self._go_on(now) if not self._proposed or self._may_overlap() else inf
                 self._send_answers()
                 self._turns.note_short_work(now, is_unfinished=bool(self._proposed))
-                for proposal in self._proposed:
-                    if proposal.id is not None:
-                        deadline = min(deadline, proposal.began + OUTCOME_PATIENCE_S)
-                self._alarms.set(self._wake_up, deadline)
+                self._alarms.set(self._wake_up, min(deadline, self._patience_ends()))
         finally:
             self._alarms.clear(self._wake_up)
+
+    def _patience_ends(self) -> float:
+        return min([each.began + OUTCOME_PATIENCE_S for each in self._proposed if each.id is not None], default=inf)
 
     def _may_overlap(self) -> bool:
         """Whether a batch may follow one that has no outcome yet. A smaller one would only split the clients up."""
@@ -176,16 +173,20 @@ class BatcherActor:
     def _wake_up(self) -> None:
         self._inbox.post(WakeUp())
 
-    def _take(self, message: BatcherMessage, now: float) -> None:
-        match message:
-            case Jobs(node, requests):
-                self._take_jobs(node, requests, now)
-            case SessionsWait(sessions):
-                self._delay.excuse(sessions)
-            case WakeUp() | Forwarded():
-                pass
-            case _:
-                assert_never(message)
+    def _take(self, messages: list[BatcherMessage]) -> float:
+        """Returns the time."""
+        now = trio.current_time()
+        for message in messages:
+            match message:
+                case Jobs(node, requests):
+                    self._take_jobs(node, requests, now)
+                case SessionsWait(sessions):
+                    self._delay.excuse(sessions)
+                case WakeUp() | Forwarded():
+                    pass
+                case _:
+                    assert_never(message)
+        return now
 
     def _take_jobs(self, node: NodeId, requests: BatchRequests, now: float) -> None:
         sender, term, leads = (node, requests.epoch), requests.term, requests.term == self._led_term()

@@ -76,7 +76,11 @@ class Inbox(Generic[T]):
             raise
 
     async def drain(self, most: int | None = None) -> list[T]:
-        """Wait for a message, then take up to `most` waiting messages, in order."""
+        """Wait for a message, then take up to `most` waiting messages, in order.
+
+        A caller's variable keeps the last message during the next wait, which may be endless. If that message has a
+        read view, the node reuses no pages meanwhile.
+        """
         if self._waiting or not self._is_open:
             batch = [await self._receiver.receive()]
         else:
