@@ -40,11 +40,11 @@ async def test_writes_share_an_entry_and_reads_share_a_fresh_view(short: list[st
         assert short.count(COUNT) == 2
 
 
-@pytest.mark.parametrize(("clients", "has_turns"), [(16, False), (64, True)])
-async def test_followers_take_turns_only_after_the_commits_of_many_clients(clients, has_turns, autojump_clock) -> None:
+@pytest.mark.parametrize(("clients", "at_leader"), [(16, True), (64, False), (64, True)])
+async def test_followers_take_turns_only_if_the_leader_has_many_clients(clients, at_leader, autojump_clock) -> None:
     async with crowd_on(5) as crowd:
         leader = crowd.cluster.nodes[await crowd.cluster.leader()]
-        crowd.connection = leader.front.connect()
+        crowd.connection = leader.front.connect() if at_leader else crowd.connection
         await crowd.open(clients)
         await trio.sleep(2)  # The follower that made the table counts as one with clients until then.
         spreads = []
@@ -52,7 +52,7 @@ async def test_followers_take_turns_only_after_the_commits_of_many_clients(clien
             await crowd.run(crowd.inserts(*range(first, first + clients)))
             followers = [await node.status() for node in crowd.cluster.nodes.values() if node is not leader]
             spreads.append(len({status.applied_index for status in followers}))
-        assert (spreads[10:] == [4] * 20) is has_turns, spreads
+        assert (spreads[10:] == [4] * 20) is (at_leader and clients == 64), spreads
 
 
 async def test_a_statement_that_fails_leaves_nothing_in_its_batch(short: list[str], autojump_clock: MockClock) -> None:

@@ -89,6 +89,7 @@ class ProposeAsk(Frozen):
     command: bytes
     reply: Reply[Outcome | TurnedAway]
     clients: int = 1
+    """How many clients of this node wait for it."""
 
 
 class AbandonProposal(Frozen):

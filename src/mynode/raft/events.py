@@ -28,7 +28,7 @@ class Propose(Frozen):
 
     proposals: tuple[Proposal, ...]
     is_crowded: bool = False
-    """Whether so many clients wait for them that a leader will be busy for a while after the commit."""
+    """Whether so many of its clients wait for them that the node will be busy for a while after the commit."""
 
 
 class Admit(Frozen):

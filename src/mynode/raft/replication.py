@@ -57,7 +57,7 @@ class Leadership:
         self.newest_round = 0
         """The number of the last heartbeat round that has begun."""
         self.is_crowded = False
-        """Whether many clients wait for the next commit."""
+        """Whether many of its own clients wait for the next commit."""
         self._next_heartbeat = state.now + state.config.heartbeat_ticks
         self._next_sends = self._next_heartbeat
         """When followers that are not needed get entries again. Waiting reads postpone `_next_heartbeat` each tick."""

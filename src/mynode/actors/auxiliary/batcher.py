@@ -237,7 +237,8 @@ class BatcherActor:
         self._proposed.append(proposal := _Proposal(batch, members, outcome, trio.current_time()))
         try:
             if batch.has_writes:
-                proposal.id = self._access.ask_outcome(batch.command(), outcome, clients=len(members))
+                clients = [task.sender[0] for task, _ in members].count(self._node_id)
+                proposal.id = self._access.ask_outcome(batch.command(), outcome, clients=clients)
             else:
                 self._access.ask_fresh_view(outcome)
         except MyNodeError as error:
