@@ -269,7 +269,7 @@ class RpcFrontActor:
             nursery.start_soon(self._tell_members)
             try:
                 while True:
-                    self._take(await (self._gather() if waits.is_gathering else self._inbox.drain()), nursery)
+                    self._handle_all(await (self._gather() if waits.is_gathering else self._inbox.drain()), nursery)
                     while True:
                         await self._work()
                         waits.flush(len(self._replies))
@@ -306,7 +306,7 @@ class RpcFrontActor:
     def _all_slots(self) -> list[_Slot]:
         return [slot for slots in self._slots.values() for slot in slots.values()]
 
-    def _take(self, messages: list[FrontMessage], nursery: trio.Nursery) -> None:
+    def _handle_all(self, messages: list[FrontMessage], nursery: trio.Nursery) -> None:
         for message in messages:
             self._handle(message, nursery)
         self._controls.clear()

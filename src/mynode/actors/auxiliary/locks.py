@@ -137,13 +137,11 @@ class LocksActor:
         return self._client.holders()
 
     async def run(self) -> None:
-        """Run the actor until it is cancelled."""
+        """Run the actor until it is cancelled. No variable here may hold a view; see `Inbox.drain`."""
         try:
             async with trio.open_nursery() as nursery:
                 while True:
-                    for message in await self._inbox.drain():
-                        self._handle(message)
-                    self._flush()
+                    self._handle_all(await self._inbox.drain())
                     manager = self._manager
                     self._gate.term = manager.term if manager is not None and manager.is_clear else None
                     self._gate.held = None if manager is None else manager.table.held_against_batches
@@ -157,6 +155,11 @@ class LocksActor:
             for message in self._inbox.close():
                 if isinstance(message, LockAsk):
                     message.reply.answer(ShuttingDownError.of_node())
+
+    def _handle_all(self, messages: list[LocksMessage]) -> None:
+        for message in messages:
+            self._handle(message)
+        self._flush()
 
     def _handle(self, message: LocksMessage) -> None:
         manager = self._manager
