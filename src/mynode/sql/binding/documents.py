@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mynode.base.sql_errors import DatatypeMismatchError
+from mynode.sql.binding.late import json_path_changes
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.functions.json_changes import assigning
 from mynode.sql.functions.json_reading import subscript
 from mynode.sql.plan.expressions import Call, Expression
 from mynode.sql.syntax import ast
@@ -30,7 +30,7 @@ def changed_part(
     position: int,
 ) -> Call:
     """The document after `document[…]… = value`."""
-    function = assigning(len(steps), to_array=_is_index(steps[0]))
+    function = json_path_changes.assigning(len(steps), to_array=_is_index(steps[0]))
     return Call(function, (document, value, *_path(calls, parts, steps, position)))
 
 

@@ -19,6 +19,7 @@ __all__ = [
     "extensions",
     "held_queries",
     "inverted",
+    "json_path_changes",
     "large_objects",
     "materialized",
     "partitions",
@@ -33,6 +34,7 @@ __all__ = [
 if TYPE_CHECKING:
     from mynode.sql.collations import api as collations
     from mynode.sql.extensions import api as extensions
+    from mynode.sql.functions import json_path_changes
     from mynode.sql.held_queries import api as held_queries
     from mynode.sql.inverted import api as inverted
     from mynode.sql.large_objects import api as large_objects
@@ -47,6 +49,7 @@ if TYPE_CHECKING:
 else:
     policies = LateModule("mynode.sql.policies.api", "row-level security")
     writable_views = LateModule("mynode.sql.writable_views.api", "changes through views")
+    json_path_changes = LateModule("mynode.sql.functions.json_path_changes", "assignments to JSON subscripts")
     collations = LateModule("mynode.sql.collations.api", "collations")
     extensions = LateModule("mynode.sql.extensions.api", "extensions")
     text_search = LateModule("mynode.sql.text_search.api", "text search")

@@ -44,6 +44,7 @@ MEMBERS: Final = {
         pg_stat_get_live_tuples pg_stat_get_numscans pg_stat_get_tuples_deleted pg_stat_get_tuples_inserted
         pg_stat_get_tuples_updated""",
     ),
+    "functions.json_path_changes": (BUILT_IN, "#- jsonb_delete_path jsonb_insert jsonb_set jsonb_set_lax"),
     "functions.json_queries": (
         BUILT_IN,
         """@? @@ jsonb_path_exists jsonb_path_exists_tz jsonb_path_match jsonb_path_match_tz jsonb_path_query

@@ -8,7 +8,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import DatatypeMismatchError, NullValueNotAllowedError
 from mynode.relation.routines import Routine
 from mynode.sql.functions.arrays import with_element
-from mynode.sql.functions.json_changes import assigning
+from mynode.sql.functions.json_path_changes import assigning
 from mynode.sql.routines.data_types import TRIGGER, DataType, field_types, kept_type, record_type
 from mynode.sql.routines.frames import Frame, Sql, check_field
 from mynode.sql.routines.plpgsql import nodes
