@@ -5,13 +5,17 @@ from __future__ import annotations
 from collections.abc import Generator, Sequence
 from random import Random
 from time import thread_time
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from mynode.base.limits import MIB
 from mynode.base.pausing import Pause, paced
-from mynode.sql.functions.registry import all_functions
+from mynode.sql.execution.compiler import Compiler
+from mynode.sql.functions.registry import all_functions, resolve_operator
+from mynode.sql.plan.expressions import Call, ColumnValue, ParameterValue, PlanColumn
+from mynode.values.types import TEXT
 from tests.support.examples import IS_SOAK
 from tests.support.largest_calls import largest_calls
 from tests.support.sql_sessions import LocalSession, SessionDatabase
@@ -80,6 +84,16 @@ ROWS = f"(SELECT repeat('a', 4000000) || x AS t FROM (VALUES {', '.join(f'({x})'
 def test_long_texts_are_compared_with_pauses(query: str) -> None:
     session = SessionDatabase().session()
     assert not blocks(session, query)
+
+
+def test_a_long_parameter_is_compared_with_pauses() -> None:
+    column = PlanColumn(1, "t", TEXT, nullable=True)
+    same = Call(resolve_operator("=", (TEXT, TEXT), 0), (ColumnValue(column), ParameterValue(1, TEXT)))
+    test, loops = Compiler([column]).rows(same, None), []
+    test.__globals__["with_pauses"] = lambda rows: loops.append(rows) or rows
+    for given, count in ((None, 0), ("a", 0), ("a" * MIB, 1)):
+        assert test([(given,), ("b",)], SimpleNamespace(parameters=(given,))) == ([(given,)] if given else [])
+        assert len(loops) == count
 
 
 LONG_LITERALS = {

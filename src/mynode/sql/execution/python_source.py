@@ -162,6 +162,8 @@ class PythonSource:
         self._numbers = count(1)
         self._depth = self._conditions = 0
         self._takes_long = False
+        self._compared: dict[str, None] = {}
+        """The parameters that make a loop slow if they are long."""
         self._long_comparisons = 0
         self._known_values: dict[int, str] = {}
 
@@ -175,7 +177,10 @@ class PythonSource:
 
     def batch(self, *texts: str) -> str:
         """The iterable of a loop that evaluates these texts for each row. It pauses if this can be slow."""
-        return "with_pauses(rows)" if self._takes_long or sum(map(len, texts)) > _SHORT_CHARS else "rows"
+        if self._takes_long or sum(map(len, texts)) > _SHORT_CHARS:
+            return "with_pauses(rows)"
+        are_short = " and ".join(f"len({each} or '') < {LARGE}" for each in self._compared)
+        return f"(rows if {are_short} else with_pauses(rows))" if are_short else "rows"
 
     def row(self, values: Sequence[Expression]) -> str:
         """Source of a row with these values."""
@@ -321,7 +326,11 @@ class PythonSource:
         """The source of an inline call, with occasional pauses if it compares two texts that can both be long."""
         if call.function.parameters[0] not in OF_ANY_LENGTH or any(map(_is_short, call.arguments)):
             return text
-        self._takes_long = True
+        given = next((each for each in call.arguments if isinstance(each, ParameterValue)), None)
+        if given is not None and given.type in OF_ANY_LENGTH and len(self._compared) < _FEW_ITEMS:
+            self._compared[self.value(given).text] = None
+        else:
+            self._takes_long = True
         self._long_comparisons += 1
         return f"(pause_if_due() or {text})" if "o" in self._rows or self._long_comparisons % 16 == 0 else text
 
