@@ -29,10 +29,13 @@ Run: TypeAlias = tuple[list[bytes], list[Any]]
 """Keys and their values, in parallel lists."""
 Part: TypeAlias = tuple[list[bytes], list[Any], bool]
 """A `Run` from one leaf, and whether it is decoded."""
+Search: TypeAlias = Callable[[Leaf], int]
+"""Returns 0 if a leaf may have rows that a scan wants, or else the cost of finding out; see `relation.needles`."""
 
 _FULL_COST: Final = 3
 """The cost of decoding all columns, relative to decoding only the used ones."""
 _MANY_LOOKUPS: Final = _FULL_COST * FAN_OUT
+_UNSEARCHED_ROWS: Final = 200
 _REFUSALS_PER_EVICTION: Final = 8
 """A full cache changes slowly. Otherwise, scans of a larger table would evict all rows before using them again."""
 
@@ -43,11 +46,17 @@ class Decoder:
 
     Attributes:
         is_slow: decoding a row takes about as long as finding it, or longer. Only then do look-ups fill the cache.
+        search: called once a scan has returned some rows. So `parts` begins with an empty one only in a gap.
     """
 
     cache: RowCache
     decode_used: Decode
     is_slow: bool = True
+    search: Callable[[], Search | None] | None = None
+
+    def searching(self, search: Callable[[], Search | None] | None) -> Decoder:
+        """The same with this `search`."""
+        return Decoder(self.cache, self.decode_used, self.is_slow, search)
 
     def decode(self, values: Sequence[bytes]) -> list[Any]:
         """The rows for values of any length."""
@@ -109,11 +118,18 @@ class Decoder:
     def parts(self, leaves: Iterator[tuple[Leaf, int, int]], wanted: int, *, reverse: bool) -> Iterator[Part]:
         """The rows or values in `Tree.leaves` of one table. `wanted` is the size of the first run."""
         cost = _FULL_COST if self.decode_used is self.cache.decode else 1
+        begin, begins_at = self.search, wanted + _UNSEARCHED_ROWS
+        search: Search | None = None
         for leaf, first, end in leaves:
+            if begin and wanted > begins_at:
+                search, begin = begin(), None
             if leaf.long:
                 step = -1 if reverse else 1
                 for each in leaf.parts_with_long_values(leaf.keys[first:end][::step], leaf.records[first:end][::step]):
                     yield *_live(*each), False
+            elif search and first < end and type(leaf.decoded) is int and (spent := search(leaf)):
+                self.cache.rows_of(leaf, leaf.keys[first][:TABLE_BYTES], spent)
+                yield [], [], True
             elif first < end:
                 count, low = end - first, leaf.keys[first]
                 kept = self.cache.rows_of(leaf, low[:TABLE_BYTES], cost * (count if count < wanted else wanted))
@@ -135,6 +151,9 @@ class Decoder:
             more_keys, items, is_decoded = part
             if not items:
                 pause_if_due()
+                if rows and self.search:  # A LIMIT may have enough, and the next rows can be far away.
+                    yield keys, rows
+                    keys, rows, long_bytes = [], [], 0
             elif not is_decoded and len(items) < MIN_FILL:  # A leaf with long values comes in short parts.
                 long_bytes += sum(map(len, items))
             while len(items) >= (room := size - len(rows)):

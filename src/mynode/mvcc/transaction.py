@@ -331,6 +331,7 @@ class Transaction:
             parts = self.view.scan_parts(decoder, low, high, first, reverse=reverse)
             runs = decoder.runs(parts, first, longest, all_keys=all_keys)
         else:
+            decoder = decoder if first == longest else decoder.searching(None)  # Filling a run could take long.
             leaves = (part[:2] for part in self.view.scan_parts(decoder, low, high, first, reverse=reverse))
             mixed = _resized(_with_own(leaves, own, reverse=reverse), first, longest)
             runs = ((keys, decoder.decode_remaining(items)) for keys, items in mixed)

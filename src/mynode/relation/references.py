@@ -13,12 +13,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from itertools import compress
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
+from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import ForeignKeyViolationError
 from mynode.mvcc.locks import Among
 from mynode.mvcc.transaction import Item, Transaction
@@ -29,6 +30,11 @@ from mynode.relation.rows import TableRows, values_at
 from mynode.relation.schema import ForeignKey, Table
 from mynode.values.nans import canonical
 from mynode.values.types import Row, Value, holds_nan
+
+if TYPE_CHECKING:
+    from mynode.relation import needles
+else:
+    needles = LateModule("mynode.relation.needles", "long scans")
 
 _AHEAD: Final = 16
 IS_REPLICA: Final = ContextVar("whether the session acts as a replica", default=False)
@@ -202,6 +208,8 @@ class Reference:
         rows, values_of = self.child, self._in_child
         search = transaction.for_search_in(rows.low, rows.high, self._among(wanted))
         decoder = scan_decoder(rows.table, set(range(len(rows.table.columns))).difference(self.child_columns))
+        columns = ((ordinal, (each[at] for each in wanted)) for at, ordinal in enumerate(self.child_columns))
+        decoder = decoder.searching(lambda: needles.search(rows.table, columns))
         runs = search.scan_runs(rows.low, rows.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH, decoder=decoder)
         for keys, batch in runs:
             pause_if_due()

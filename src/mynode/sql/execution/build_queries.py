@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final, Self, TypeGuard, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LargeLateModule, LateModule
+from mynode.mvcc.decoded import Search
 from mynode.relation.paths import AccessPath
 from mynode.relation.records import scan_decoder
 from mynode.relation.routines import Routine
@@ -43,7 +44,7 @@ from mynode.sql.execution import (
     with_queries,
 )
 from mynode.sql.execution.compiler import Compiler, RowsFunction
-from mynode.sql.execution.context import B, Batches, RowsOf, Source
+from mynode.sql.execution.context import B, Batches, ExecutionContext, RowsOf, Source
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, lookup_joined, tested_match
 from mynode.sql.execution.read_ahead import first_rows_below
 from mynode.sql.execution.scan import (
@@ -115,10 +116,11 @@ from mynode.values.compare import has_equal_forms
 from mynode.values.types import BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
 
 if TYPE_CHECKING:
-    from mynode.sql.execution import grid_scan
+    from mynode.sql.execution import grid_scan, needles
     from mynode.sql.execution.vectors import build as vectors
 else:
     grid_scan = LateModule("mynode.sql.execution.grid_scan", "scans of several columns of an index")
+    needles = LateModule("mynode.sql.execution.needles", "long scans")
     vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
 
 
@@ -220,10 +222,19 @@ class QueryBuilder:
 
     def _sources(self, node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
         """The nodes whose operators feed this node's operator."""
-        if not isinstance(node, plan.Project) or self._is_on_demand(node):
+        projects = isinstance(node, plan.Project) and not self._is_on_demand(node)
+        source, condition = self._below_filter(inputs(node)[0] if projects else node)
+        if condition is not None and self._can_search(source):
+            return ()
+        if not projects:
             return inputs(node)
-        source = self._below_filter(node.input)[0]
         return inputs(source) if self._is_merged(source) else (source,)
+
+    def _can_search(self, node: plan.QueryNode) -> TypeGuard[plan.Scan]:
+        """Whether the node is a scan that gets the `needles` of a filter above it, and is built together with that."""
+        if not isinstance(node, plan.Scan) or self._measures or self._calls_writers or id(node) in self._chosen:
+            return False
+        return (node.path is None or node.path.is_primary) and node.stake is None and node.partitions is None
 
     def _can_sift(self, node: plan.QueryNode) -> TypeGuard[plan.Scan]:
         """Whether the node is a scan that takes a `Sieve`. It is built together with the operator above it."""
@@ -233,6 +244,8 @@ class QueryBuilder:
 
     def _to_test(self, node: plan.QueryNode, condition: Expression | None) -> Batches:
         """The operator of a node whose rows go to a filter with this condition."""
+        if condition is not None and self._can_search(node) and id(node) not in self._built:
+            return self._scan(node, _sieve(node, condition) if self._can_sift(node) else None, condition)
         if condition is None or not self._can_sift(node):
             return self.query(node)
         if not (node.fetches and id(node) in self._read_whole):
@@ -419,7 +432,7 @@ class QueryBuilder:
             builder._read_whole.update(map(id, nodes_read_whole(node)))
         return builder.query(node)
 
-    def _scan(self, node: plan.Scan, sieve: Sieve | None = None) -> Batches:
+    def _scan(self, node: plan.Scan, sieve: Sieve | None = None, condition: Expression | None = None) -> Batches:
         is_read_whole = id(node) in self._read_whole
         first_rows = self._first_rows.pop(id(node), usual_first_rows)
         if node.partitions is not None:
@@ -427,7 +440,8 @@ class QueryBuilder:
             return node.partitions.operator(build, first_rows)
         rows, path = self.tables[node.table.key], node.path
         give = _given(node, self._carried.get(id(node)), is_read_whole=is_read_whole)
-        give = replace(give, first_rows=first_rows, sieve=sieve, is_direct=id(node) in self._direct)
+        search = None if condition is None else _searcher(node, condition)
+        give = replace(give, first_rows=first_rows, sieve=sieve, search=search, is_direct=id(node) in self._direct)
         if path is None:
             table = scan(rows, whole((rows.low, rows.high)), give)
             return table if node.search is None else inverted.searched(rows, node, node.search, table, give)
@@ -622,6 +636,15 @@ def _given(node: plan.Scan, encoded: Set[int] | None = None, *, is_read_whole: b
         is_read_whole=is_read_whole,
         first_rows=usual_first_rows,
     )
+
+
+def _searcher(node: plan.Scan, condition: Expression) -> needles.Searcher:
+    searcher = cache(lambda: needles.searcher(node, condition))
+
+    def search(context: ExecutionContext) -> Search | None:
+        return searcher()(context)
+
+    return search
 
 
 def _sieve(node: plan.Scan, condition: Expression) -> Sieve | None:

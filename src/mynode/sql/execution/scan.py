@@ -14,7 +14,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
-from mynode.mvcc.decoded import Decoder, Run
+from mynode.mvcc.decoded import Decoder, Run, Search
 from mynode.mvcc.transaction import Item, Transaction, runs_of
 from mynode.mvcc.writeset import KeySet
 from mynode.relation import covering
@@ -60,6 +60,7 @@ class Given(Frozen):
         from_entries: makes them from what the path has, for a scan that is index-only or needs no columns.
         is_read_whole: the plan reads all rows, so even the first batch is full.
         sieve: for locked rows; see `_sifted`.
+        search: see `needles`.
         is_direct: see `change_inputs`. The order of the rows does not matter then.
     """
 
@@ -72,6 +73,7 @@ class Given(Frozen):
     is_read_whole: bool
     first_rows: FirstRows
     sieve: Sieve | None = None
+    search: Callable[[ExecutionContext], Search | None] | None = None
     is_direct: bool = False
 
     def reads_exactly(self, transaction: Transaction) -> bool:
@@ -125,13 +127,16 @@ def rows_between(
         return _batches(rows, _fetched(transaction, entries, give), give, transaction)
     if give.fetches or (is_exact and sieve is None):
         return rows_of(rows, transaction.scan(low, high, reverse=give.reverse), give, transaction, first)
+    decoder = give.decoder
+    if give.search and not transaction.notes.reads_exactly:  # SKIP LOCKED must see the rows that others hold.
+        decoder = decoder.searching(partial(give.search, context))
     runs = transaction.scan_runs(
         low,
         high,
         reverse=give.reverse,
         first=1 if is_exact else first or (ROWS_PER_BATCH if give.is_read_whole else _FIRST_STEP),
         longest=ROWS_PER_BATCH,
-        decoder=None if give.from_entries else give.decoder,
+        decoder=None if give.from_entries else decoder,
         all_keys=give.with_key,
         sift=sieve and partial(_sifted, rows, sieve, context, is_exact),
     )
