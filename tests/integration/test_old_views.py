@@ -12,6 +12,7 @@ import trio
 from trio.testing import MockClock
 
 from mynode.actors.plumbing import open_session
+from mynode.actors.plumbing.mailbox import Forwarded
 from mynode.actors.plumbing.open_session import Timeouts
 from mynode.base.errors import QueryCanceledError, SnapshotTooOldError
 from mynode.base.sql_errors import IdleInTransactionTimeoutError
@@ -187,3 +188,18 @@ async def test_no_actor_keeps_the_view_of_its_last_work(script, at_leader, autoj
             for engine in cluster.engines.values():
                 engine.checkpoint()
         assert not any(map(is_held, epochs))
+
+
+async def test_the_lock_actor_keeps_no_view_of_its_last_grant(autojump_clock) -> None:
+    async with opened(size=3) as (cluster, writer):
+        leader = await cluster.leader()
+        follower = min(cluster.nodes.keys() - {leader})
+        node, engine = cluster.nodes[follower], cluster.engines[follower]
+        await trio.sleep(2 * IDLE_S)
+        epoch = ref(engine.tree.epoch)
+        Forwarded(node._locks_inbox.post, 0).answer(node._access.newest_view)
+        for number in range(2):
+            await writer.execute(f"INSERT INTO t VALUES ({number + 1}, 0)")
+            await trio.sleep(1)
+            engine.checkpoint()
+        assert not is_held(epoch)
