@@ -168,6 +168,17 @@ def test_all_pairs_of_shared_results_are_tested_on_vectors(loaded, monkeypatch):
         assert answer(twin(loaded), sql) == expected
 
 
+@pytest.mark.parametrize("change", ["UPDATE t SET k = 0 FROM t u WHERE", "DELETE FROM t USING t u WHERE"])
+def test_many_rows_to_change_are_not_turned_into_vectors_for_a_few_partners(loaded, decodings, monkeypatch, change):
+    sql = f"{change} t.last = u.last + 100 AND u.s = md5('4') RETURNING t.id"
+    monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 0)
+    monkeypatch.setattr("mynode.sql.execution.vectors.build._from_rows", None)
+    expected = answer(twin(loaded), sql)
+    with vectors_everywhere():
+        assert answer(twin(loaded), sql) == expected != []
+    assert decodings
+
+
 def test_nans_inside_arrays_are_equal(decodings):
     database = SqlDatabase()
     database.execute("CREATE TABLE t (id INT PRIMARY KEY, f FLOAT[])")

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain, compress, islice
-from operator import length_hint
+from operator import add, length_hint
 from typing import Final, TypeAlias
 
 from mynode.base import intake
@@ -258,7 +258,7 @@ def _batches(
         batch = decoder.decode(values) if decoder else values
         batch = arrange(batch) if arrange else batch
         if give.with_key:
-            batch = [(*row, key) for row, key in zip(batch, keys, strict=True)]
+            batch = list(map(add, batch, zip(keys)))
         yield rechecked(batch, transaction) if give.is_locked else batch
 
 

@@ -407,7 +407,8 @@ def has_vector_form(node: plan.QueryNode) -> bool:
         case plan.Join():
             # Without keys, each pair is tested, which is faster than for rows only if the columns have numbers.
             is_fast = bool(node.keys) or all(kind_of(each.type) for each in columns_of(expressions(node)))
-            return node.kind is not plan.JoinKind.FULL and is_fast
+            is_of_rows = _has_more_rows(node.left, node.right) or _has_more_rows(node.right, node.left)
+            return node.kind is not plan.JoinKind.FULL and is_fast and not (node.keys and is_of_rows)
         case plan.LookupJoin():
             return lookup_of(node) is not None
         case plan.SetOperation():
@@ -418,6 +419,13 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             is_simple = all(call.aggregate in _AGGREGATES and not call.order for call in node.aggregates)
             return is_simple and not node.more_keys and _has_one_distinct(node.aggregates)
     return False
+
+
+def _has_more_rows(side: plan.QueryNode, other: plan.QueryNode) -> bool:
+    """Whether a side has rows to change, and so many that turning them into vectors would cost more than it saves."""
+    scan = side.input if isinstance(side, plan.Filter) else side
+    has_keys = isinstance(scan, plan.Scan) and scan.key is not None
+    return has_keys and estimated_rows(side) > max(LARGE_ROWS, 2 * estimated_rows(other))
 
 
 def _is_stored(scan: plan.Scan) -> bool:
