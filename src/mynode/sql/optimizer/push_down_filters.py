@@ -35,7 +35,7 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.barriers import admitted, guards_among
 from mynode.sql.optimizer.comparisons import comparison, comparisons, equated, equated_sides
-from mynode.sql.optimizer.costs import routine_calls
+from mynode.sql.optimizer.condition_order import in_order
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.implied_conditions import compared, factored, implied, is_plain, is_widening
 from mynode.sql.optimizer.rewriting import replaced, would_swell
@@ -228,8 +228,5 @@ def _on_each_side(condition: Expression, join: plan.Join) -> list[Expression]:
 
 
 def _filter_above(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
-    """As in PostgreSQL, `claim(id) AND state = 'new'` calls the routine only for rows that pass the comparison."""
-    if any(map(routine_calls, conditions)):
-        conditions = sorted(conditions, key=is_plain, reverse=True)
-    condition = conjunction(tuple(conditions))
+    condition = conjunction(tuple(in_order(conditions)))
     return node if condition is None else plan.Filter(node, condition)
