@@ -127,7 +127,7 @@ class Decoder:
                 step = -1 if reverse else 1
                 for each in leaf.parts_with_long_values(leaf.keys[first:end][::step], leaf.records[first:end][::step]):
                     yield *_live(*each), False
-            elif search and first < end and type(leaf.decoded) is int and (spent := search(leaf)):
+            elif search and first < end and (spent := search(leaf)):
                 self.cache.rows_of(leaf, leaf.keys[first][:TABLE_BYTES], spent)
                 yield [], [], True
             elif first < end:

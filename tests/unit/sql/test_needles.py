@@ -1,5 +1,6 @@
 """A scan passes over leaves that lack the bytes of a wanted value. It finds the same rows as one that decodes all."""
 
+import json
 from functools import cache
 from uuid import UUID
 
@@ -12,6 +13,8 @@ from mynode.mvcc import decoded
 from mynode.mvcc.transaction import Transaction
 from mynode.relation import needles
 from mynode.relation.records import encode_record
+from mynode.values.documents import Jsonb
+from mynode.values.json_texts import canonical
 from mynode.values.packing import pack_rows
 from tests.support.sql_database import SqlDatabase
 
@@ -32,6 +35,9 @@ SETUP = (
     "ALTER TABLE t DROP gone, ADD state TEXT DEFAULT 'original'",
     "UPDATE t SET state = 'changed' WHERE id IN (1, 2700)",
     "DELETE FROM t WHERE id BETWEEN 1000 AND 1300",
+    """ALTER TABLE t ADD doc JSONB DEFAULT '{"old": "default"}'""",
+    r"""UPDATE t SET doc = ('{"a": {"b": ["\u0041\/' || id || '", 1' || id || 'e2, "\"' || id || '"]}}')::jsonb
+        WHERE id < 2800""",
     "CREATE TABLE days (day DATE PRIMARY KEY)",
     "INSERT INTO days SELECT day FROM t",
     "ALTER TABLE t ADD FOREIGN KEY (day) REFERENCES days ON DELETE SET NULL",
@@ -45,6 +51,8 @@ FAST = (
     "SELECT id FROM t WHERE mood = 'furious' FOR UPDATE",
     "SELECT id FROM t WHERE mood = 'calm' AND code = 'code2499'",
     "SELECT id FROM t WHERE state = 'changed'",
+    "SELECT id FROM t WHERE doc -> 'a' -> 'b' ->> 0 = 'A/2500' AND f > 0",
+    "SELECT id FROM t WHERE doc #>> '{a,b,1}' IN ('1250000', '1200000')",
     "SELECT id FROM t WHERE token = nullif(now()::text, now()::text)",
     "UPDATE t SET parent = 27000 WHERE parent = 26000 RETURNING id",
     "DELETE FROM t WHERE code = 'code2600' RETURNING length(body)",
@@ -57,6 +65,10 @@ OTHERS = (
     "DELETE FROM days WHERE day = '2006-01-01'",
     "SELECT id FROM t WHERE parent = 25000.0",
     "SELECT id FROM t WHERE f = 2500",
+    "SELECT id FROM t WHERE doc ->> 'old' = 'default'",
+    "SELECT id FROM t WHERE doc #>> '{a,b,2}' = '\"2500'",
+    "SELECT id FROM t WHERE doc #> '{a,b,1}' = '1250000.0'",
+    "SELECT id FROM t WHERE (doc #>> '{a,b,1}')::int = 1250000",
     "SELECT id FROM t WHERE padded = '2500    '",
     "SELECT id FROM t WHERE name = 'NAME2500'",
     "SELECT id FROM t WHERE nick = 'NICK2500'",
@@ -157,12 +169,12 @@ def test_a_leaf_that_was_passed_over_is_not_taken_for_deleted():
 
 
 def test_leaves_that_are_searched_again_and_again_keep_their_rows(searches):
-    database, totals = SqlDatabase(), []
+    database, are_kept = SqlDatabase(), []
     database.execute("CREATE TABLE t AS SELECT md5(g::text) AS token FROM generate_series(1, 1000) g")
     for run in range(200):
         assert database.rows("SELECT FROM t WHERE token = $1", (f"absent{run}",)) == []
-        totals.append(len(searches))
-    assert totals[20] < totals[21] < totals[-2] == totals[-1]
+        are_kept.append({type(leaf.decoded) is dict for leaf in searches})
+    assert (are_kept[20], are_kept[-1]) == ({False}, {True})
 
 
 @given(st.integers(-(2**63), 2**63 - 1) | st.integers(-70_000, 70_000) | st.text() | st.uuids())
@@ -173,3 +185,17 @@ def test_each_encoding_of_a_value_contains_its_needle(value):
     assert needle in pack_rows([[value]])[0]
     if isinstance(value, int):
         assert value.to_bytes(8, signed=True).endswith(needle)
+
+
+@given(st.text(st.characters(exclude_categories=["Cs"], exclude_characters="\0")), st.booleans())
+def test_a_document_contains_the_needle_of_its_member(text, is_escaped):
+    stored = encode_record((Jsonb(canonical(json.dumps({"a": text}, ensure_ascii=is_escaped))),))
+    assert needles._may_be_hidden(text, None) or needles._needle(text) in stored
+
+
+def test_a_search_that_rules_out_nothing_is_seldom_tried_and_then_resumes():
+    tried = []
+    search = needles._while_it_pays(lambda leaf: tried.append(leaf) or int(leaf >= 200))
+    ruled_out = [leaf for leaf in range(400) if search(leaf)]
+    assert len([leaf for leaf in tried if leaf < 200]) < 25
+    assert ruled_out[-184:] == list(range(216, 400))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Search
@@ -13,8 +13,11 @@ from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, InList, conjuncts, is_fixed, is_volatile, walk
+from mynode.values.types import JSONB
 
 Searcher: TypeAlias = Callable[[ExecutionContext], Search | None]
+
+_MEMBERS: Final = ("->", "->>", "#>", "#>>")
 
 
 def searcher(scan: plan.Scan, condition: Expression) -> Searcher:
@@ -23,7 +26,7 @@ def searcher(scan: plan.Scan, condition: Expression) -> Searcher:
     wanted = [
         (ordinals[column], Compiler().values(values))
         for operand, values in ([] if is_volatile(condition) else _equalities(condition))
-        if (column := _uncast(operand)) in ordinals and all(map(_can_be_early, values))
+        if (column := _stored(operand)) in ordinals and all(map(_can_be_early, values))
     ]
 
     def for_execution(context: ExecutionContext) -> Search | None:
@@ -45,9 +48,13 @@ def _equalities(condition: Expression) -> Iterator[tuple[Expression, Sequence[Ex
                 yield operand, values
 
 
-def _uncast(operand: Expression) -> Expression:
-    while isinstance(operand, Call) and operand.function.inline == "{0}":
-        operand = operand.arguments[0]
+def _stored(operand: Expression) -> Expression:
+    """The value that contains the operand's bytes: the same without casts, or the document of a member."""
+    match operand:
+        case Call(function, (inner,)) if function.inline == "{0}":
+            return _stored(inner)
+        case Call(function, (inner, _)) if function.name in _MEMBERS and inner.type is JSONB and not function.routine:
+            return _stored(inner)
     return operand
 
 
