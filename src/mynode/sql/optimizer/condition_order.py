@@ -31,10 +31,9 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.values.types import DATE, FLOAT, INTEGERS, JSON, JSONB, REAL, TEXTS, TIMESTAMP, TIMESTAMPTZ
 
-_NEVER_FAIL: Final = frozenset(
-    """~~ ~~* !~~ !~~* like ilike ~ ~* !~ !~* starts_with lower upper btrim left right substr split_part length
-    char_length cardinality % -> ->> #> #>> ? ?| ?& @> <@ && json_typeof jsonb_typeof""".split()  # noqa: SIM905
-) | {"= ANY", "<> ALL", "similar to"}
+_NAMES: Final = """~~ ~~* !~~ !~~* like ilike ~ ~* !~ !~* starts_with lower upper btrim left right substr split_part
+    length char_length cardinality % -> ->> #> #>> ? ?| ?& @> <@ && json_typeof jsonb_typeof"""
+_NEVER_FAIL: Final = frozenset((*_NAMES.split(), "= ANY", "<> ALL", "similar to"))
 """Not for any value of their first argument."""
 _DAYS: Final = (DATE, TIMESTAMP, TIMESTAMPTZ)
 _ALWAYS_CAST: Final = {FLOAT: (REAL, *INTEGERS), **dict.fromkeys(_DAYS, _DAYS)}
