@@ -14,7 +14,7 @@ import pytest
 from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.execution.context import Memory
-from mynode.sql.execution.vectors import scan
+from mynode.sql.execution.vectors import runs, scan
 from mynode.sql.execution.vectors.columns import Batch, Numbers, Objects
 from mynode.sql.execution.vectors.expressions import Computed
 from mynode.sql.execution.vectors.kinds import Kind
@@ -157,6 +157,34 @@ def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
             with spilling(1_000) as disk:
                 assert answer(database, sql) == expected
             assert not disk.open_files
+
+
+@pytest.mark.parametrize(("most_runs", "is_merged"), [(64, True), (4, False), (2, False)])
+@pytest.mark.parametrize(
+    "rest",
+    [
+        "flag DESC NULLS LAST, b, free DESC",
+        "b",
+        "last",
+        "last DESC",
+        "u, k, k DESC, big",
+        "left(s, 9) || flag, day NULLS FIRST",
+        "price * 3, zoned DESC LIMIT 170 OFFSET 5",
+    ],
+)
+def test_runs_are_merged_into_the_same_order(loaded, monkeypatch, rest, most_runs, is_merged):
+    sql, merges, merged = f"SELECT * FROM t ORDER BY {rest}", [], runs.Runs.merged
+    expected = answer(twin(loaded), sql)
+    monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 0)
+    monkeypatch.setattr(scan, "BATCH_ROWS", 1)
+    monkeypatch.setattr("mynode.sql.execution.vectors.sorting.FEWEST_ROWS", 1)
+    for name, value in {"FEWEST_ROWS": 1, "_PIECES": 9, "_FEWEST_READ": 1, "_MOST_RUNS": most_runs}.items():
+        monkeypatch.setattr(runs, name, value)
+    monkeypatch.setattr(runs, "_SMALL_BYTES", 2**30)
+    monkeypatch.setattr(runs.Runs, "merged", lambda *given: merges.append(given) or merged(*given))
+    with vectors_everywhere(), spilling(1_000) as disk:
+        assert answer(twin(loaded), sql) == expected
+    assert (bool(merges), disk.open_files) == (is_merged, 0)
 
 
 def test_all_pairs_of_shared_results_are_tested_on_vectors(loaded, monkeypatch):

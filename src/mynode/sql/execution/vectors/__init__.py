@@ -24,6 +24,7 @@ that: whatever has no exact form for vectors is left to the code for rows, be it
 | `documents` | members of JSON documents |
 | `keys` | numbers for equal keys, which take the place of hash tables |
 | `joins`, `aggregation`, `sorting`, `spilling` | the operators that hold rows |
+| `radix`, `runs` | the order of integers and short texts; sorts beyond `work_mem` |
 | `partials` | the aggregates |
 | `export` | records as the result of a plain scan |
 | `build` | from plan nodes to operators |

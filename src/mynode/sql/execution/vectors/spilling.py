@@ -141,10 +141,10 @@ def merged(results: Iterable[Iterable[Batch]], memory: Memory) -> Iterator[Batch
         heads = [next(stream) for stream in streams]
         while heads:
             pause_if_due()
-            last = min(_numbers(head)[-1] for head in heads)
-            cuts = [int(np.searchsorted(_numbers(head), last, "right")) for head in heads]
+            last = min(numbers_of(head)[-1] for head in heads)
+            cuts = [int(np.searchsorted(numbers_of(head), last, "right")) for head in heads]
             found = joined([head.take(np.arange(cut)) for head, cut in zip(heads, cuts, strict=True) if cut])
-            yield found.take(np.argsort(_numbers(found), kind="stable"))
+            yield found.take(np.argsort(numbers_of(found), kind="stable"))
             rests = [
                 head.take(np.arange(cut, len(head))).compact() if cut < len(head) else None
                 for head, cut in with_pauses(zip(heads, cuts, strict=True))
@@ -173,7 +173,8 @@ def _refilled(rest: Batch | None, stream: Iterator[Batch]) -> Batch | None:
     return joined(parts) if parts else None
 
 
-def _numbers(batch: Batch) -> Ordinals:
+def numbers_of(batch: Batch) -> Ordinals:
+    """The column `NUMBER`."""
     numbers = batch[NUMBER]
     assert isinstance(numbers, Numbers)
     return numbers.data
