@@ -1,16 +1,19 @@
 """Spools, and the temporary files below them."""
 
 import math
-from datetime import UTC, date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from uuid import UUID
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import MyNodeError
 from mynode.base.sql_errors import CardinalityError
+from mynode.sql.execution import spool_blocks
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.runtime import Deferred
 from mynode.sql.execution.spool import Spool
@@ -18,6 +21,7 @@ from mynode.values.compare import exact
 from mynode.values.datetimes import ZonedTime
 from mynode.values.documents import Json, Jsonb
 from mynode.values.inet import Inet
+from mynode.values.infinite_times import infinite_date
 from mynode.values.intervals import Interval
 from mynode.values.numeric import NAN
 from mynode.values.records import Record
@@ -56,7 +60,8 @@ def test_a_reader_sees_rows_that_are_added_meanwhile():
     assert found == ROWS
 
 
-def test_values_come_back_exactly():
+@pytest.mark.parametrize("copies", [1, 500])
+def test_values_come_back_exactly(copies):
     row = (
         Decimal("1.50"),
         -0.0,
@@ -75,11 +80,34 @@ def test_values_come_back_exactly():
         2**70,
         "\U0001f600",
     )
-    with spilling(0), filled(Memory(), [row, (NAN, (math.nan,), Deferred(CardinalityError("two rows")))]) as spool:
+    other = (NAN, (math.nan,), Deferred(CardinalityError("two rows")))
+    with spilling(0), filled(Memory(), [row] * copies + [other] * copies) as spool:
         assert spool.spills
         assert (exact(spool[0]), list(map(type, spool[0]))) == (exact(row), list(map(type, row)))
-        assert spool[1][:2] == (NAN, (math.nan,))  # equal only by identity
-        assert spool[1][2].error.message == "two rows"
+        assert spool[-1][:2] == (NAN, (math.nan,))  # equal only by identity
+        assert spool[-1][2].error.message == "two rows"
+
+
+COLUMNS = (
+    st.decimals(allow_nan=False) | st.just(NAN),
+    st.dates(),
+    st.dates() | st.just(infinite_date(1)),
+    st.datetimes().map(lambda time: time.replace(fold=0)),
+    st.datetimes(timezones=st.just(UTC)).map(lambda time: time.replace(fold=0)),
+    st.just(datetime(2026, 1, 1, tzinfo=timezone(timedelta(hours=2)))),
+    st.uuids(),
+    st.sampled_from([Jsonb("[]"), Jsonb("0")]),
+    st.lists(st.dates(), max_size=1).map(tuple),
+    st.tuples(st.decimals(allow_nan=False), st.integers()),
+)
+
+
+@given(st.lists(st.sampled_from(COLUMNS), min_size=1, max_size=4), st.booleans(), st.data())
+def test_a_block_that_is_cut_into_columns_has_the_same_rows(columns, has_nulls, data):
+    row = st.tuples(*(each | st.none() if has_nulls else each for each in columns))
+    rows = data.draw(st.lists(row, min_size=1, max_size=4)) * 16
+    found = spool_blocks.decoded(spool_blocks.encoded(rows))
+    assert (found, repr(found)) == (rows, repr(rows))
 
 
 def test_freed_space_is_used_again():

@@ -5,18 +5,15 @@
     │ block 0 │ block 1 │ block 2 │         │ tail │ ◄── add
     └─────────┴─────────┴─────────┘         └──────┘
 
-Blocks are pickled, because operators also hold values that no table can store, and need them back exactly. Only this
-process can reach the file, and every block has a checksum.
+`spool_blocks` encodes the blocks.
 """
 
 from __future__ import annotations
 
-import pickle
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
-from decimal import Decimal
 from itertools import chain
-from typing import Any, Final, Self, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, overload
 
 from msgspec import Struct, field
 
@@ -24,19 +21,21 @@ from mynode.base import intake
 from mynode.base.disk.temporary import Block
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
+from mynode.base.process.imports import LateModule
 from mynode.sql.execution.context import Memory, in_batches
-from mynode.values.nans import canonical
-from mynode.values.records import Record
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
+
+if TYPE_CHECKING:
+    from mynode.sql.execution import spool_blocks
+else:
+    spool_blocks = LateModule("mynode.sql.execution.spool_blocks", "temporary files")
 
 T = TypeVar("T")
 
 _BACKLOG_ROWS: Final = 64
 _LOADED_BLOCKS: Final = 32
 """Enough for the functions of a window, which each read at a few places that move forwards."""
-_WITH_NANS: Final = frozenset((tuple, list, Record, float, Decimal))
-_PICKLED_NANS: Final = (b"NaN", b"G\x7f\xf8", b"G\xff\xf8")
 
 
 class Spool(Sequence[T]):
@@ -118,7 +117,7 @@ class Spool(Sequence[T]):
         for start in range(0, len(tail), step):
             pause_if_due()
             items = tail[start : start + step]
-            self._blocks.append(memory.file().write(pickle.dumps(items, pickle.HIGHEST_PROTOCOL)))
+            self._blocks.append(memory.file().write(spool_blocks.encoded(items)))
             self._starts.append(self._starts[-1] + len(items))
             written_bytes += self._blocks[-1].length
         self.size_bytes += max(0, written_bytes - self._tail_bytes)  # The estimate has missed long values.
@@ -202,7 +201,7 @@ class Spool(Sequence[T]):
         items = self._loaded.pop(number, None)
         if items is None:
             pause_if_due()
-            items = _unpickled(self._memory.file().read(self._blocks[number]))
+            items = spool_blocks.decoded(self._memory.file().read(self._blocks[number]))
         if keeps:
             self._loaded[number] = items
             if len(self._loaded) > self._loads:
@@ -245,9 +244,3 @@ class Backlog(Struct, eq=False):
         """Like `drain`, in lists that were in memory together. The last can be empty."""
         rows, spool, self._rows, self._spool = self._rows, self._spool, [], None
         return chain(() if spool is None else spool.drain(), (rows,))
-
-
-def _unpickled(data: bytes) -> list[Any]:
-    items: list[Any] = pickle.loads(data)
-    has_nan = not _WITH_NANS.isdisjoint(map(type, items)) and any(map(data.__contains__, _PICKLED_NANS))
-    return list(map(canonical, items)) if has_nan else items  # Pickling loses their identity.
