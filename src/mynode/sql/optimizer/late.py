@@ -6,15 +6,16 @@ from typing import TYPE_CHECKING
 from mynode.base.process.imports import LateModule
 from mynode.sql.plan import QueryNode
 
-__all__ = ["fetch_late", "given_values", "key_grids", "label_order", "late_rule"]
+__all__ = ["fetch_late", "given_values", "key_grids", "label_order", "late_rule", "sort_after_all"]
 
 if TYPE_CHECKING:
-    from mynode.sql.optimizer import fetch_late, given_values, key_grids, label_order
+    from mynode.sql.optimizer import fetch_late, given_values, key_grids, label_order, sort_after_all
 else:
     fetch_late = LateModule("mynode.sql.optimizer.fetch_late", "large sorts")
     given_values = LateModule("mynode.sql.optimizer.given_values", "joins with values")
     key_grids = LateModule("mynode.sql.optimizer.key_grids", "scans of several columns of an index")
     label_order = LateModule("mynode.sql.optimizer.label_order", "sorts by enumerated types")
+    sort_after_all = LateModule("mynode.sql.optimizer.sort_after_all", "large sorts")
 
 
 def late_rule(name: str, is_for: Callable[[QueryNode], object]) -> Callable[[QueryNode], QueryNode]:

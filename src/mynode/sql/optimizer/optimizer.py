@@ -6,7 +6,7 @@ the plan as EXPLAIN prints it, before and after. Rules that weigh alternatives u
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, TypeGuard
 
 from mynode.sql import plan
 from mynode.sql.optimizer import with_queries
@@ -22,7 +22,7 @@ from mynode.sql.optimizer.join_in_order import join_in_order
 from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
-from mynode.sql.optimizer.late import given_values, late_rule
+from mynode.sql.optimizer.late import given_values, late_rule, sort_after_all
 from mynode.sql.optimizer.memo import memo
 from mynode.sql.optimizer.or_to_in import or_to_in
 from mynode.sql.optimizer.order_joins import order_joins
@@ -68,6 +68,15 @@ def _is_page_of_joins(node: plan.QueryNode) -> bool:
 def _has_extremes(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Aggregation) and any(call.aggregate.name in ("min", "max") for call in node.aggregates)
 
+
+def _fetches_all(node: plan.QueryNode) -> TypeGuard[plan.Scan]:
+    if not isinstance(node, plan.Scan) or node.table_rows <= _CACHED_ROWS:
+        return False
+    return isinstance(node.access, plan.FullScan) and node.fetches and node.key is None
+
+
+_CACHED_ROWS: Final = 100_000
+"""A smaller table soon has its rows in the cache, where an index finds them as fast as a sort would order them."""
 
 FIRST_RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
@@ -146,7 +155,9 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
     def optimized(top: plan.QueryNode) -> plan.QueryNode:
         has_with = any(isinstance(each, plan.With) for each in nodes(top))
         top = with_queries.in_parts(top, after_rules) if has_with else after_rules(top)
-        return top if without is prune_columns else prune_columns(top)
+        top = top if without is prune_columns else prune_columns(top)
+        scans = list(filter(_fetches_all, nodes(top)))
+        return sort_after_all.sort_after_all(top, scans) if scans else top
 
     with memo():
         return share_results(change_top(node, optimized))
