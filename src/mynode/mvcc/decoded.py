@@ -30,7 +30,7 @@ Run: TypeAlias = tuple[list[bytes], list[Any]]
 Part: TypeAlias = tuple[list[bytes], list[Any], bool]
 """A `Run` from one leaf, and whether it is decoded."""
 Search: TypeAlias = Callable[[Leaf], int]
-"""Returns 0 if a leaf may have rows that a scan wants, or else the cost of finding out; see `relation.needles`."""
+"""Returns 0 if a scan must read the leaf. Otherwise it is skipped, at this cost; see `relation.needles`."""
 
 _FULL_COST: Final = 3
 """The cost of decoding all columns, relative to decoding only the used ones."""
@@ -46,7 +46,7 @@ class Decoder:
 
     Attributes:
         is_slow: decoding a row takes about as long as finding it, or longer. Only then do look-ups fill the cache.
-        search: called once a scan has returned some rows. So `parts` begins with an empty one only in a gap.
+        search: called only once a scan has returned rows, since empty parts before these are taken for deleted rows.
     """
 
     cache: RowCache

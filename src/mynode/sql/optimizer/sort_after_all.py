@@ -1,4 +1,4 @@
-"""Sorts a large table after all, if a window or DISTINCT ON would read all of it through an index.
+"""Sorts a large table after all, if a window, a DISTINCT ON or an aggregate would read all of it through an index.
 
     SELECT avg(total) OVER (PARTITION BY customer) FROM sale          with an index on (customer)
 

@@ -27,7 +27,7 @@ from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.execution.vectors.spilling import NUMBER, Held, for_readers
 
 _PIECES: Final = 128
-"""Of a run."""
+"""The most pieces that a run is stored in."""
 _MOST_RUNS: Final = _PIECES // 2
 """A merge holds two pieces for each run, and so no more than a run has."""
 _FEWEST_READ: Final = 16
