@@ -20,6 +20,7 @@ from typing import Final
 from mynode.base.pausing import with_pauses
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.row_locks import IS_FREE
 from mynode.sql.optimizer.costs import routine_calls
 from mynode.sql.optimizer.implied_conditions import is_plain, is_widening
 from mynode.sql.plan.expressions import (
@@ -49,6 +50,9 @@ def in_order(conditions: Sequence[Expression]) -> Sequence[Expression]:
     first, middle, last = list[Expression](), list[Expression](), list[Expression]()
     at_risk: set[PlanColumn] = set()
     for part in with_pauses(conditions):
+        if isinstance(part, Call) and part.function in IS_FREE.values():  # It notes the rows that SKIP LOCKED skips.
+            first, middle, last = [*first, *middle, *last, part], [], []
+            continue
         nodes = list(islice(walk(part), _MOST_NODES))
         calls = [each for each in nodes if isinstance(each, Call) and not _is_trivial(each)]
         columns = [each.column for each in nodes if isinstance(each, ColumnValue | OuterValue)]
