@@ -99,6 +99,7 @@ from mynode.sql.plan.expressions import (
     columns_of,
     conjunction,
     conjuncts,
+    is_built_in,
     is_volatile,
     outer_columns_of,
     walk,
@@ -649,12 +650,8 @@ def _searcher(node: plan.Scan, condition: Expression) -> needles.Searcher:
 
 def _sieve(node: plan.Scan, condition: Expression) -> Sieve | None:
     """The parts of the condition that need only the table's columns, and can be tested early and twice."""
-
-    def fits(part: Expression) -> bool:
-        functions = (each.function for each in walk(part) if isinstance(each, Call))
-        return node.key not in columns_in(part) and not any(each.routine or each.is_query for each in functions)
-
-    early = None if is_volatile(condition) else conjunction(tuple(filter(fits, conjuncts(condition))))
+    fitting = (part for part in conjuncts(condition) if node.key not in columns_in(part) and is_built_in(part))
+    early = None if is_volatile(condition) else conjunction(tuple(fitting))
     return None if early is None else Compiler(node.table_columns).positions(early)
 
 

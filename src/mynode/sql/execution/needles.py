@@ -12,7 +12,16 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.comparison import EQUALITY
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, InList, conjuncts, is_fixed, is_volatile, walk
+from mynode.sql.plan.expressions import (
+    Call,
+    ColumnValue,
+    Expression,
+    InList,
+    conjuncts,
+    is_built_in,
+    is_fixed,
+    is_volatile,
+)
 from mynode.values.types import JSONB
 
 Searcher: TypeAlias = Callable[[ExecutionContext], Search | None]
@@ -26,7 +35,7 @@ def searcher(scan: plan.Scan, condition: Expression) -> Searcher:
     wanted = [
         (ordinals[column], Compiler().values(values))
         for operand, values in ([] if is_volatile(condition) else _equalities(condition))
-        if (column := _stored(operand)) in ordinals and all(map(_can_be_early, values))
+        if (column := _stored(operand)) in ordinals and all(is_fixed(each) and is_built_in(each) for each in values)
     ]
 
     def for_execution(context: ExecutionContext) -> Search | None:
@@ -56,8 +65,3 @@ def _stored(operand: Expression) -> Expression:
         case Call(function, (inner, _)) if function.name in _MEMBERS and inner.type is JSONB and not function.routine:
             return _stored(inner)
     return operand
-
-
-def _can_be_early(value: Expression) -> bool:
-    functions = (each.function for each in walk(value) if isinstance(each, Call))
-    return is_fixed(value) and not any(each.routine or each.is_query for each in functions)

@@ -36,6 +36,7 @@ from mynode.sql.plan.expressions import (
     Or,
     PlanColumn,
     columns_in,
+    is_built_in,
     is_fixed,
     is_steady,
     rewrite,
@@ -77,9 +78,7 @@ class KnownColumn(Frozen):
 
 def are_known_at_start(values: Sequence[Expression]) -> bool:
     """Whether the values can be computed before the statement runs, quickly and without an effect."""
-    calls = (part for value in values for part in walk(value) if isinstance(part, Call))
-    is_costly = any(call.function.routine or call.function.is_query for call in calls)
-    return len(values) <= _MOST_VALUES and all(map(is_steady, values)) and not is_costly
+    return len(values) <= _MOST_VALUES and all(map(is_steady, values)) and all(map(is_built_in, values))
 
 
 def origin(value: Expression, nodes: Iterable[plan.QueryNode]) -> tuple[plan.Scan, int] | None:

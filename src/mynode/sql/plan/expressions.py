@@ -509,6 +509,13 @@ def is_volatile(expression: Expression) -> bool:
     return any(isinstance(node, Call) and node.function.volatile for node in walk(expression))
 
 
+def is_built_in(expression: Expression) -> bool:
+    """Whether it calls no routine and no sub-query."""
+    return not any(
+        isinstance(node, Call) and (node.function.routine or node.function.is_query) for node in walk(expression)
+    )
+
+
 def is_nullable(expression: Expression) -> bool:
     """Whether the value can be NULL; True if this is not known without looking at rows."""
     pause_if_due()
