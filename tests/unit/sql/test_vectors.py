@@ -95,7 +95,7 @@ QUERIES = (
     "SELECT g FROM generate_series(1, 9) g WHERE g = 2 OR EXISTS (SELECT FROM t WHERE last = g * 2900 AND b)",
     "SELECT flag FROM t UNION SELECT s FROM t",
     "SELECT flag, sum(f), avg(f::real), stddev(f), var_pop(odd), count(k), max(s) FROM t GROUP BY flag",
-    "SELECT k % 3, array_agg(price * 2), sum(100 / k) FILTER (WHERE k <> 0) FROM t GROUP BY 1 ORDER BY 1",
+    "SELECT k % 3, corr(price * 2, id), sum(100 / k) FILTER (WHERE k <> 0) FROM t GROUP BY 1 ORDER BY 1",
     "SELECT b, array_agg(id + 1), max(coalesce(id, (SELECT k FROM t))) FROM t WHERE id <> 0 GROUP BY b ORDER BY 1",
     "SELECT a.id, b.id, b.s FROM t a JOIN t b ON a.k > b.k + 37 AND a.price < b.free",
     "SELECT g, t.id FROM generate_series(-9, 40, 7) g LEFT JOIN t ON added >= g AND added < g + 7 AND b",
@@ -113,6 +113,22 @@ QUERIES = (
     "SELECT id FROM (SELECT id, k FROM t WHERE k + 0 <> 0 OFFSET 0) s WHERE 100 / k > 9",
     "SELECT sum(k) FROM (SELECT b.k FROM t a JOIN t b ON b.last = a.k * 100 ORDER BY a.id OFFSET 100) s",
     "SELECT count(*) FROM (SELECT FROM t WHERE b OFFSET -1) s, t WHERE t.b",
+)
+IN_ANOTHER_ORDER = (
+    "SELECT k % 3, array_agg(price * 2), sum(100 / k) FILTER (WHERE k <> 0), count(*), sum(f) FROM t GROUP BY 1",
+    "SELECT id, array_agg(s), json_agg(t), jsonb_object_agg(id, k), array_agg(1), json_agg(NULL::int) FROM t GROUP BY 1",
+    "SELECT flag, b, string_agg(s, flag ORDER BY at DESC, u), array_agg(id ORDER BY f), avg(k) FROM t GROUP BY 1, 2",
+    "SELECT odd, u, array_agg(id ORDER BY 100 / k) FILTER (WHERE k <> 0), min(free) FROM t GROUP BY 1, 2",
+    "SELECT list, array_agg(DISTINCT k), string_agg(DISTINCT s, ','), count(DISTINCT free) FROM t GROUP BY 1",
+    "SELECT b, array_agg(k) FILTER (WHERE id > 280), string_agg(s, '') FILTER (WHERE id < 0) FROM t GROUP BY 1",
+    "SELECT s, mode() WITHIN GROUP (ORDER BY k), percentile_disc(0.3) WITHIN GROUP (ORDER BY day DESC) FROM t GROUP BY 1",
+    "SELECT k, percentile_cont(ARRAY[k / 40.0, 1]) WITHIN GROUP (ORDER BY price) FROM t WHERE k > 0 GROUP BY 1",
+    "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY f), percentile_disc(0.9) WITHIN GROUP (ORDER BY s),"
+    " array_agg(k), count(*), mode() WITHIN GROUP (ORDER BY flag) FROM t",
+    "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY f), array_agg(k), count(*) FROM t WHERE k + 0 > 99",
+    "SELECT b, array_agg(k), array_agg(id ORDER BY k) FROM t WHERE k + 0 > 99 GROUP BY b",
+    "SELECT percentile_cont(2) WITHIN GROUP (ORDER BY f) FROM t",
+    "SELECT n % 7, array_agg(n ORDER BY -n), count(*) FROM t, generate_series(1, k) n WHERE id < 20 GROUP BY 1",
 )
 LOOKUPS = (
     "SELECT a.id, b.s FROM t a JOIN t b ON b.id = a.k AND b.price < a.price WHERE a.s = md5('4')",
@@ -159,6 +175,32 @@ def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
             assert not disk.open_files
 
 
+@pytest.mark.parametrize("sql", IN_ANOTHER_ORDER)
+def test_the_rows_are_the_same(loaded, decodings, monkeypatch, sql):
+    monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 0)
+    monkeypatch.setattr("mynode.sql.execution.vectors.columns.PYTHON_ROWS", 25)
+    expected = Counter(answer(twin(loaded), sql))
+    with vectors_everywhere():
+        assert Counter(answer(twin(loaded), sql)) == expected
+        assert decodings
+        with spilling(1_000) as disk:
+            assert Counter(answer(twin(loaded), sql)) == expected
+        assert not disk.open_files
+
+
+@pytest.mark.parametrize("source", ["t", "generate_series(1, 30000) n"])
+def test_one_group_can_be_larger_than_the_memory(monkeypatch, source):
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT n FROM generate_series(1, 30000) n")
+    monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2_000)
+    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+    monkeypatch.setattr("mynode.sql.execution.context.MAX_QUERY_BYTES", 2_000_000)
+    with spilling(300_000):
+        median, mode = "percentile_disc(0.5) WITHIN GROUP (ORDER BY n::numeric)", "mode() WITHIN GROUP (ORDER BY n / 7)"
+        assert database.rows(f"SELECT {median}, {mode} FROM {source}") == [(15_000, 1)]
+        assert database.rows(f"SELECT length(string_agg(n::text, ',')) FROM {source}") == [(168_893,)]
+
+
 @pytest.mark.parametrize(("most_runs", "is_merged"), [(64, True), (4, False), (2, False)])
 @pytest.mark.parametrize(
     "rest",
@@ -200,7 +242,7 @@ def test_all_pairs_of_shared_results_are_tested_on_vectors(loaded, monkeypatch):
 def test_many_rows_to_change_are_not_turned_into_vectors_for_a_few_partners(loaded, decodings, monkeypatch, change):
     sql = f"{change} t.last = u.last + 100 AND u.s = md5('4') RETURNING t.id"
     monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 0)
-    monkeypatch.setattr("mynode.sql.execution.vectors.build._from_rows", None)
+    monkeypatch.setattr("mynode.sql.execution.vectors.build.from_rows", None)
     expected = answer(twin(loaded), sql)
     with vectors_everywhere():
         assert answer(twin(loaded), sql) == expected != []
@@ -332,7 +374,7 @@ def test_functions_of_times_have_the_same_results(zone, monkeypatch):
         use_session_zone(ZoneInfo(zone) if "/" in zone else UTC)
         values = [each.format(column) for each in TIMES for column in ("zoned", "plain")]
         queries = [f"SELECT {value} FROM t WHERE g >= 0" for value in values]
-        for sql in (*queries, "SELECT zoned::date, avg(g / 7.0::float8), array_agg(g) FROM t GROUP BY 1"):
+        for sql in (*queries, "SELECT zoned::date, avg(g / 7.0::float8), array_agg(g) FROM t GROUP BY 1 ORDER BY 1"):
             expected = answer(twin(database), sql)
             with vectors_everywhere():
                 assert answer(twin(database), sql) == expected, sql

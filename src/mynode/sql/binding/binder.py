@@ -62,9 +62,9 @@ from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.binding.subquery_results import SubqueryNode, SubqueryResults
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.functions.aggregates import ORDERED_SETS
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.partitions import TABLE_OF_KEY
 from mynode.sql.functions.records import ROW_ADDRESS, ROW_VERSION, entry_of
 from mynode.sql.functions.registry import is_function

@@ -21,16 +21,9 @@ from mynode.sql.binding.aggregate_calls import names_aggregate, sort_keys
 from mynode.sql.binding.predicates import is_distinct
 from mynode.sql.binding.row_values import row_value
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.functions.aggregates import MODE, ORDERED_SETS, PERCENTILES
 from mynode.sql.functions.function import Aggregate
-from mynode.sql.functions.ordered_sets import (
-    MODE,
-    ORDERED_SETS,
-    PERCENTILES,
-    RANKS,
-    most_frequent,
-    percentile,
-    same_in_group,
-)
+from mynode.sql.functions.ordered_sets import RANKS, most_frequent, percentile, same_in_group
 from mynode.sql.functions.registry import is_function, resolve_aggregate, undefined_function
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import (

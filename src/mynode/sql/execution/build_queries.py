@@ -80,7 +80,9 @@ from mynode.sql.execution.vectors.choice import (
     if_large,
     if_many_entries,
     is_settled,
+    once_many,
     ranges_of,
+    sorts_groups,
     stored_scans,
     until_many,
     with_values_below,
@@ -590,7 +592,11 @@ class QueryBuilder:
             grouping.GroupKey(Compiler(columns).groups(each), Compiler(columns).accumulate(each, node.aggregates))
             for each in all_keys
         ]
-        return grouping.grouped(self.query(node.input), keys, steps, _groups_without_rows(node))
+        source = self.query(node.input)
+        by_rows = partial(grouping.grouped, keys=keys, steps=steps, always=_groups_without_rows(node))
+        if not sorts_groups(node) or self.uses_routines or outer_columns(node) or is_volatile_plan(node):
+            return by_rows(source)
+        return once_many(source, cache(lambda: vectors.aggregating_rows(node)), by_rows)
 
 
 def _groups_without_rows(node: plan.Aggregation) -> list[Row]:

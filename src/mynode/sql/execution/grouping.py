@@ -23,7 +23,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, pause_to_clean_up, with_pauses
 from mynode.sql.execution.compiler import Accumulate, RowsFunction
-from mynode.sql.execution.context import Batches, ExecutionContext, in_batches
+from mynode.sql.execution.context import Batches, ExecutionContext, Memory, in_batches
 from mynode.sql.execution.partitions import Answering, Entry, Partitions, SpilledTable
 from mynode.sql.execution.sort import SortPass, in_order
 from mynode.sql.execution.spool import Spool
@@ -221,7 +221,7 @@ class _Groups:
                 if seen is None:
                     seen = self._seen[key, ordinal] = set()
                     self._hold([key] * 3)
-                values = _not_seen(values, seen)
+                values = not_seen(values, seen)
                 if self._unsure is not None:
                     self._unsure.add([(ordinal, value, *key) for value in values])
                     continue
@@ -287,7 +287,7 @@ class _Groups:
                     portion = rows[start : start + _GROUPED_AT_ONCE]
                     values = _EVERY_ROW * len(portion) if step.values is None else step.values(portion, self._context)
                     if step.distinct:
-                        values = _not_seen(values, seen)
+                        values = not_seen(values, seen)
                         seen.update(values)
                     states[ordinal] = step.aggregate.bound_to(self._context).step(states[ordinal], values)
 
@@ -332,7 +332,7 @@ def _totals(source: Batches, steps: Sequence[AggregateStep]) -> Batches:
                 for ordinal, step in enumerate(steps):
                     values = _EVERY_ROW * len(rows) if step.values is None else step.values(rows, context)
                     if step.aggregate.keeps_values:
-                        held_bytes += context.memory.keep(list(zip(values)))
+                        held_bytes += keep_for_one_group(step.aggregate, values, context.memory)
                     states[ordinal] = step.aggregate.bound_to(context).step(states[ordinal], values)
             yield [tuple(map(call, finish, states))]
         finally:
@@ -341,7 +341,15 @@ def _totals(source: Batches, steps: Sequence[AggregateStep]) -> Batches:
     return run
 
 
-def _not_seen(values: Sequence[Value], seen: set[Value]) -> list[Value]:
+def keep_for_one_group(aggregate: Aggregate, values: Sequence[Value], memory: Memory) -> int:
+    """Like `Memory.keep`, for values that the state of a single, large group keeps."""
+    size_bytes = aggregate.size_of(values) if aggregate.size_of else estimated_bytes(list(zip(values)))
+    memory.take(size_bytes)
+    return size_bytes
+
+
+def not_seen(values: Sequence[Value], seen: set[Value]) -> list[Value]:
+    """The first of each value, unless it was seen before."""
     return [value for value in dict.fromkeys(map(canonical, with_pauses(values))) if value not in seen]
 
 

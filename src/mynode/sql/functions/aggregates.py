@@ -7,6 +7,7 @@ import operator
 from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
 from functools import lru_cache, partial, reduce
+from itertools import chain
 from typing import Any, Final, TypeAlias, TypeVar
 
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
@@ -168,6 +169,11 @@ def _join(joined: _Joined | None, pairs: Sequence[tuple[str, str] | tuple[bytes,
     return state
 
 
+def _joined_bytes(pairs: Sequence[tuple[str, str] | tuple[bytes, bytes]]) -> int:
+    """Twice the length, because the result is a copy."""
+    return 2 * sum(map(len, chain.from_iterable(pairs)))
+
+
 def _finish_join(joined: _Joined | None, nothing: str | bytes) -> Value:
     return None if joined is None else nothing.join([*joined.pieces, *joined.parts])
 
@@ -214,6 +220,11 @@ def extreme_of(name: str, type_: SqlType) -> Aggregate:
 
 _UNORDERED: Final = (JSON, JSONB, array_of(JSON))
 """The types without `min` and `max`."""
+
+MODE: Final = "mode"
+PERCENTILES: Final = ("percentile_cont", "percentile_disc")
+ORDERED_SETS: Final = frozenset((MODE, *PERCENTILES))
+"""The aggregates that only exist with WITHIN GROUP; see `ordered_sets`."""
 
 FOLDS: Final = frozenset(("min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or", "bit_xor"))
 """The aggregates that can combine their own results for parts of the rows."""
@@ -300,10 +311,9 @@ AGGREGATES: Final = (
         for type_ in INTEGERS
     ),
     *(
-        Aggregate(
-            "string_agg", type_, type_, None, _join, partial(_finish_join, nothing=nothing), True, True, second=type_
-        )
+        Aggregate("string_agg", type_, type_, None, _join, finish, True, True, second=type_, size_of=_joined_bytes)
         for type_, nothing in ((TEXT, ""), (BYTEA, b""))
+        for finish in (partial(_finish_join, nothing=nothing),)
     ),
     *STATISTICS,
     *REGRESSION,

@@ -365,6 +365,8 @@ def _unless_null(change: Callable[..., Array]) -> Implementation:
 
 
 _INTEGERS: Final = array_of(INTEGER) or INTEGER
+BOXING: Final = "({0},)"
+"""The `Function.inline` of `boxing`."""
 _KEPT: Final = 1_024
 
 
@@ -484,7 +486,7 @@ def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool)
 @interned
 def boxing(element: SqlType) -> Function:
     """The function from a value to a tuple with only this value. NULL becomes `(None,)`."""
-    return Function("", (element,), RECORD, lambda value: (value,), "({0},)", strict=False)
+    return Function("", (element,), RECORD, lambda value: (value,), BOXING, strict=False)
 
 
 # --- aggregates ------------------------------------------------------------------------------------------------------

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, TypeAlias
@@ -78,6 +78,8 @@ class Aggregate:
             state, and {v} is the value.
         merge: combines the states of two consecutive runs of rows. So a window that moves from row to
             row needs only a few steps per row. Without it, each frame is aggregated from its start.
+        size_of: the memory that a large state needs for these values, if it does not keep them as they are.
+        picks: the state is a list of the values, and `finish` reads only a few. So a spool can take its place.
         takes_context: `step` needs the execution context. The executor calls `bound_to` first.
         then: a function that the binder calls on the result: the final function of a user-defined aggregate.
     """
@@ -94,6 +96,8 @@ class Aggregate:
     inline: str | None = None
     takes_nulls: bool = False
     merge: Callable[[Any, Any], object] | None = None
+    size_of: Callable[[Sequence[Any]], int] | None = None
+    picks: bool = False
     takes_context: bool = False
     then: Function | None = None
 

@@ -18,6 +18,7 @@ from typing import Any, Final, TypeAlias
 from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import NumericOutOfRangeError
+from mynode.sql.functions.aggregates import MODE
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.intervals import add, multiply, subtract
 from mynode.values.arrays import change_elements
@@ -25,31 +26,26 @@ from mynode.values.casts import CastLevel, find_cast
 from mynode.values.intervals import Interval
 from mynode.values.types import ANY, BIGINT, FLOAT, INTERVAL, SqlType, Value, array_of
 
-MODE: Final = "mode"
-PERCENTILES: Final = ("percentile_cont", "percentile_disc")
-
-_Sorted: TypeAlias = tuple[list[Any], Any]
-"""The values in their order; and the fraction, or an array of fractions."""
+_Pair: TypeAlias = tuple[Any, Any]
+"""A value; and the fraction, or an array of fractions."""
 
 
-def _add(found: _Sorted | None, pairs: Sequence[tuple[Any, Any]]) -> _Sorted | None:
-    if not pairs:
-        return found
-    values = [] if found is None else found[0]
-    values += [value for value, _ in pairs]
-    return values, pairs[0][1]
-
-
-def _discrete(fraction: float, values: Sequence[Any]) -> Value:
-    _check(fraction)
-    found: Value = values[max(math.ceil(fraction * len(values)), 1) - 1]
+def _add(found: list[_Pair] | None, pairs: Sequence[_Pair]) -> list[_Pair]:
+    found = [] if found is None else found
+    found += pairs
     return found
 
 
-def _continuous(fraction: float, values: Sequence[Any]) -> Value:
+def _discrete(fraction: float, values: Sequence[_Pair]) -> Value:
+    _check(fraction)
+    found: Value = values[max(math.ceil(fraction * len(values)), 1) - 1][0]
+    return found
+
+
+def _continuous(fraction: float, values: Sequence[_Pair]) -> Value:
     _check(fraction)
     rank = fraction * (len(values) - 1)
-    low, high = values[math.floor(rank)], values[math.ceil(rank)]
+    low, high = values[math.floor(rank)][0], values[math.ceil(rank)][0]
     share = rank - math.floor(rank)
     found: Value = low
     if share and isinstance(low, Interval):
@@ -64,10 +60,10 @@ def _check(fraction: float) -> None:
         raise NumericOutOfRangeError(f"percentile value {fraction:g} is not between 0 and 1")
 
 
-def _finish(found: _Sorted | None, choose: Callable[..., Value]) -> Value:
-    if found is None:
+def _finish(values: Sequence[_Pair] | None, choose: Callable[..., Value]) -> Value:
+    if not values:
         return None
-    values, fraction = found
+    _, fraction = values[0]
     if isinstance(fraction, tuple):
         return change_elements(fraction, partial(choose, values=values))
     return choose(fraction, values)
@@ -82,7 +78,9 @@ def percentile(name: str, value: SqlType, *, of_many: bool) -> Aggregate | None:
     if result is None or (type_ is not value and find_cast(value, type_, CastLevel.IMPLICIT) is None):
         return None
     finish = partial(_finish, choose=_discrete if is_discrete else _continuous)
-    return Aggregate(name, type_, result, None, _add, finish, nullable=True, keeps_values=True, second=fractions)
+    return Aggregate(
+        name, type_, result, None, _add, finish, nullable=True, keeps_values=True, second=fractions, picks=True
+    )
 
 
 _Runs: TypeAlias = tuple[Any, int, Any, int]
@@ -129,9 +127,6 @@ RANKS: Final = {
 `dense_rank` counts distinct preceding rows, and `cume_dist` also counts equal rows. The call's direct arguments are
 passed too, but only to check that they are the same in the whole group.
 """
-
-ORDERED_SETS: Final = frozenset((MODE, *PERCENTILES))
-"""The aggregates that only exist with WITHIN GROUP. The functions in `RANKS` are window functions, too."""
 
 
 @interned

@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Final
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import AmbiguousFunctionError, IndeterminateCollationError, UndefinedFunctionError
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
-from mynode.sql.functions.aggregates import extreme_of
+from mynode.sql.functions.aggregates import ORDERED_SETS, extreme_of
 from mynode.sql.functions.arithmetic import ARITHMETIC
 from mynode.sql.functions.arrays import ARRAY_AGGREGATES, ARRAY_FUNCTIONS, array_agg_of, functions_for
 from mynode.sql.functions.backends import BACKENDS
@@ -57,7 +57,6 @@ from mynode.sql.functions.late import BUILT_IN, installed, is_late, late_functio
 from mynode.sql.functions.numeric import NUMERICS
 from mynode.sql.functions.object_names import OBJECT_NAMES
 from mynode.sql.functions.operator_names import operators_by_name
-from mynode.sql.functions.ordered_sets import ORDERED_SETS
 from mynode.sql.functions.partitions import PARTITIONS
 from mynode.sql.functions.patterns import PATTERNS
 from mynode.sql.functions.sequences import SEQUENCES

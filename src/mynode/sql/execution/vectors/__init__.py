@@ -5,19 +5,20 @@ about one nanosecond, but needs microseconds to begin. So the parts of a plan th
 operators, which pass batches of some ten thousand rows as vectors (as in MonetDB/X100).
 
     Window                    rows
-      Aggregation           ┐ ▲ `build.as_rows`
+      Aggregation           ┐ ▲ `conversion.to_rows`
         Join                │ vectors
           Filter, Scan      │ ◄── `decoding`, or the cache of `mvcc.stretches`
-          Limit             ┘ ▲ `build._from_rows`
+          Limit             ┘ ▲ `conversion.from_rows`
             …                 rows
 
-They return the same values, in the same order and with the same errors, as the operators for rows. One rule sees to
-that: whatever has no exact form for vectors is left to the code for rows, be it a value, an expression or a node.
+They return the same values, with the same errors, as the operators for rows. One rule sees to that: whatever has no
+exact form for vectors is left to the code for rows, be it a value, an expression or a node. The order of the rows is
+the same too, unless an operator says otherwise.
 
 | module | job |
 |---|---|
 | `choice`, `kinds` | which parts of a plan run here, and when; the only modules that are loaded without numpy |
-| `columns` | vectors and batches |
+| `columns`, `conversion` | vectors and batches; from rows and back |
 | `decoding`, `scan` | from records to vectors |
 | `expressions` | values and conditions |
 | `kernels`, `arithmetic`, `floats`, `times` | the functions that numpy computes |
@@ -26,6 +27,7 @@ that: whatever has no exact form for vectors is left to the code for rows, be it
 | `joins`, `aggregation`, `sorting`, `spilling` | the operators that hold rows |
 | `radix`, `runs` | the order of integers and short texts; sorts beyond `work_mem` |
 | `partials` | the aggregates |
+| `sorted_groups` | the aggregates that collect their values, or have an order |
 | `export` | records as the result of a plain scan |
 | `build` | from plan nodes to operators |
 """

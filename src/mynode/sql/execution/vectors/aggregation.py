@@ -77,8 +77,9 @@ class Aggregation:
         self._source = source
         self._keys = {id_: key.type for id_, key in keys.items()}
         arguments = {call.column: call.argument for call in calls if call.argument is not None}
+        values = {call.column: argument_values(call.argument, call.filter) for call in calls}
         self._computed = Computed(
-            {**{id_: evaluator(key) for id_, key in keys.items()}, **{call.column: _values(call) for call in calls}},
+            {**{id_: evaluator(key) for id_, key in keys.items()}, **values},
             [id_ for id_, value in {**keys, **arguments}.items() if may_be_long(value)],
         )
         filters = [call.filter for call in calls if call.filter is not None]
@@ -170,10 +171,10 @@ def _groups(keys: Sequence[Vector], length: int) -> tuple[Ordinals, Ordinals]:
     return grouped(keys, length) if keys else (np.zeros(length, np.intp), np.zeros(1, np.intp))
 
 
-def _values(call: Call) -> Evaluate:
+def argument_values(value: Expression | None, condition: Expression | None) -> Evaluate:
     """The argument for each row; NULL for the rows that the filter rejects, for which it is not computed."""
-    argument = None if call.argument is None else evaluator(call.argument)
-    test = None if call.filter is None else tester(call.filter)
+    argument = None if value is None else evaluator(value)
+    test = None if condition is None else tester(condition)
 
     def run(batch: Batch, context: ExecutionContext) -> Vector:
         mask = None if test is None else test(batch, context)

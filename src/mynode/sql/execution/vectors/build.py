@@ -5,14 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from functools import cache
-from itertools import chain, repeat
+from itertools import chain
 from typing import Any, Final, Protocol
 
 import numpy as np
 
 from mynode.base.invariant import unreachable
-from mynode.base.limits import ROWS_PER_BATCH
-from mynode.base.pausing import pause_if_due
 from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
@@ -22,25 +20,31 @@ from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
 from mynode.sql.execution.joins import Joining, lookup_joined
 from mynode.sql.execution.operators import behind, checked_counts
 from mynode.sql.execution.scan import Ranges
-from mynode.sql.execution.sort import limits_of, rows_wanted, sort_passes, sorted_rows
+from mynode.sql.execution.sort import limits_of, rows_wanted
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
-from mynode.sql.execution.vectors.choice import Instead, fetches_many, has_vector_form, is_settled, lookup_of
+from mynode.sql.execution.vectors.choice import (
+    Instead,
+    fetches_many,
+    has_vector_form,
+    is_settled,
+    lookup_of,
+    sorts_groups,
+)
 from mynode.sql.execution.vectors.columns import (
-    PYTHON_ROWS,
     Batch,
     Objects,
     Vectors,
     enlarged,
-    portions,
     repeated,
-    vector_of,
 )
+from mynode.sql.execution.vectors.conversion import from_rows, to_rows
 from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
 from mynode.sql.execution.vectors.kinds import kind_of
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
-from mynode.sql.execution.vectors.sorting import Key, Sort
+from mynode.sql.execution.vectors.sorted_groups import SortedAggregation
+from mynode.sql.execution.vectors.sorting import Sort
 from mynode.sql.execution.vectors.spilling import for_readers
 from mynode.sql.execution.with_queries import WithQuery, offered, scanned, shared
 from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
@@ -58,12 +62,10 @@ from mynode.sql.plan.expressions import (
     conjuncts,
 )
 from mynode.sql.plan.parts import expressions, nodes, outer_columns
-from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
 
 _DISTINCT_VALUE: Final = -1_000_000
 """The id of the column with the values of aggregates with DISTINCT."""
-_CONVERTED_BYTES: Final = 2 * 2**20
 _FEW: Final = 0.25
 """A filter that keeps a smaller share of the rows is worth testing twice, as a `Sieve`."""
 _BULKY_BYTES: Final = 8 * 2**20
@@ -98,7 +100,7 @@ def as_rows(node: plan.QueryNode, builder: RowBuilder) -> Batches:
     if isinstance(node, plan.Sort):
         return _sorted(node, builder)
     source = _Builder(builder).operator(node, _used(node))
-    return lambda context: _rows(source(context), node.columns)
+    return lambda context: to_rows(source(context), node.columns)
 
 
 def with_query(node: plan.With, builder: RowBuilder) -> WithQuery:
@@ -114,7 +116,7 @@ def with_query(node: plan.With, builder: RowBuilder) -> WithQuery:
     def vectors(context: ExecutionContext) -> Iterator[Batch]:
         return chain.from_iterable(kept(context))
 
-    return WithQuery(columns, lambda context: _rows(vectors(context), columns), vectors)
+    return WithQuery(columns, lambda context: to_rows(vectors(context), columns), vectors)
 
 
 def _with_scan(node: plan.WithScan, wanted: Set[PlanColumn]) -> Vectors:
@@ -124,34 +126,28 @@ def _with_scan(node: plan.WithScan, wanted: Set[PlanColumn]) -> Vectors:
     def run(context: ExecutionContext) -> Iterator[Batch]:
         vectors = offered(node.key, context).vectors
         if vectors is None:
-            return _from_rows(rows(context), node.columns, wanted)
+            return from_rows(rows(context), node.columns, wanted)
         return (Batch(len(batch), {new: batch[old] for new, old in own.items()}) for batch in vectors(context))
 
     return run
 
 
 def _sorted(node: plan.Sort, builder: RowBuilder) -> Batches:
-    used, limits, passes = _used(node), limits_of(node), sort_passes(node.keys, node.columns)
-    source = _Builder(builder).input(node.input, used)
-    sort = Sort(
-        list(map(_sort_key, node.keys)),
-        _ids(used),
-        lambda batches: _rows(batches, node.columns),
-        lambda rows, context: sorted_rows(lambda _: rows, passes, limits)(context),
-    )
-    return lambda context: sort.run(_later(source, context), limits and rows_wanted(limits(context)), context)
+    used, limits = _used(node), limits_of(node)
+    source, sort = _Builder(builder).input(node.input, used), Sort(node.keys, node.columns, used)
+    return lambda context: sort.rows(_later(source, context), limits and rows_wanted(limits(context)), context)
 
 
-def _sort_key(key: plan.SortKey) -> Key:
-    column = PlanColumn(0, "", key.value.type, nullable=True)
-    (by_python,) = sort_passes([replace(key, value=ColumnValue(column))], [column])
-    return Key(key.value, key.descending, key.nulls_first, by_python)
+def aggregating_rows(node: plan.Aggregation) -> Joining:
+    """For an aggregation that `choice.sorts_groups`, and whose input has already begun to return rows."""
+    aggregation, columns, used = SortedAggregation(node), node.input.columns, columns_of(expressions(node))
+    return lambda rows, context: to_rows(aggregation.run(from_rows(rows, columns, used), context), node.columns)
 
 
 def instead_of_index(node: plan.QueryNode, builder: RowBuilder) -> Instead[list[Row]]:
     """Like `as_rows`, for a part that `choice.fetches_many` rows. It reads their whole table, unrecorded."""
     source = _instead_of_index(node, _used(node), builder)
-    return lambda us, context: None if (batches := source(us, context)) is None else _rows(batches, node.columns)
+    return lambda us, context: None if (batches := source(us, context)) is None else to_rows(batches, node.columns)
 
 
 def _instead_of_index(node: plan.QueryNode, wanted: Set[PlanColumn], builder: RowBuilder) -> Instead[Batch]:
@@ -175,45 +171,13 @@ def _from_table(node: plan.QueryNode) -> plan.QueryNode:
 def joining_rows(node: plan.LookupJoin, builder: RowBuilder) -> Joining:
     """Like `as_rows`, for a join whose left side has already begun to return rows."""
     join, columns = _Builder(builder).lookup_join(node, _used(node))
-    return lambda left, context: _rows(join(_from_rows(left, node.left.columns, columns), context), node.columns)
+    return lambda left, context: to_rows(join(from_rows(left, node.left.columns, columns), context), node.columns)
 
 
 def _used(node: plan.QueryNode) -> set[PlanColumn]:
     """The node's columns, without those of scans that the plan does not use."""
     scans = [each for each in nodes(node) if isinstance(each, plan.Scan)]
     return set(node.columns) - {scan.table_columns[ordinal] for scan in scans for ordinal in scan.unused}
-
-
-def _rows(batches: Iterable[Batch], columns: Sequence[PlanColumn]) -> Iterator[list[Row]]:
-    for batch in batches:
-        vectors = batch.vectors()
-        for ordinals in portions(np.arange(len(batch))):
-            lists = [
-                vectors[column.id].take(ordinals).to_list() if column.id in vectors else repeat(None, len(ordinals))
-                for column in columns
-            ]
-            rows: list[Row] = list(zip(*lists, strict=True)) if lists else [()] * len(ordinals)
-            for start in range(0, len(rows), ROWS_PER_BATCH):
-                pause_if_due()
-                yield rows[start : start + ROWS_PER_BATCH]
-
-
-def _from_rows(batches: Iterable[list[Row]], columns: Sequence[PlanColumn], wanted: Set[PlanColumn]) -> Iterator[Batch]:
-    def batch_of(rows: list[Row]) -> Batch:
-        lists = [(column, [row[at] for row in rows]) for at, column in enumerate(columns) if column in wanted]
-        vectors = {each.id: Objects.of(v) if each.deferred else vector_of(v, each.type) for each, v in lists}
-        return Batch(len(rows), vectors)
-
-    waiting: list[Row] = []
-    size_bytes = 0
-    for rows in batches:
-        waiting += rows
-        size_bytes += estimated_bytes(rows)
-        if len(waiting) >= 2 * PYTHON_ROWS or size_bytes > _CONVERTED_BYTES:
-            yield batch_of(waiting)
-            waiting, size_bytes = [], 0
-    if waiting:
-        yield batch_of(waiting)
 
 
 def _ids(columns: Iterable[PlanColumn]) -> set[int]:
@@ -236,12 +200,12 @@ class _Builder:
             return operator
         source = self._rows.query(node)
 
-        def from_rows(context: ExecutionContext) -> Iterator[Batch]:
-            return _from_rows(source(context), node.columns, wanted)
+        def converted(context: ExecutionContext) -> Iterator[Batch]:
+            return from_rows(source(context), node.columns, wanted)
 
         if isinstance(node, plan.Scan) and fetches_many(node) and is_settled(node):
-            return self._rows.or_table(node, lambda: _instead_of_index(node, wanted, self._rows), from_rows)
-        return from_rows
+            return self._rows.or_table(node, lambda: _instead_of_index(node, wanted, self._rows), converted)
+        return converted
 
     def operator(self, node: plan.QueryNode, wanted: Set[PlanColumn]) -> Vectors:
         match node:
@@ -267,6 +231,9 @@ class _Builder:
             case plan.Distinct():
                 keys = {column.id: ColumnValue(column) for column in node.columns}
                 return Aggregation(self.input(node.input, set(node.columns)), keys, ())
+            case plan.Aggregation() if sorts_groups(node):
+                aggregation, source = SortedAggregation(node), self.input(node.input, columns_of(expressions(node)))
+                return lambda context: aggregation.run(_later(source, context), context)
             case plan.Aggregation():
                 return self._aggregation(node)
             case plan.Join():
@@ -355,12 +322,12 @@ class _Builder:
         result = columns if node.kind in plan.ONE_SIDED else [*columns, *node.right.columns]
 
         def look_up(batch: Batch, context: ExecutionContext) -> Iterator[Batch]:
-            return _from_rows(by_rows(_rows([batch], columns), context), result, wanted)
+            return from_rows(by_rows(to_rows([batch], columns), context), result, wanted)
 
         ranges = lookup.ranges(columns)
 
         def ranges_for(batch: Batch, context: ExecutionContext) -> Iterator[KeyLimits]:
-            return ranges(_rows([batch], columns), context)
+            return ranges(to_rows([batch], columns), context)
 
         scan = self._scan(lookup.scan, needed | columns_of(lookup.bounds), by_path=False)
         return scanned_or_looked_up(join, scan, lookup, look_up, ranges_for, id(node)), set(columns)

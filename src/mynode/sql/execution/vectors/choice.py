@@ -14,6 +14,7 @@ instead (`if_many_entries`).
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
@@ -25,7 +26,7 @@ from msgspec import structs
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE
@@ -56,6 +57,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import are_read_whole, expressions, inputs, is_volatile_plan, nodes, outer_columns
 from mynode.values.compare import has_equal_forms
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import NUMERIC, Row, has_rows
 
 Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[B] | None]
@@ -81,6 +83,7 @@ KEPT_ROW_US: Final = 0.01
 _ROW_US: Final = 0.5
 """That of a row in the operators for rows."""
 _FEW_LOOKUPS: Final = 32
+_SEEN_BYTES: Final = 16 * MIB
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
@@ -223,11 +226,11 @@ def _row_keys(reader: Transaction, low: bytes, high: bytes) -> Iterator[list[byt
 
 
 def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[Large]] | None:
-    """An aggregation without a vector form, such as `array_agg`, over a part that computes its keys and numbers."""
+    """An aggregation without a vector form, such as `corr`, over a part that computes its keys and numbers."""
     scans = [] if has_vector_form(node) else _large_scans(_part(node.input))
     if not scans or node.more_keys or outer_columns(node) or is_volatile_plan(node) or _is_too_deep(node):
         return None
-    unfiltered = (call.argument for call in node.aggregates if call.filter is None)
+    unfiltered = (each for call in node.aggregates if call.filter is None for each in (call.argument, call.second))
     arguments = [each for each in unfiltered if each is not None and kind_of(each.type)]
     calculated: list[Expression] = [each for each in (*node.keys, *arguments) if isinstance(each, Call)]
     computed = {each: column_for(each) for each in calculated}
@@ -238,7 +241,10 @@ def with_values_below(node: plan.Aggregation) -> tuple[plan.Aggregation, list[La
         return ColumnValue(computed[value]) if value in computed else value
 
     keys = tuple(map(lifted, node.keys))
-    calls = tuple(replace(call, argument=call.argument and lifted(call.argument)) for call in node.aggregates)
+    calls = tuple(
+        replace(call, argument=call.argument and lifted(call.argument), second=call.second and lifted(call.second))
+        for call in node.aggregates
+    )
     used = sorted(columns_of((*keys, *calls)).difference(computed.values()), key=lambda each: each.id)
     below = plan.Project(node.input, (*computed, *map(ColumnValue, used)), (*computed.values(), *used))
     return replace(node, input=below, keys=keys, aggregates=calls), scans
@@ -321,6 +327,23 @@ def until_many(
                 yield from by_vectors()(chain([batch], batches), context)
                 return
             yield from by_rows([batch], context)
+
+    return run
+
+
+def once_many(source: Batches, by_vectors: Callable[[], Joining], by_rows: Callable[[Batches], Batches]) -> Batches:
+    """An operator that reads all its input, and uses vectors if that turns out to have many rows."""
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        batches, first, count, size_bytes = source(context), deque[list[Row]](), 0, 0
+        while count <= _ESTIMATE_ERROR * LARGE_ROWS and size_bytes < _SEEN_BYTES:
+            if (batch := next(batches, None)) is None:
+                count = 0  # They all fit into memory.
+                break
+            first.append(batch)
+            count, size_bytes = count + len(batch), size_bytes + estimated_bytes(batch)
+        rows = chain((first.popleft() for _ in range(len(first))), batches)
+        yield from by_vectors()(rows, context) if count > LARGE_ROWS else by_rows(lambda _: rows)(context)
 
     return run
 
@@ -415,6 +438,8 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return node.operator is plan.SetOperator.UNION
         case plan.Apply():
             return not isinstance(node.question, plan.AnyMatch) and not outer_columns(node.subquery)
+        case plan.Aggregation() if sorts_groups(node):
+            return True
         case plan.Aggregation():
             is_simple = all(call.aggregate in _AGGREGATES and not call.order for call in node.aggregates)
             return is_simple and not node.more_keys and _has_one_distinct(node.aggregates)
@@ -430,6 +455,17 @@ def _has_more_rows(side: plan.QueryNode, other: plan.QueryNode) -> bool:
 
 def _is_stored(scan: plan.Scan) -> bool:
     return scan.table.partitioning is None and scan.partitions is None
+
+
+def sorts_groups(node: plan.Aggregation) -> bool:
+    """Whether the states of its groups are so large that it sorts many rows; see `sorted_groups`."""
+    is_large = any(call.order or (node.keys and call.aggregate.keeps_values) for call in node.aggregates)
+    return is_large and not node.more_keys and not any(each.deferred for each in node.input.columns)
+
+
+def ignores_order(call: AggregateCall) -> bool:
+    """Whether its result is certainly the same for any order of the rows."""
+    return not call.order and _is_quickly_regrouped(call)
 
 
 def _has_one_distinct(calls: tuple[AggregateCall, ...]) -> bool:

@@ -14,7 +14,17 @@ from uuid import UUID
 import numpy as np
 
 from mynode.base.pausing import pause_if_due
-from mynode.sql.execution.vectors.columns import Array, Numbers, Objects, Ordinals, Vector, as_numbers, as_objects
+from mynode.sql.execution.vectors.columns import (
+    Array,
+    Batch,
+    Mask,
+    Numbers,
+    Objects,
+    Ordinals,
+    Vector,
+    as_numbers,
+    as_objects,
+)
 from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.values.nans import NESTED, canonical
 from mynode.values.types import SqlType
@@ -96,6 +106,15 @@ def same_values(vectors: Sequence[Vector], length: int) -> tuple[Ordinals, Ordin
             parts += [] if vector.scales is None else [Numbers(Kind.INTEGER, vector.scales)]
     groups, firsts = grouped(parts, length)
     return (groups, firsts) if len(firsts) < length else None
+
+
+def differ(keys: Batch) -> Mask:
+    """For each row but the first, whether it belongs to another group than the row before it."""
+    found = np.zeros(len(keys) - 1, bool)
+    for vector in keys.vectors().values():
+        codes, _ = _codes(vector, 2**62)
+        found |= codes[1:] != codes[:-1]
+    return found
 
 
 def _codes(vector: Vector, room: int) -> tuple[Array, int]:

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import closing
+from dataclasses import replace
 from itertools import chain
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
 import numpy as np
 
 from mynode.base.frozen import Frozen
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.sort import SortPass, in_order
+from mynode.sql.execution.sort import SortPass, in_order, sort_passes, sorted_rows
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     LIMIT,
@@ -24,16 +25,18 @@ from mynode.sql.execution.vectors.columns import (
     as_objects,
     joined,
 )
+from mynode.sql.execution.vectors.conversion import from_rows, to_rows
 from mynode.sql.execution.vectors.expressions import Computed
 from mynode.sql.execution.vectors.keys import grouped
 from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.sql.execution.vectors.radix import BY_BYTES, radix_order, ranked
 from mynode.sql.execution.vectors.runs import FEWEST_ROWS, Runs
 from mynode.sql.execution.vectors.spilling import FIRST_KEY, LOOSE_BYTES, Held, numbers_of
-from mynode.sql.plan.expressions import ColumnValue, Expression
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, SortKey
 from mynode.values.types import Row
 
 Rows: TypeAlias = Iterator[list[Row]]
+T = TypeVar("T")
 
 
 class Key(Frozen):
@@ -47,6 +50,13 @@ class Key(Frozen):
     descending: bool
     nulls_first: bool
     by_python: SortPass
+
+    @staticmethod
+    def of(key: SortKey) -> Key:
+        """For a key of the plan."""
+        column = PlanColumn(0, "", key.value.type, nullable=True)
+        (by_python,) = sort_passes([replace(key, value=ColumnValue(column))], [column])
+        return Key(key.value, key.descending, key.nulls_first, by_python)
 
     def arrays(self, vector: Vector, context: ExecutionContext) -> list[Array]:
         """Arrays of integers whose ascending order is that of the rows. The first one has the highest priority."""
@@ -80,33 +90,46 @@ class Key(Frozen):
 
 
 class Sort:
-    """A stable sort.
+    """A stable sort of rows with these columns. Beyond `work_mem`, it sorts rows if `Runs` do not suit them."""
 
-    Args:
-        wanted: the ids of the columns of the result.
-        as_rows: converts batches.
-        by_rows: sorts rows. Beyond `work_mem`, it takes over if `Runs` do not suit the rows or the keys.
-    """
-
-    def __init__(
-        self,
-        keys: Sequence[Key],
-        wanted: Iterable[int],
-        as_rows: Callable[[Iterable[Batch]], Rows],
-        by_rows: Callable[[Rows, ExecutionContext], Rows],
-    ) -> None:
-        self._wanted = list(wanted)
+    def __init__(self, keys: Sequence[SortKey], columns: Sequence[PlanColumn], wanted: Set[PlanColumn]) -> None:
+        self._columns, self._used, self._wanted = columns, wanted, [column.id for column in wanted]
+        self._passes = sort_passes(keys, columns)
         self._keys: dict[int, Key] = {}
         """By the ids of their vectors. A column of the result is not held twice."""
-        for ordinal, key in enumerate(keys):
+        for ordinal, key in enumerate(map(Key.of, keys)):
             own = key.value.column.id if isinstance(key.value, ColumnValue) and not key.value.column.deferred else None
             self._keys.setdefault(own if own is not None and own in self._wanted else FIRST_KEY - ordinal, key)
         self._computed = Computed.of({id_: key.value for id_, key in self._keys.items() if id_ not in self._wanted})
-        self._as_rows = as_rows
-        self._by_rows = by_rows
 
-    def run(self, batches: Iterator[Batch], most: int | None, context: ExecutionContext) -> Rows:
+    def rows(self, batches: Iterable[Batch], most: int | None, context: ExecutionContext) -> Rows:
         """The sorted rows, or only so many of the first ones."""
+
+        def in_parts(rows: Batch) -> Rows:
+            return to_rows(map(rows.take, _growing(len(rows))), self._columns)
+
+        return self._run(batches, most, context, in_parts, iter)
+
+    def batches(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
+        """The sorted rows as vectors."""
+
+        def in_parts(rows: Batch) -> Iterator[Batch]:
+            return map(rows.take, _growing(len(rows), BATCH_ROWS))
+
+        return self._run(batches, None, context, in_parts, lambda rows: from_rows(rows, self._columns, self._used))
+
+    def _run(
+        self,
+        batches: Iterable[Batch],
+        most: int | None,
+        context: ExecutionContext,
+        of_vectors: Callable[[Batch], Iterator[T]],
+        of_rows: Callable[[Rows], Iterator[T]],
+    ) -> Iterator[T]:
+        def by_rows(rest: Iterable[Batch]) -> Iterator[T]:
+            rows = to_rows(rest, self._columns)
+            return of_rows(sorted_rows(lambda _: rows, self._passes, lambda _: (most, None))(context))
+
         keyed = self._computed.beside(batches, self._wanted, context)
         with closing(Held(context.memory, 0)) as held, closing(Runs(context.memory, self._keys)) as runs:
             for batch in keyed:
@@ -116,28 +139,23 @@ class Sort:
                     held.add(self._sorted(joined(held.close()), most, context).compact())
                 if held.must_spill:
                     if not (held.rows >= FEWEST_ROWS and runs.can_be_merged and self._is_quick(held.batches[-1])):
-                        rest = chain(runs.unmerged(), _popped(held.close()), keyed)
-                        yield from self._by_rows(self._as_rows(rest), context)
+                        yield from by_rows(chain(runs.unmerged(), _popped(held.close()), keyed))
                         return
                     runs.add(self._sorted(joined(held.close()), most, context))
-            if runs:
-                if held.rows:
-                    runs.add(self._sorted(joined(held.close()), most, context))
-                yield from self._merged(runs, most, context)
-            elif held.rows:
+            if runs and held.rows:
+                runs.add(self._sorted(joined(held.close()), most, context))
+            if held.rows:
                 held.batches[:] = [joined(held.batches)]
-                rows = self._sorted(held.batches[0], most, context)
-                yield from self._as_rows(rows.take(part) for part in _growing(len(rows)))
+                yield from of_vectors(self._sorted(held.batches[0], most, context))
+            elif not runs.can_be_merged:
+                yield from by_rows(runs.unmerged())
+            elif runs:
+                for rows in runs.merged(lambda batch: self._order(batch, context, by_number=True), most):
+                    yield from of_vectors(rows)
 
     def _is_quick(self, batch: Batch) -> bool:
         """Whether it pays to sort such rows twice, as `Runs` does."""
         return all(key.by_numpy(batch[id_]) for id_, key in self._keys.items())
-
-    def _merged(self, runs: Runs, most: int | None, context: ExecutionContext) -> Rows:
-        if not runs.can_be_merged:
-            return self._by_rows(self._as_rows(runs.unmerged()), context)
-        merged = runs.merged(lambda batch: self._order(batch, context, by_number=True), most)
-        return self._as_rows(rows.take(part) for rows in merged for part in _growing(len(rows)))
 
     def _candidates(self, batch: Batch, most: int, context: ExecutionContext) -> Batch:
         """The rows that can be among the first ones, as far as the first key tells."""
@@ -163,9 +181,9 @@ def _popped(batches: list[Batch]) -> Iterator[Batch]:
         yield batches.pop(0)
 
 
-def _growing(count: int) -> Iterator[Ordinals]:
+def _growing(count: int, step: int = 256) -> Iterator[Ordinals]:
     """The ordinals in parts, of which the first ones are small because a LIMIT may need no others."""
-    start, step = 0, 256
+    start = 0
     while start < count:
         yield np.arange(start, min(start + step, count))
         start, step = start + step, min(4 * step, BATCH_ROWS)
