@@ -6,6 +6,7 @@ import tracemalloc
 from collections import Counter
 from contextvars import copy_context
 from datetime import UTC
+from decimal import Decimal
 from zoneinfo import ZoneInfo
 
 import numpy as np
@@ -15,12 +16,14 @@ from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.vectors import runs, scan
-from mynode.sql.execution.vectors.columns import Batch, Numbers, Objects
+from mynode.sql.execution.vectors.columns import Batch, Numbers, Objects, as_numbers
 from mynode.sql.execution.vectors.expressions import Computed
+from mynode.sql.execution.vectors.keys import hashes
 from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.execution.vectors.spilling import NUMBER, merged
 from mynode.sql.functions import dates
 from mynode.values.time_zones import use_session_zone
+from mynode.values.types import NUMERIC
 from tests.support.examples import IS_SOAK
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
@@ -76,6 +79,11 @@ QUERIES = (
     "SELECT count(*), count(DISTINCT s), sum(price) FROM t WHERE k + 0 > 99",
     "SELECT b, count(DISTINCT k), sum(f), min(free) FROM t WHERE id <> 0 GROUP BY b",
     "SELECT avg(trunc(k * 0.0, 21)) FROM t",
+    "SELECT b, stddev(k), variance(big), var_pop(price), stddev_pop(free), variance(price / 7), var_samp(big * 1e50),"
+    " stddev(odd) FILTER (WHERE id > 7), variance(nullif(id, id)), var_pop(trunc(price, 40)) FROM t GROUP BY b",
+    "SELECT id, stddev(k), var_pop(odd) FROM t GROUP BY id",
+    "SELECT flag, free, b FROM t EXCEPT SELECT flag, price, b FROM t WHERE id > 9 GROUP BY 1, 2, 3",
+    "SELECT k, u FROM t INTERSECT SELECT k + 1, u FROM t",
     "SELECT DISTINCT s, b FROM t",
     "SELECT sum(f), string_agg(flag, '') FROM t WHERE id <> 102 AND f < 9",
     "SELECT a.id, b.id, b.s FROM t a JOIN t b ON a.price = b.free AND a.k < b.k",
@@ -116,17 +124,25 @@ QUERIES = (
 )
 IN_ANOTHER_ORDER = (
     "SELECT k % 3, array_agg(price * 2), sum(100 / k) FILTER (WHERE k <> 0), count(*), sum(f) FROM t GROUP BY 1",
-    "SELECT id, array_agg(s), json_agg(t), jsonb_object_agg(id, k), array_agg(1), json_agg(NULL::int) FROM t GROUP BY 1",
+    "SELECT id, array_agg(s), json_agg(t), jsonb_object_agg(id, k), array_agg(1), json_agg(b) FROM t GROUP BY 1",
     "SELECT flag, b, string_agg(s, flag ORDER BY at DESC, u), array_agg(id ORDER BY f), avg(k) FROM t GROUP BY 1, 2",
     "SELECT odd, u, array_agg(id ORDER BY 100 / k) FILTER (WHERE k <> 0), min(free) FROM t GROUP BY 1, 2",
     "SELECT list, array_agg(DISTINCT k), string_agg(DISTINCT s, ','), count(DISTINCT free) FROM t GROUP BY 1",
     "SELECT b, array_agg(k) FILTER (WHERE id > 280), string_agg(s, '') FILTER (WHERE id < 0) FROM t GROUP BY 1",
-    "SELECT s, mode() WITHIN GROUP (ORDER BY k), percentile_disc(0.3) WITHIN GROUP (ORDER BY day DESC) FROM t GROUP BY 1",
+    "SELECT s, mode() WITHIN GROUP (ORDER BY k), percentile_disc(0.3) WITHIN GROUP (ORDER BY day) FROM t GROUP BY 1",
     "SELECT k, percentile_cont(ARRAY[k / 40.0, 1]) WITHIN GROUP (ORDER BY price) FROM t WHERE k > 0 GROUP BY 1",
     "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY f), percentile_disc(0.9) WITHIN GROUP (ORDER BY s),"
     " array_agg(k), count(*), mode() WITHIN GROUP (ORDER BY flag) FROM t",
     "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY f), array_agg(k), count(*) FROM t WHERE k + 0 > 99",
     "SELECT b, array_agg(k), array_agg(id ORDER BY k) FROM t WHERE k + 0 > 99 GROUP BY b",
+    "SELECT k, flag FROM t EXCEPT ALL SELECT k, flag FROM t WHERE b",
+    "SELECT b, price FROM t INTERSECT ALL SELECT NOT b, round(free, 2) FROM t",
+    "SELECT count(*) FROM (SELECT k, s FROM t EXCEPT ALL SELECT k, s FROM t WHERE k + 0 > 99) q",
+    "SELECT a.id, a.s, b.id, b.price FROM t a FULL JOIN t b ON a.k = b.k + 20 AND a.id < b.id",
+    "SELECT * FROM (SELECT id, flag, day FROM t WHERE b) a FULL JOIN (SELECT s, flag, day FROM t) b USING (flag, day)",
+    "SELECT a.id, b.id FROM (SELECT * FROM t WHERE k + 0 > 99) a FULL JOIN t b ON a.price = b.free",
+    "SELECT a.id, b.id FROM t a FULL JOIN (SELECT * FROM t WHERE k + 0 > 99) b ON a.price = b.free",
+    "SELECT count(*), count(c.id) FROM t a FULL JOIN t b ON a.id = b.k FULL JOIN t c ON c.id = b.id + 99",
     "SELECT percentile_cont(2) WITHIN GROUP (ORDER BY f) FROM t",
     "SELECT n % 7, array_agg(n ORDER BY -n), count(*) FROM t, generate_series(1, k) n WHERE id < 20 GROUP BY 1",
 )
@@ -257,6 +273,14 @@ def test_nans_inside_arrays_are_equal(decodings):
         assert database.rows("SELECT min(id), count(*) FROM t GROUP BY f") == [(0, 1), (1, 2), (3, 1)]
         assert database.rows("SELECT count(*) FROM t a JOIN t b USING (f)") == [(5,)]
     assert decodings
+
+
+def test_a_numeric_has_the_same_hash_in_any_form():
+    values = [None, *map(Decimal, ("0", "-1", "-1.000", "1", "-2", "12.5", "-0.001", str(2**61 - 1), "-1e40"))]
+    expected = hashes([Objects.of(values)], [NUMERIC], 1).tolist()
+    assert hashes([as_numbers(Objects.of(values), Kind.NUMERIC)], [NUMERIC], 1).tolist() == expected
+    for value, own in zip(values, expected, strict=True):
+        assert hashes([as_numbers(Objects.of([value]), Kind.NUMERIC).compact()], [NUMERIC], 1).tolist() == [own]
 
 
 def test_a_merge_holds_few_wide_rows():

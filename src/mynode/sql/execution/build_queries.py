@@ -308,6 +308,11 @@ class QueryBuilder:
             lambda node, table: counts_in(list(map(self.for_partition(table).ranges, stored_scans(node))))
         )
 
+    @property
+    def measures(self) -> bool:
+        """Whether the statement is an EXPLAIN ANALYZE."""
+        return self._measures
+
     def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
         return analyze.measured(operator, node) if self._measures else operator

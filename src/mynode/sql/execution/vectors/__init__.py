@@ -24,7 +24,7 @@ the same too, unless an operator says otherwise.
 | `kernels`, `arithmetic`, `floats`, `times` | the functions that numpy computes |
 | `documents` | members of JSON documents |
 | `keys` | numbers for equal keys, which take the place of hash tables |
-| `joins`, `aggregation`, `sorting`, `spilling` | the operators that hold rows |
+| `joins`, `aggregation`, `set_operations`, `sorting`, `spilling` | the operators that hold rows |
 | `radix`, `runs` | the order of integers and short texts; sorts beyond `work_mem` |
 | `partials` | the aggregates |
 | `sorted_groups` | the aggregates that collect their values, or have an order |

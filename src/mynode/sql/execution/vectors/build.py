@@ -43,6 +43,7 @@ from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
 from mynode.sql.execution.vectors.kinds import kind_of
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
+from mynode.sql.execution.vectors.set_operations import counted
 from mynode.sql.execution.vectors.sorted_groups import SortedAggregation
 from mynode.sql.execution.vectors.sorting import Sort
 from mynode.sql.execution.vectors.spilling import for_readers
@@ -78,6 +79,10 @@ class RowBuilder(Protocol):
     """The builder of the operators on rows."""
 
     tables: dict[Any, TableRows]
+
+    @property
+    def measures(self) -> bool:
+        """Whether the statement is an EXPLAIN ANALYZE."""
 
     def query(self, node: plan.QueryNode) -> Batches:
         """The operator of a node."""
@@ -246,9 +251,11 @@ class _Builder:
                 look_up, needed = self.lookup_join(node, wanted)
                 left = self.input(node.left, needed)
                 return lambda context: look_up(_later(left, context), context)
-            case plan.SetOperation():
+            case plan.SetOperation(plan.SetOperator.UNION):
                 sides = [self._renamed(side, node.columns, wanted) for side in (node.left, node.right)]
                 return lambda context: (batch for side in sides for batch in side(context))
+            case plan.SetOperation():
+                return self._counted(node)
             case plan.Apply():
                 return self._with_result(node, wanted)
         unreachable("the node has a vector form")
@@ -281,6 +288,12 @@ class _Builder:
         return lambda context: (
             Batch(len(batch), {id_: batch[old.id] for id_, old in own.items()}) for batch in source(context)
         )
+
+    def _counted(self, node: plan.SetOperation) -> Vectors:
+        """It also does the work of a DISTINCT on its left side, unless EXPLAIN ANALYZE needs the rows of that."""
+        first = node.left.input if isinstance(node.left, plan.Distinct) and not self._rows.measures else node.left
+        left, right = (self._renamed(side, node.columns, set(node.columns)) for side in (first, node.right))
+        return counted(node, left, right, is_distinct=first is not node.left)
 
     def _with_result(self, node: plan.Apply, wanted: Set[PlanColumn]) -> Vectors:
         """A sub-query whose result is the same for all rows. As for rows, it runs when the first of them arrives."""

@@ -85,7 +85,7 @@ _ROW_US: Final = 0.5
 _FEW_LOOKUPS: Final = 32
 _SEEN_BYTES: Final = 16 * MIB
 
-_WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.SetOperation, plan.Apply, plan.Limit)
+_WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.Apply, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
 _AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.second is None)
 
@@ -100,7 +100,7 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[Lar
         if is_read_whole or isinstance(node, plan.Aggregation | plan.Sort):
             part = [node, *_part(node.input)] if _sorts_vectors(node) else list(_part(node))
             scans = _large_scans(part) or _fetching(node) or _large_scans(_paired(part))
-            has_work = not all(isinstance(each, _WITHOUT_WORK) for each in part) or all(map(_uses_few_columns, scans))
+            has_work = any(map(_has_work, part)) or all(map(_uses_few_columns, scans))
             if scans and has_work and not outer_columns(node) and not is_volatile_plan(node):
                 yield node, scans
                 others = (below for each in part for below in _inputs(each) if not has_vector_form(below))
@@ -108,6 +108,12 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[Lar
                 continue
         is_kept = isinstance(node, plan.Filter) and node.kept  # Even below an EXISTS, it soon reads all rows.
         waiting += zip(inputs(node), are_read_whole(node, is_read_whole or is_kept), strict=False)
+
+
+def _has_work(node: plan.QueryNode) -> bool:
+    if isinstance(node, plan.SetOperation):
+        return node.operator is not plan.SetOperator.UNION
+    return not isinstance(node, _WITHOUT_WORK)
 
 
 def _sorts_vectors(node: plan.QueryNode) -> TypeGuard[plan.Sort]:
@@ -429,13 +435,17 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return bool(node.columns)
         case plan.Join():
             # Without keys, each pair is tested, which is faster than for rows only if the columns have numbers.
-            is_fast = bool(node.keys) or all(kind_of(each.type) for each in columns_of(expressions(node)))
+            is_fast = all(kind_of(each.type) for each in columns_of(expressions(node)))
             is_of_rows = _has_more_rows(node.left, node.right) or _has_more_rows(node.right, node.left)
-            return node.kind is not plan.JoinKind.FULL and is_fast and not (node.keys and is_of_rows)
+            return not is_of_rows if node.keys else is_fast and node.kind is not plan.JoinKind.FULL
         case plan.LookupJoin():
             return lookup_of(node) is not None
-        case plan.SetOperation():
-            return node.operator is plan.SetOperator.UNION
+        case plan.SetOperation(plan.SetOperator.UNION):
+            return True
+        case plan.SetOperation(_, left, right):  # Both sides are grouped, while the code for rows holds only the right.
+            most = estimated_rows(right) * (10 if any(kind_of(each.type) for each in node.columns) else 0.1)
+            is_worth = isinstance(left, plan.Distinct) or estimated_rows(left) < most
+            return is_worth and bool(node.columns)
         case plan.Apply():
             return not isinstance(node.question, plan.AnyMatch) and not outer_columns(node.subquery)
         case plan.Aggregation() if sorts_groups(node):

@@ -1,4 +1,7 @@
-"""Joins of vectors. Pairs come in the order of the left side, and for each left row in that of the right side."""
+"""Joins of vectors. Pairs come in the order of the left side, and for each left row in that of the right side.
+
+The right rows of a full join that have no partner come last, in any order.
+"""
 
 from __future__ import annotations
 
@@ -32,8 +35,10 @@ from mynode.sql.execution.vectors.spilling import (
     FIRST_KEY,
     NUMBER,
     Held,
+    for_readers,
     merged,
     numbered,
+    numbered_last,
     read,
     spread,
     stored,
@@ -63,7 +68,8 @@ class Side(Frozen):
 class _Table:
     """The rows of the right side, without those that have a NULL in their key.
 
-    The partners for the key with the number n are the rows `order[starts[n] : starts[n] + counts[n]]`.
+    The partners for the key with the number n are the rows `order[starts[n] : starts[n] + counts[n]]`. A full
+    join notes in `matched` which rows have a partner.
     """
 
     def __init__(self, rows: Batch, keys: dict[int, SqlType]) -> None:
@@ -71,6 +77,7 @@ class _Table:
         self.index = KeyIndex([rows[id_] for id_ in keys], list(keys.values()))
         self.counts = np.bincount(self.index.numbers, minlength=len(rows))
         self.is_unique = bool(self.counts.max() == 1)
+        self.matched = np.zeros(len(rows), bool)
         self._layout: tuple[Ordinals, Ordinals] | None = None
 
     def partners(self, numbers: Ordinals, ordinals: Ordinals | int) -> Ordinals:
@@ -105,7 +112,7 @@ class _Table:
 
 
 class HashJoin:
-    """An inner, left, semi or anti join by equal keys. Without keys, all rows have the same one.
+    """A join by equal keys. Without keys, all rows have the same one. A full join must have keys.
 
     Args:
         types: the types of the keys.
@@ -122,10 +129,24 @@ class HashJoin:
         self._keys = {FIRST_KEY - ordinal: type_ for ordinal, type_ in enumerate(types or [BOOLEAN])}
         self._test = test
         self._wanted = [*wanted, NUMBER]
+        self._keeps_left = kind in (JoinKind.LEFT, JoinKind.FULL)
 
     def run(self, left: Iterable[Batch], right: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The result. The right side is read first."""
-        return self._run(self._left.keyed(left, context), self._right.keyed(right, context), 0, context)
+        sides = self._left.keyed(left, context), self._right.keyed(right, context)
+        return self._full(*sides, context) if self._kind is JoinKind.FULL else self._run(*sides, 0, context)
+
+    def _full(self, left: Iterable[Batch], right: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
+        """The right rows with a NULL in their key wait in a spool, because no hash function could spread them."""
+
+        def noted(batch: Batch) -> Batch:
+            if rows := batch.where(self._have_nulls(batch)):
+                alone.add([self._alone(rows, self._left).compact()])
+            return batch
+
+        with for_readers(context.memory) as alone:
+            yield from self._run(left, map(noted, right), 0, context)
+            yield from alone
 
     def narrowed(self, left: Batch, right: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The rows of the right side whose keys one of these left rows has."""
@@ -138,7 +159,15 @@ class HashJoin:
                     yield batch.take(rows)
 
     def _without_nulls(self, batch: Batch) -> Batch:
-        return batch.where(~np.logical_or.reduce([batch[id_].are_null() for id_ in self._keys]))
+        return batch.where(~self._have_nulls(batch))
+
+    def _have_nulls(self, batch: Batch) -> Mask:
+        mask: Mask = np.logical_or.reduce([batch[id_].are_null() for id_ in self._keys])
+        return mask
+
+    def _alone(self, rows: Batch, other: Side) -> Batch:
+        """Rows without a partner, with NULLs for the other side."""
+        return rows.beside({id_: only_nulls(len(rows)) for id_ in other.columns if id_ in self._wanted}, self._wanted)
 
     def _run(
         self, left: Iterable[Batch], right: Iterable[Batch], depth: int, context: ExecutionContext
@@ -161,6 +190,11 @@ class HashJoin:
             for batch in left:
                 pause_if_due()
                 yield from filter(None, self._matched(batch, table, context))
+            if table is not None and self._kind is JoinKind.FULL:
+                unmatched = np.flatnonzero(~table.matched)
+                for start in range(0, len(unmatched), BATCH_ROWS):
+                    rows = self._alone(table.rows.take(unmatched[start : start + BATCH_ROWS]), self._left)
+                    yield numbered_last(rows) if depth else rows
 
     def _spilled(
         self, left: Iterable[Batch], right: Iterable[Batch], depth: int, context: ExecutionContext
@@ -168,8 +202,8 @@ class HashJoin:
         with ExitStack() as stack:
             rights = spread(right, self._keys, depth, context.memory, stack)
             lefts = spread(numbered(left), self._keys, depth, context.memory, stack)
-            pairs = zip(lefts, rights, strict=True)
-            results = (self._run(read(mine), read(theirs), depth + 1, context) for mine, theirs in pairs if mine)
+            pairs = (each for each in zip(lefts, rights, strict=True) if each[0] or self._kind is JoinKind.FULL)
+            results = (self._run(read(mine), read(theirs), depth + 1, context) for mine, theirs in pairs)
             yield from merged(results, context.memory)
 
     def _row_by_row(self, left: Iterable[Batch], right: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
@@ -202,7 +236,9 @@ class HashJoin:
             assert table is not None
             end = int(mine[-1])  # The last row can have more partners in the next portion.
             left, right = self._passing(batch, table.rows, mine, theirs, context)
-            if self._kind is JoinKind.LEFT:
+            if self._kind is JoinKind.FULL:
+                table.matched[right] = True
+            if self._keeps_left:
                 matched[left] = True
                 alone, done = done + np.flatnonzero(~matched[done:end]), end
                 order = np.argsort(np.concatenate((left, alone)), kind="stable")
@@ -210,15 +246,13 @@ class HashJoin:
                     np.concatenate(both).take(order) for both in ((left, alone), (right, np.full(len(alone), -1)))
                 )
             yield self._paired(batch.take(left), table.rows, right)
-        if self._kind is JoinKind.LEFT:
-            rest = batch.take(done + np.flatnonzero(~matched[done:]))
-            nulls = {id_: only_nulls(len(rest)) for id_ in self._right.columns if id_ in self._wanted}
-            yield rest.beside(nulls, self._wanted)
+        if self._keeps_left:
+            yield self._alone(batch.take(done + np.flatnonzero(~matched[done:])), self._right)
 
     def _paired(self, left: Batch, right: Batch, rows: Ordinals) -> Batch:
         """The left rows beside these right rows, where -1 stands for NULLs."""
         vectors = right.take(rows).vectors(self._wanted)
-        if self._kind is JoinKind.LEFT and (nulls := rows < 0).any():
+        if self._keeps_left and (nulls := rows < 0).any():
             vectors = {id_: vector.with_nulls(nulls) for id_, vector in vectors.items()}
         return left.beside(vectors, self._wanted)
 

@@ -6,6 +6,7 @@ dict, once for each of their vector's `values`. Keys with several values are num
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from itertools import repeat
 from typing import Any, Final
@@ -24,6 +25,7 @@ from mynode.sql.execution.vectors.columns import (
     Vector,
     as_numbers,
     as_objects,
+    portions,
 )
 from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.values.nans import NESTED, canonical
@@ -53,7 +55,9 @@ def hashes(vectors: Sequence[Vector], types: Sequence[SqlType], seed: int) -> Ar
     """For each row, a number below 2 ** 31 that is the same for equal keys, in whatever form the vectors have them."""
     mixed = np.full(len(vectors[0]), seed, np.int64)
     for vector, type_ in zip(vectors, types, strict=True):
-        if (numbers := _integers(vector, type_)) is None:
+        if isinstance(vector, Numbers) and vector.kind is Kind.NUMERIC:
+            mixed += np.where(vector.are_null(), hash(None), _hashes_of_decimals(vector))
+        elif (numbers := _integers(vector, type_)) is None:
             mixed += as_objects(vector).mapped(lambda values: map(hash, _hashable(values)), np.int64)
         else:
             mixed += numbers.wide if numbers.nulls is None else np.where(numbers.nulls, 0, numbers.wide)
@@ -61,6 +65,15 @@ def hashes(vectors: Sequence[Vector], types: Sequence[SqlType], seed: int) -> Ar
             mixed *= _GOLDEN
             mixed ^= mixed >> 29
     return mixed >> 32 & 2**31 - 1
+
+
+def _hashes_of_decimals(numbers: Numbers) -> Array:
+    """What `hash` returns for them, without making them; see "Hashing of numeric types" in Python's manual."""
+    prime = sys.hash_info.modulus
+    factor = pow(10, -numbers.scale, prime)
+    parts = [(abs(part.astype(object)) * factor % prime).astype(np.int64) for part in portions(numbers.data)]
+    found: Array = np.concatenate(parts) * np.where(numbers.data < 0, -1, 1)
+    return np.where(found == -1, -2, found)
 
 
 # --- groups -----------------------------------------------------------------------------------------------------------

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from decimal import Decimal
 from functools import partial
 from itertools import pairwise
 from typing import Any, Final, NamedTuple, TypeAlias
@@ -14,6 +15,8 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.sql.execution.vectors.columns import (
     LIMIT,
+    LONG_LIMIT,
+    MOST_SCALE,
     PYTHON_ROWS,
     Numbers,
     Objects,
@@ -30,6 +33,8 @@ from mynode.sql.execution.vectors.times import parts_of
 from mynode.sql.functions.aggregates import AGGREGATES, FOLDS
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
+from mynode.sql.functions.numeric import multiply
+from mynode.sql.functions.statistics import STATISTICS
 from mynode.values.intervals import Interval
 from mynode.values.types import BIGINT, FLOAT, INTERVAL, NUMERIC, REAL
 
@@ -65,6 +70,9 @@ def partials_of(aggregate: Aggregate) -> tuple[Partial, ...]:
         return (_always(partial(_extreme, aggregate)),)
     if aggregate.name in FOLDS:
         return (_always(partial(_by_python, aggregate)),)
+    if _is_exact_variance(aggregate):
+        add = partial(_sum, Kind.NUMERIC)
+        return _COUNT, Partial(partial(_sum_of_powers, 1), add), Partial(partial(_sum_of_powers, 2), add)
     if not _is_sum(aggregate):
         return (Partial(lambda vector, *_: as_objects(vector), partial(_stepped, aggregate), is_in_order=True),)
     if aggregate.parameter in (FLOAT, REAL):
@@ -84,11 +92,18 @@ def _is_sum(aggregate: Aggregate) -> bool:
     return aggregate.name in ("sum", "avg") and aggregate.parameter in _SUMS
 
 
+def _is_exact_variance(aggregate: Aggregate) -> bool:
+    return aggregate in STATISTICS and aggregate.result is NUMERIC
+
+
 def finished(aggregate: Aggregate, partials: Sequence[Vector]) -> Vector:
     """The results, from the partial results of all rows."""
     first, finish = partials[0], aggregate.finish
     if aggregate.name in ("count", *FOLDS):
         return first
+    if _is_exact_variance(aggregate):
+        sums = zip(*(as_objects(each).to_list() for each in partials), strict=True)
+        return Objects.of(list(map(finish, with_pauses(sums))))
     if not _is_sum(aggregate):
         return vector_of([finish(each.state) for each in with_pauses(first.to_list())], aggregate.result)
     if aggregate.name == "avg":
@@ -137,6 +152,17 @@ def _sum(kind: Kind, vector: Vector, groups: Ordinals, count: int) -> Vector:
 
 
 _COUNT: Final = Partial(_count, partial(_sum, Kind.INTEGER))
+
+
+def _sum_of_powers(power: int, vector: Vector, groups: Ordinals, count: int) -> Vector:
+    """The sum of integers or NUMERICs, or of their squares, as a NUMERIC."""
+    if isinstance(vector, Numbers) and vector.most**power < LONG_LIMIT and vector.scale * power <= MOST_SCALE:
+        most, scales = vector.most**power, None if vector.scales is None else vector.scales * power
+        vector = Numbers(Kind.NUMERIC, vector.up_to(most) ** power, vector.nulls, most, vector.scale * power, scales)
+    else:
+        values = (value if value is None else Decimal(value) for value in with_pauses(as_objects(vector).to_list()))
+        vector = Objects.of([value if value is None or power == 1 else multiply(value, value) for value in values])
+    return _sum(Kind.NUMERIC, vector, groups, count)
 
 
 def _sum_of_floats(vector: Vector, groups: Ordinals, count: int) -> Vector:

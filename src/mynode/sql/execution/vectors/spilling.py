@@ -106,6 +106,11 @@ def numbered(batches: Iterable[Batch]) -> Iterator[Batch]:
         yield Batch(len(batch), {NUMBER: numbers, **batch.vectors()})
 
 
+def numbered_last(batch: Batch) -> Batch:
+    """The same rows, with a number that `merged` puts after all others."""
+    return batch.beside({NUMBER: Numbers(Kind.INTEGER, np.full(len(batch), 2**62), None, 2**62)}, batch.ids)
+
+
 def spread(
     batches: Iterable[Batch], keys: dict[int, SqlType], depth: int, memory: Memory, stack: ExitStack
 ) -> list[Spool[Batch]]:
