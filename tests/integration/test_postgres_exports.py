@@ -39,6 +39,8 @@ VALUES = {
     "bytes": "convert_to(n::text, 'UTF8')",
     "u": "md5(n::text)::uuid",
     "e": "'high'::level",
+    "folded": "repeat('Äb', n % 200)::citext",
+    "ordered": "repeat('Äb', n % 200) COLLATE \"en-US-x-icu\"",
     "nothing": "NULL::int",
     "a": "ARRAY[n, NULL]",
     "p": "ROW(n, 'x')::pair",
@@ -49,6 +51,7 @@ COLUMNS = ", ".join(
     for ordinal, (name, value) in enumerate(VALUES.items())
 )
 SET_UP = [
+    "CREATE EXTENSION citext",
     "CREATE TYPE level AS ENUM ('high')",
     "CREATE TYPE pair AS (x int, y text)",
     f"CREATE TABLE t AS SELECT n, 0 AS gone, {COLUMNS} FROM generate_series(1, 1200) AS n",

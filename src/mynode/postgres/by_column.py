@@ -23,6 +23,7 @@ from mynode.postgres.formats import Encode, Padded, text_of, text_of_real
 from mynode.postgres.rows import pack_head, pack_length
 from mynode.session.api import Row
 from mynode.values.arrays import may_need_quotes
+from mynode.values.citext import Citext, Collated
 from mynode.values.datetimes import format_offset
 from mynode.values.documents import Json, Jsonb
 from mynode.values.styles import styles
@@ -43,7 +44,7 @@ class _Lengths(dict[int, str]):
 
 
 _length: Final = _Lengths().__getitem__
-_text_of_json: Final = attrgetter("text")
+_own_text: Final = attrgetter("text")
 _zone_of: Final = attrgetter("tzinfo")
 
 
@@ -180,7 +181,10 @@ def _arrays(values: Sequence[tuple[Any, ...]]) -> Sequence[str] | None:
 _AT_ONCE: Final[dict[tuple[object, type], Callable[[Sequence[Any]], Sequence[str] | None]]] = {
     (text_of, str): _strings,
     (str.encode, str): _strings,
-    **{(text_of, kind): lambda values: _strings(list(map(_text_of_json, values))) for kind in (Json, Jsonb)},
+    **{
+        (text_of, kind): lambda values: _strings(list(map(_own_text, values)))
+        for kind in (Json, Jsonb, Citext, Collated)
+    },
     (text_of, int): lambda values: json.encode(values)[1:-1].decode().split(","),
     (text_of, bool): lambda values: list(map("ft".__getitem__, values)),
     (text_of, Decimal): _numerics,

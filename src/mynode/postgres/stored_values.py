@@ -100,6 +100,13 @@ def _copied(stored: _Stored) -> Column:
     return Column(stored.buffer.data, stored.firsts, stored.ends - stored.firsts, stored.nulls)
 
 
+def _without_rules(stored: _Stored) -> Column:
+    """The texts of values with a collation. Each follows the value's only NUL."""
+    zeros = np.flatnonzero(stored.buffer.bytes == 0)
+    firsts = np.where(stored.nulls, stored.ends, zeros.take(np.searchsorted(zeros, stored.firsts)) + 1)
+    return Column(stored.buffer.data, firsts, stored.ends - firsts, stored.nulls)
+
+
 def _days(stored: _Stored) -> Array | None:
     """The days since 1970; None if one is infinite."""
     days = stored.integers(EPOCH_DAY)
@@ -217,6 +224,8 @@ def _binary_numerics(stored: _Stored) -> Column | None:
 
 _WRITERS: Final[dict[tuple[Encode, int], Callable[[_Stored], Column | None]]] = {
     **{(text_of, form): _copied for form in (_STRING, packing.NUMERIC_CODE, packing.JSON_CODE, packing.JSONB_CODE)},
+    (text_of, packing.CITEXT_CODE): _copied,
+    (text_of, packing.COLLATED_CODE): _without_rules,
     (text_of, _INTEGER): _integers,
     (text_of, _BOOLEAN): lambda stored: stored.fields(np.where(stored.integers(), b"t", b"f")),
     (text_of, packing.DATE_CODE): _dates,

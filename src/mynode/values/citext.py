@@ -2,32 +2,92 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from functools import total_ordering
+from typing import Protocol
 
+from mynode.base.limits import PORTION
 from mynode.values.portions import lower
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class Citext:
-    """A text, and the same in lower case."""
+class Folding(Protocol):
+    """How texts get their keys.
 
-    text: str = field(compare=False)
-    folded: str
+    Attributes:
+        is_deterministic: different texts have different keys.
+    """
+
+    rules: str
+    is_deterministic: bool
+
+    def key(self, text: str) -> str:
+        """The key of a text."""
+
+
+class _LowerCase:
+    rules, is_deterministic, key = "", False, staticmethod(lower)
+
+    def __reduce__(self) -> str:
+        return "_LOWER_CASE"
+
+
+_LOWER_CASE: Folding = _LowerCase()
+
+
+@total_ordering
+class Citext:
+    """A text that never changes. Most uses need no key, so that is computed on first use."""
+
+    __slots__ = ("_key", "folding", "text")
+
+    def __init__(self, text: str, folding: Folding) -> None:
+        self.text, self.folding = text, folding
+        self._key = folding.key(text) if len(text) > PORTION else None  # That can pause, which a comparison must not.
 
     @classmethod
     def of(cls, text: str) -> Citext:
-        """The value with this text."""
-        return cls(text, lower(text))
+        """The CITEXT with this text."""
+        return cls(text, _LOWER_CASE)
+
+    @property
+    def folded(self) -> str:
+        """The key."""
+        if self._key is None:
+            self._key = self.folding.key(self.text)
+        return self._key
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Citext) or other.folding is not self.folding:
+            return NotImplemented
+        if self.folding.is_deterministic:
+            return self.text == other.text
+        return (self._key or self.folded) == (other._key or other.folded)
+
+    def __lt__(self, other: Citext) -> bool:
+        return (self._key or self.folded) < (other._key or other.folded)
+
+    def __gt__(self, other: Citext) -> bool:
+        return (self._key or self.folded) > (other._key or other.folded)
+
+    def __hash__(self) -> int:
+        return hash(self.text if self.folding.is_deterministic else self._key or self.folded)
 
     def __str__(self) -> str:
         return self.text
 
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}({self.text!r})"
+
     def __sizeof__(self) -> int:
         return 2 * self.text.__sizeof__()
 
+    def __reduce__(self) -> tuple[type[Citext], tuple[str, Folding]]:
+        return type(self), (self.text, self.folding)
 
-@dataclass(frozen=True, slots=True, order=True)
+
 class Collated(Citext):
-    """A text with a collation. `folded` is its sort key under these `rules` (`late.collations`)."""
+    """A text whose `folding` is a collation (`late.collations`)."""
 
-    rules: str = field(compare=False)
+    __slots__ = ()
+
+    def __sizeof__(self) -> int:
+        return 5 * self.text.__sizeof__()

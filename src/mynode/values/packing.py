@@ -170,7 +170,7 @@ def pack_value(value: object) -> msgpack.ExtType | str:
         case Multirange():
             return msgpack.ExtType(MULTIRANGE_CODE, pack(list(map(_range_fields, value.parts))))
         case Collated():
-            return msgpack.ExtType(COLLATED_CODE, f"{value.rules}\0{value.text}".encode())
+            return msgpack.ExtType(COLLATED_CODE, f"{value.folding.rules}\0{value.text}".encode())
         case Citext():
             return msgpack.ExtType(CITEXT_CODE, value.text.encode())
         case Ext():  # a value that a scan left encoded

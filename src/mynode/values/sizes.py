@@ -9,7 +9,7 @@ from typing import Any, Final
 from msgspec.msgpack import Ext
 
 from mynode.base.limits import LONG_BYTES
-from mynode.values.citext import Citext
+from mynode.values.citext import Citext, Collated
 from mynode.values.documents import Json, Jsonb
 from mynode.values.ranges import Multirange
 from mynode.values.records import Record
@@ -19,7 +19,9 @@ _SAMPLED: Final = 16
 _ROW_BYTES: Final = 72
 _VALUE_BYTES: Final = 40
 _RANGE_BYTES: Final = 250
-_OF_ANY_SIZE: Final = frozenset((str, bytes, Decimal, Citext, Json, Jsonb, Record, Multirange, tuple, list, Ext))
+_OF_ANY_SIZE: Final = frozenset(
+    (str, bytes, Decimal, Citext, Collated, Json, Jsonb, Record, Multirange, tuple, list, Ext)
+)
 
 
 def estimated_bytes(rows: Sequence[Row]) -> int:

@@ -24,7 +24,7 @@ from mynode.sql.execution.runtime import (
     ContextFunction,
     picked,
 )
-from mynode.sql.functions.comparison import ordinal_of_label
+from mynode.sql.functions.comparison import FOLDED, is_folded, ordinal_of_label
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -252,6 +252,8 @@ class Compiler:
             )
         if value.type.labels:
             value = Call(ordinal_of_label(value.type), (value,))
+        elif is_folded(value.type):
+            value = Call(FOLDED, (value,))
         code = self._source.value(value)
         given = "v" if code.nullable else f"(v := {code.text})"
         if value.type in OF_ANY_LENGTH:

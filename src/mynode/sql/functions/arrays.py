@@ -23,7 +23,7 @@ from mynode.base.sql_errors import (
     ProgramLimitExceededError,
 )
 from mynode.sql.functions.array_sets import contains, overlaps
-from mynode.sql.functions.comparison import EQUALITY, INEQUALITY
+from mynode.sql.functions.comparison import EQUALITY, INEQUALITY, as_in_python, is_folded
 from mynode.sql.functions.function import Aggregate, Function, Implementation
 from mynode.sql.functions.series import returning
 from mynode.values.arrays import (
@@ -365,8 +365,6 @@ def _unless_null(change: Callable[..., Array]) -> Implementation:
 
 
 _INTEGERS: Final = array_of(INTEGER) or INTEGER
-BOXING: Final = "({0},)"
-"""The `Function.inline` of `boxing`."""
 _KEPT: Final = 1_024
 
 
@@ -374,7 +372,8 @@ _KEPT: Final = 1_024
 def functions_for(single: SqlType) -> Sequence[Function]:
     """The operators and functions for a type of row values, an enumerated or a late type, and for arrays of it."""
     array = array_of(single) or single
-    own = _of_enum(single, array) if single.labels else _comparisons(single) if is_comparable(single) else ()
+    comparisons = as_in_python if is_folded(single) else _comparisons
+    own = _of_enum(single, array) if single.labels else comparisons(single) if is_comparable(single) else ()
     return (*own, *_of(array, single))
 
 
@@ -481,6 +480,10 @@ def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool)
     if compare.takes_context:
         raise FeatureNotSupportedError(f"{compare.name} {word} (array) is not supported")
     return Function(f"{compare.name} {word}", (compare.parameters[0], array), BOOLEAN, run, strict=False, nullable=True)
+
+
+BOXING: Final = "({0},)"
+"""The `Function.inline` of `boxing`."""
 
 
 @interned

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import operator
+from collections.abc import Iterator
 from functools import lru_cache
 from typing import Final
 
@@ -15,7 +16,18 @@ from mynode.values.compare import (
     numeric_less,
     numeric_less_or_equal,
 )
-from mynode.values.types import BOOLEAN, COMPARABLE_TYPES, FLOAT, INTEGER, NUMERIC, REAL, SAME_AS_TEXT, SqlType
+from mynode.values.types import (
+    BOOLEAN,
+    CITEXT,
+    COMPARABLE_TYPES,
+    FLOAT,
+    INTEGER,
+    NUMERIC,
+    REAL,
+    SAME_AS_TEXT,
+    TEXT,
+    SqlType,
+)
 
 _PYTHON_OPERATORS: Final[dict[str, tuple[str, Implementation]]] = {
     "=": ("==", operator.eq),
@@ -76,13 +88,23 @@ def ordinal_of_label(type_: SqlType) -> Function:
     return Function("enum_place", (type_,), INTEGER, ordinals.__getitem__)
 
 
+FOLDED: Final = Function("folded", (CITEXT,), TEXT, operator.attrgetter("folded"), "{0}.folded")
+"""The sort key of a CITEXT, or of a text with a collation."""
+
+
+def is_folded(type_: SqlType) -> bool:
+    """Whether `FOLDED` applies to values of this type."""
+    return type_.base is CITEXT or (type_.collation is not None and type_.element is None)
+
+
+def as_in_python(type_: SqlType) -> Iterator[Function]:
+    """The comparisons of a type whose values Python compares correctly."""
+    for name, (symbol, implementation) in _PYTHON_OPERATORS.items():
+        yield Function(name, (type_, type_), BOOLEAN, implementation, f"({{0}} {symbol} {{1}})", is_operator=True)
+
+
 COMPARISONS: Final = (
-    *(
-        Function(name, (type_, type_), BOOLEAN, implementation, f"({{0}} {symbol} {{1}})", is_operator=True)
-        for type_ in COMPARABLE_TYPES
-        if type_ not in (*_WITH_NAN, *SAME_AS_TEXT)
-        for name, (symbol, implementation) in _PYTHON_OPERATORS.items()
-    ),
+    *(each for type_ in COMPARABLE_TYPES if type_ not in (*_WITH_NAN, *SAME_AS_TEXT) for each in as_in_python(type_)),
     *(
         Function(name, (type_, type_), BOOLEAN, implementation, _SOURCES_WITH_NAN[name], is_operator=True)
         for type_, operators in _WITH_NAN.items()

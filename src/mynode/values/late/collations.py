@@ -22,7 +22,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
+from functools import cache
+from itertools import starmap
 from typing import Final
 from unicodedata import ucd_3_2_0 as unicode
 
@@ -106,6 +107,12 @@ class _Level(dict[int, str]):
             self[code] = weight
         return weight
 
+    def for_ascii(self) -> tuple[bytes, bytes]:
+        """The arguments of `bytes.translate`, which is several times as fast. No weight in ASCII is longer than one."""
+        weights = [self[code].encode("ascii") for code in range(128)]
+        ignored = bytes(code for code, weight in enumerate(weights) if not weight)
+        return b"".join(weight or b"\0" for weight in weights).ljust(256), ignored
+
     def of(self, text: str) -> str:
         if len(text) <= PORTION:
             return text.translate(self)
@@ -116,20 +123,38 @@ def _with_length(number: re.Match[str]) -> str:
     return f"0{chr(ord('0') + len(number[0]))}{number[0]}"
 
 
-@lru_cache
-def collator(rules: str) -> Callable[[str], Collated]:
-    """The function that gives a text its sort key. Raises `ValueError` for unknown rules."""
+class Collator:
+    """Gives a text its collation. Get one from `collator`."""
+
+    def __init__(self, rules: str) -> None:
+        self.rules, self.is_deterministic = rules, "d" in rules or not rules[:1].isdigit()
+        strength = int(rules[0]) if rules[:1].isdigit() else 0
+        chosen = [*range(min(strength, 2)), *([3] if "c" in rules else []), *([2] if strength == 3 else [])]
+        self._levels = [_Level(level, rules) for level in chosen]
+        self._for_ascii = [] if "n" in rules else [level.for_ascii() for level in self._levels]
+
+    def __call__(self, text: str) -> Collated:
+        """The text with this collation."""
+        return Collated(text, self)
+
+    def __reduce__(self) -> tuple[Callable[[str], Collator], tuple[str]]:
+        return collator, (self.rules,)
+
+    def key(self, text: str) -> str:
+        """The sort key."""
+        if not self._levels:
+            return text
+        last = text if self.is_deterministic else ""
+        if self._for_ascii and text.isascii() and len(text) <= PORTION:
+            return f"{_END.encode().join(starmap(text.encode().translate, self._for_ascii)).decode()}{_END}{last}"
+        compared = _LEADING_ZEROS.sub("", text) if "n" in self.rules else text
+        letters, *others = [level.of(compared) for level in self._levels]
+        return _END.join([_NUMBER.sub(_with_length, letters) if "n" in self.rules else letters, *others, last])
+
+
+@cache
+def collator(rules: str) -> Collator:
+    """Raises `ValueError` for unknown rules."""
     if not _RULES.fullmatch(rules):
         raise ValueError("unknown rules of a collation")
-    if not rules[:1].isdigit():
-        return lambda text: Collated(text, text, rules)
-    chosen = [*range(min(int(rules[0]), 2)), *([3] if "c" in rules else []), *([2] if rules[0] == "3" else [])]
-    first, *others = (_Level(level, rules) for level in chosen)
-
-    def collate(text: str) -> Collated:
-        compared = _LEADING_ZEROS.sub("", text) if "n" in rules else text
-        letters = _NUMBER.sub(_with_length, first.of(compared)) if "n" in rules else first.of(compared)
-        levels = [letters, *[level.of(compared) for level in others], text if "d" in rules else ""]
-        return Collated(text, _END.join(levels), rules)
-
-    return collate
+    return Collator(rules)
