@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.sql.functions import normal_forms, strings
-from mynode.sql.functions.encodings import decode, encode, unescaped
+from mynode.sql.functions.recoding import decode, encode, unescaped
 from mynode.values import binary, portions
 from tests.support.examples import CHARACTERS
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import codecs
 import hashlib
 from collections.abc import Callable
 from functools import cache, partial
@@ -13,76 +11,16 @@ from typing import Final
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
-    CharacterNotInRepertoireError,
     InvalidParameterValueError,
-    InvalidTextRepresentationError,
     ProgramLimitExceededError,
     SubstringError,
-    UntranslatableCharacterError,
 )
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.normal_forms import normalized
-from mynode.sql.syntax.escapes import unescape_unicode
-from mynode.values.binary import escaped, from_escaped, from_hexadecimal
-from mynode.values.portions import change, find, joined, portions, too_long
-from mynode.values.text import check_text, shortened
+from mynode.values.portions import change, find, portions, too_long
 from mynode.values.types import BIGINT, BYTEA, FLOAT, INTEGER, REAL, SMALLINT, TEXT, UUID
 
-_LONGEST_NAME: Final = 63
 _MAX_CODE_POINT: Final = 0x10FFFF
 _SURROGATES: Final = range(0xD800, 0xE000)
-
-_LINE_BYTES: Final = 57
-_LINE: Final = 76
-"""A line of base64 has 76 characters, which encode 57 bytes."""
-
-
-def encode(value: bytes, form: str) -> str:
-    """The bytes as text in the format `hex`, `base64` (in lines of 76 characters) or `escape`."""
-    match form[:_LONGEST_NAME].lower():
-        case "hex":
-            return value.hex()
-        case "base64":
-            return "".join(map(_in_base64, portions(value, 256 * _LINE_BYTES)))
-        case "escape":
-            return escaped(value)
-    raise _unknown_form(form)
-
-
-def _in_base64(value: bytes) -> str:
-    """Base64 with a line break after each full line, including the last."""
-    text = base64.b64encode(value).decode("ascii")
-    lines = [text[start : start + _LINE] for start in range(0, len(text), _LINE)]
-    return "\n".join(lines) + ("" if len(value) % _LINE_BYTES else "\n")
-
-
-def decode(text: str, form: str) -> bytes:
-    """The inverse of `encode`. Raises `ProgramLimitExceededError` for more bytes than a row can have."""
-    match form[:_LONGEST_NAME].lower():
-        case "hex":
-            return from_hexadecimal(text)
-        case "base64":
-            return _from_base64(text)
-        case "escape":
-            found = from_escaped(text)
-            if found is None:
-                raise InvalidTextRepresentationError(f"invalid input syntax for type {BYTEA}")
-            return found
-    raise _unknown_form(form)
-
-
-def _from_base64(text: str) -> bytes:
-    try:
-        digits = text.encode("ascii").translate(None, b" \t\r\n")
-        if b"=" not in digits[:-2]:
-            return joined((base64.b64decode(part, validate=True) for part in portions(digits)), b"")
-    except ValueError:
-        pass
-    raise InvalidParameterValueError("invalid base64 end sequence or symbol")
-
-
-def _unknown_form(form: str) -> InvalidParameterValueError:
-    return InvalidParameterValueError(f'unrecognized encoding: "{shortened(form)}"')
 
 
 def character(number: int) -> str:
@@ -123,53 +61,6 @@ def _trimmed(strip: Callable[[bytes, bytes], bytes], value: bytes, unwanted: byt
 
 def bit_count(value: bytes) -> int:
     return sum(int.from_bytes(part).bit_count() for part in portions(value))
-
-
-# --- encodings of texts ---------------------------------------------------------------------------------------------
-
-_CODECS: Final = {
-    **dict.fromkeys(("UTF8", "UNICODE"), "utf-8"),
-    **dict.fromkeys(("LATIN1", "ISO88591"), "latin-1"),
-    **dict.fromkeys(("LATIN9", "ISO885915"), "iso8859-15"),
-    "WIN1252": "cp1252",
-    "SQLASCII": "ascii",
-}
-"""Maps PostgreSQL's encoding names, in upper case and without punctuation, to Python's codecs."""
-
-
-def _codec(name: str) -> str:
-    plain = "".join(filter(str.isalnum, name[:_LONGEST_NAME])).upper()
-    codec = _CODECS.get(plain)
-    if codec is None:
-        raise InvalidParameterValueError(f'invalid encoding name "{shortened(name)}"')
-    return codec
-
-
-def convert_from(value: bytes, encoding: str) -> str:
-    """Decode bytes in this encoding."""
-    decoder = codecs.getincrementaldecoder(_codec(encoding))()
-    try:
-        text = "".join([*map(decoder.decode, portions(value)), decoder.decode(b"", final=True)])
-    except UnicodeDecodeError as error:
-        wrong = " ".join(f"0x{byte:02x}" for byte in error.object[error.start : error.end])
-        raise CharacterNotInRepertoireError(f'invalid byte sequence for encoding "{encoding}": {wrong}') from None
-    return check_text(text)
-
-
-def convert_to(text: str, encoding: str) -> bytes:
-    """The inverse of `convert_from`. Raises `ProgramLimitExceededError` for more bytes than a row may have."""
-    codec = _codec(encoding)
-    try:
-        return joined((part.encode(codec) for part in portions(text)), b"")
-    except UnicodeEncodeError as error:
-        raise UntranslatableCharacterError(
-            f'character U+{ord(error.object[error.start]):04X} has no equivalent in encoding "{encoding}"'
-        ) from None
-
-
-def unescaped(text: str) -> str:
-    """The text with the escapes `\\XXXX`, `\\uXXXX`, `\\+XXXXXX` and `\\UXXXXXXXX` replaced by their characters."""
-    return check_text(unescape_unicode(text, "\\", None, letters=True))
 
 
 _empty_hash: Final = cache(partial(hashlib.new, usedforsecurity=False))
@@ -213,13 +104,6 @@ ENCODINGS: Final = (
     ),
     Function("bit_count", (BYTEA,), BIGINT, bit_count),
     Function("position", (BYTEA, BYTEA), INTEGER, lambda value, part: find(value, part) + 1),
-    Function("encode", (BYTEA, TEXT), TEXT, encode),
-    Function("decode", (TEXT, TEXT), BYTEA, decode),
-    Function("convert_from", (BYTEA, TEXT), TEXT, convert_from),
-    Function("convert_to", (TEXT, TEXT), BYTEA, convert_to),
-    Function("normalize", (TEXT,), TEXT, normalized),
-    Function("normalize", (TEXT, TEXT), TEXT, normalized),
-    Function("unistr", (TEXT,), TEXT, unescaped),
     Function("md5", (TEXT,), TEXT, _md5_of_text),
     Function("md5", (BYTEA,), TEXT, lambda value: _digest("md5", value).hex()),
     *(Function(name, (BYTEA,), BYTEA, partial(_digest, name)) for name in ("sha224", "sha256", "sha384", "sha512")),

@@ -59,6 +59,7 @@ MEMBERS: Final = {
     ),
     "functions.number_reading": (BUILT_IN, "to_number"),
     "functions.number_templates": (BUILT_IN, "to_char"),
+    "functions.recoding": (BUILT_IN, "convert_from convert_to decode encode normalize unistr"),
     "functions.regular_expressions": (
         BUILT_IN,
         """!~ !~* regexp_count regexp_instr regexp_like regexp_match regexp_matches regexp_replace regexp_split_to_array
