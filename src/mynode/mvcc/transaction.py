@@ -311,7 +311,7 @@ class Transaction:
         longest: int,
         decoder: Decoder | None = None,
         all_keys: bool = True,
-        sift: Callable[[Iterator[Run]], Iterator[Run]] | None = None,
+        sift: Iterable[Callable[[Iterator[Run]], Iterator[Run]]] = (),
     ) -> Iterator[Run]:
         """Like `scan`, but in runs, which the caller must not change; the last run can be empty.
 
@@ -319,8 +319,8 @@ class Transaction:
             first: how many items the first run has. Each run is twice as long as the one before, up to `longest`.
             decoder: decodes the values.
             all_keys: if false, a decoded run may lack any key but its last, which saves time.
-            sift: drops items and splits runs. The walked range ends at the last item that it has passed on, so the
-                items after that one must have no effect.
+            sift: steps that drop items and split runs. The walked range ends at the last item that they have passed
+                on, so the items after that one must have no effect.
         """
         walk = _Walk(low, high, reverse=reverse)
         own = self.writes.chunks(low, high, reverse=reverse)
@@ -335,7 +335,8 @@ class Transaction:
             leaves = (part[:2] for part in self.view.scan_parts(decoder, low, high, first, reverse=reverse))
             mixed = _resized(_with_own(leaves, own, reverse=reverse), first, longest)
             runs = ((keys, decoder.decode_remaining(items)) for keys, items in mixed)
-        runs = runs if sift is None else sift(runs)
+        for step in sift:
+            runs = step(runs)
         return self._recorded(runs, walk) if self.record_reads else runs
 
     def _recorded(self, runs: Iterator[Run], walk: _Walk) -> Iterator[Run]:

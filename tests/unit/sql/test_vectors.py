@@ -722,7 +722,7 @@ def test_columns_without_room_are_decoded_only_for_rows_that_pass(long, decoding
 @pytest.fixture
 def bulky(long, monkeypatch):
     monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
-    monkeypatch.setattr("mynode.sql.execution.vectors.build._BULKY_BYTES", 10_000)
+    monkeypatch.setattr("mynode.sql.execution.vectors.build.BULKY_BYTES", 10_000)
     monkeypatch.setattr("mynode.sql.execution.vectors.scan._SIFTED_PER_TWIG", 12)
     long.execute("ALTER TABLE t ADD k INT, ADD note JSON")
     long.execute("UPDATE t SET k = id % 100, note = to_json(repeat('x', id % 200 * 100))")

@@ -15,11 +15,10 @@ from copy import copy
 from dataclasses import replace
 from functools import cache, partial
 from itertools import filterfalse
-from typing import TYPE_CHECKING, Final, Self, TypeGuard, assert_never
+from typing import TYPE_CHECKING, Final, ParamSpec, Self, TypeGuard, TypeVar, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LargeLateModule, LateModule
-from mynode.mvcc.decoded import Search
 from mynode.relation.paths import AccessPath
 from mynode.relation.records import scan_decoder
 from mynode.relation.routines import Routine
@@ -44,7 +43,7 @@ from mynode.sql.execution import (
     with_queries,
 )
 from mynode.sql.execution.compiler import Compiler, RowsFunction
-from mynode.sql.execution.context import B, Batches, ExecutionContext, RowsOf, Source
+from mynode.sql.execution.context import B, Batches, RowsOf, Source
 from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, lookup_joined, tested_match
 from mynode.sql.execution.read_ahead import first_rows_below
 from mynode.sql.execution.scan import (
@@ -119,13 +118,16 @@ from mynode.values.compare import has_equal_forms
 from mynode.values.types import BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
 
 if TYPE_CHECKING:
-    from mynode.sql.execution import grid_scan, needles
+    from mynode.sql.execution import grid_scan, long_scans, needles
     from mynode.sql.execution.vectors import build as vectors
 else:
     grid_scan = LateModule("mynode.sql.execution.grid_scan", "scans of several columns of an index")
+    long_scans = LateModule("mynode.sql.execution.long_scans", "long scans")
     needles = LateModule("mynode.sql.execution.needles", "long scans")
     vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
 
+P = ParamSpec("P")
+T = TypeVar("T")
 
 _INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
 """Types with values that are equal but not the same, such as 0.0 and -0.0, or 1.0 and 1.00."""
@@ -448,8 +450,9 @@ class QueryBuilder:
             return node.partitions.operator(build, first_rows)
         rows, path = self.tables[node.table.key], node.path
         give = _given(node, self._carried.get(id(node)), is_read_whole=is_read_whole)
-        search = None if condition is None else _searcher(node, condition)
-        give = replace(give, first_rows=first_rows, sieve=sieve, search=search, is_direct=id(node) in self._direct)
+        give = replace(give, first_rows=first_rows, sieve=sieve, is_direct=id(node) in self._direct)
+        if condition is not None:
+            give = _for_filter(give, node, rows, condition)
         if path is None:
             table = scan(rows, whole((rows.low, rows.high)), give)
             return table if node.search is None else inverted.searched(rows, node, node.search, table, give)
@@ -650,19 +653,32 @@ def _given(node: plan.Scan, encoded: Set[int] | None = None, *, is_read_whole: b
     )
 
 
-def _searcher(node: plan.Scan, condition: Expression) -> needles.Searcher:
-    searcher = cache(lambda: needles.searcher(node, condition))
+def _for_filter(give: Given, node: plan.Scan, rows: TableRows, condition: Expression) -> Given:
+    """With the ways in which a long scan can skip the rows that a filter would reject."""
+    search = _on_first_call(lambda: needles.searcher(node, condition))
+    if node.table_rows <= plan.UNKNOWN_ROWS or give.from_entries:
+        return replace(give, search=search)
+    relief = _on_first_call(lambda: long_scans.relief(node, rows, _early_parts(node, condition)))
+    return replace(give, search=search, relief=relief)
 
-    def search(context: ExecutionContext) -> Search | None:
-        return searcher()(context)
 
-    return search
+def _on_first_call(make: Callable[[], Callable[P, T]]) -> Callable[P, T]:
+    made = cache(make)
+
+    def call(*given: P.args, **named: P.kwargs) -> T:
+        return made()(*given, **named)
+
+    return call
+
+
+def _early_parts(node: plan.Scan, condition: Expression) -> tuple[Expression, ...]:
+    """The parts of the condition that need only the table's columns, and can be tested early and twice."""
+    parts = () if is_volatile(condition) else conjuncts(condition)
+    return tuple(part for part in parts if node.key not in columns_in(part) and is_built_in(part))
 
 
 def _sieve(node: plan.Scan, condition: Expression) -> Sieve | None:
-    """The parts of the condition that need only the table's columns, and can be tested early and twice."""
-    fitting = (part for part in conjuncts(condition) if node.key not in columns_in(part) and is_built_in(part))
-    early = None if is_volatile(condition) else conjunction(tuple(fitting))
+    early = conjunction(_early_parts(node, condition))
     return None if early is None else Compiler(node.table_columns).positions(early)
 
 

@@ -16,6 +16,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Decoder, Run, Search
 from mynode.mvcc.transaction import Item, Transaction, runs_of
+from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import KeySet
 from mynode.relation import covering
 from mynode.relation.covering import FromEntries
@@ -37,6 +38,11 @@ FirstRows: TypeAlias = Callable[[ExecutionContext], int]
 Sieve: TypeAlias = Callable[[Sequence[Row], ExecutionContext], Sequence[int]]
 """The positions of the rows that the filter above a scan may accept. It has no effects."""
 
+Relief: TypeAlias = Callable[[ReadView, KeyLimits, Run, "Given", ExecutionContext], Iterator[Run] | None]
+"""Gets the rest of a long scan's range, and its last run. See `long_scans`."""
+
+_LONG_ROWS: Final = 5_000
+"""A scan asks for `Relief` after every so many rows."""
 _FIRST_STEP: Final = 16
 """The size of the first batch. Each later batch doubles in size, so that a LIMIT reads few unused rows."""
 FIRST_LOOKUPS: Final = 7
@@ -61,6 +67,7 @@ class Given(Frozen):
         is_read_whole: the plan reads all rows, so even the first batch is full.
         sieve: for locked rows; see `_sifted`.
         search: see `needles`.
+        relief: see `long_scans`.
         is_direct: see `change_inputs`. The order of the rows does not matter then.
     """
 
@@ -74,6 +81,7 @@ class Given(Frozen):
     first_rows: FirstRows
     sieve: Sieve | None = None
     search: Callable[[ExecutionContext], Search | None] | None = None
+    relief: Relief | None = None
     is_direct: bool = False
 
     def reads_exactly(self, transaction: Transaction) -> bool:
@@ -121,15 +129,18 @@ def rows_between(
     transaction = context.transaction.for_scan(is_locked=give.is_locked)
     is_exact, sieve = give.reads_exactly(transaction), give.sieve
     if give.fetches and (give.is_read_whole or (is_exact and sieve)):
-        sift = partial(_sifted_entries, rows, give.decoder, sieve, context) if is_exact and sieve else None
+        sift = [partial(_sifted_entries, rows, give.decoder, sieve, context)] if is_exact and sieve else []
         first = 1 if is_exact else first or _MANY_LOOKUPS
         entries = transaction.scan_runs(low, high, reverse=give.reverse, first=first, longest=ROWS_PER_BATCH, sift=sift)
         return _batches(rows, _fetched(transaction, entries, give), give, transaction)
     if give.fetches or (is_exact and sieve is None):
         return rows_of(rows, transaction.scan(low, high, reverse=give.reverse), give, transaction, first)
     decoder = give.decoder
+    steps = [partial(_sifted, rows, sieve, context, is_exact)] if sieve else []
     if give.search and not transaction.notes.reads_exactly:  # SKIP LOCKED must see the rows that others hold.
         decoder = decoder.searching(partial(give.search, context))
+        if give.relief and not transaction.has_written_in(low, high):
+            steps.insert(0, partial(_relieved, give.relief, transaction.view, (low, high), give, context))
     runs = transaction.scan_runs(
         low,
         high,
@@ -138,9 +149,22 @@ def rows_between(
         longest=ROWS_PER_BATCH,
         decoder=None if give.from_entries else decoder,
         all_keys=give.with_key,
-        sift=sieve and partial(_sifted, rows, sieve, context, is_exact),
+        sift=steps,
     )
     return _batches(rows, runs, give, transaction)
+
+
+def _relieved(
+    relief: Relief, view: ReadView, limits: KeyLimits, give: Given, context: ExecutionContext, runs: Iterator[Run]
+) -> Iterator[Run]:
+    count = 0
+    for run in runs:
+        yield run
+        if (count := count + len(run[1])) > _LONG_ROWS and run[0]:
+            count, rest = 0, (limits[0], run[0][-1]) if give.reverse else (run[0][-1] + b"\0", limits[1])
+            if others := relief(view, rest, run, give, context):
+                yield from others
+                return
 
 
 def _sifted(

@@ -17,7 +17,7 @@ the same too, unless an operator says otherwise.
 
 | module | job |
 |---|---|
-| `choice`, `kinds` | which parts of a plan run here, and when; the only modules that are loaded without numpy |
+| `choice`, `kinds`, `sizes` | which parts of a plan run here, and when; only these are loaded without numpy |
 | `columns`, `conversion` | vectors and batches; from rows and back |
 | `decoding`, `scan` | from records to vectors |
 | `expressions` | values and conditions |

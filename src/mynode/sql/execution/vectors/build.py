@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from itertools import chain
 from typing import Any, Final, Protocol
 
@@ -18,6 +18,7 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
 from mynode.sql.execution.joins import Joining, lookup_joined
+from mynode.sql.execution.long_scans import KeyFinder
 from mynode.sql.execution.operators import behind, checked_counts
 from mynode.sql.execution.scan import Ranges
 from mynode.sql.execution.sort import limits_of, rows_wanted
@@ -41,9 +42,9 @@ from mynode.sql.execution.vectors.conversion import from_rows, to_rows
 from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
-from mynode.sql.execution.vectors.kinds import kind_of
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
 from mynode.sql.execution.vectors.set_operations import counted
+from mynode.sql.execution.vectors.sizes import BULKY_BYTES, object_bytes
 from mynode.sql.execution.vectors.sorted_groups import SortedAggregation
 from mynode.sql.execution.vectors.sorting import Sort
 from mynode.sql.execution.vectors.spilling import for_readers
@@ -69,10 +70,6 @@ _DISTINCT_VALUE: Final = -1_000_000
 """The id of the column with the values of aggregates with DISTINCT."""
 _FEW: Final = 0.25
 """A filter that keeps a smaller share of the rows is worth testing twice, as a `Sieve`."""
-_BULKY_BYTES: Final = 8 * 2**20
-"""Columns of this size are not kept for the few rows that pass a `Sieve`."""
-_OBJECT_BYTES: Final = 60
-"""What a Python object and its place in a vector take, besides the value."""
 
 
 class RowBuilder(Protocol):
@@ -147,6 +144,14 @@ def aggregating_rows(node: plan.Aggregation) -> Joining:
     """For an aggregation that `choice.sorts_groups`, and whose input has already begun to return rows."""
     aggregation, columns, used = SortedAggregation(node), node.input.columns, columns_of(expressions(node))
     return lambda rows, context: to_rows(aggregation.run(from_rows(rows, columns, used), context), node.columns)
+
+
+def key_finder(node: plan.Scan, table: TableRows, condition: Expression) -> KeyFinder:
+    """For a scan by rows of which few pass the condition; see `long_scans`."""
+    tested = columns_of([condition])
+    ordinals = {column.id: ordinal for ordinal, column in enumerate(node.table_columns) if column in tested}
+    scan = ColumnScan(table, ordinals, (table.low, table.high), keeps_cuts=False)
+    return partial(scan.passing_keys, Sieve(tester(condition), list(ordinals), id(node), is_bulky=True))
 
 
 def instead_of_index(node: plan.QueryNode, builder: RowBuilder) -> Instead[list[Row]]:
@@ -265,7 +270,7 @@ class _Builder:
         needed = wanted | tested
         if isinstance(scan, plan.Scan):
             key = {scan.table_columns[at] for at in scan.table.primary_key.columns} if scan.table.primary_key else set()
-            is_bulky = _object_bytes(scan, needed - tested - key) > max(_BULKY_BYTES, _object_bytes(scan, key))
+            is_bulky = object_bytes(scan, needed - tested - key) > max(BULKY_BYTES, object_bytes(scan, key))
             if (is_bulky or len(needed) > 2 * len(tested)) and estimated_rows(node) < _FEW * estimated_rows(scan):
                 self._sieves[id(scan)] = Sieve(test, sorted(_ids(tested)), id(scan), is_bulky)
         source = self.input(scan, needed)
@@ -344,15 +349,6 @@ class _Builder:
 
         scan = self._scan(lookup.scan, needed | columns_of(lookup.bounds), by_path=False)
         return scanned_or_looked_up(join, scan, lookup, look_up, ranges_for, id(node)), set(columns)
-
-
-def _object_bytes(scan: plan.Scan, columns: Set[PlanColumn]) -> float:
-    """About how much memory the different values of these columns take, unless they are kept as numbers."""
-    statistics = scan.knowledge and scan.knowledge.statistics.get(scan.table.id)
-    stored = (each for each, own in zip(scan.table.columns, scan.table_columns, strict=True) if own in columns)
-    found = (statistics.column(each) for each in stored if statistics and not kind_of(each.type))
-    values = (each.values for each in found if each is not None)
-    return sum((each.distinct or scan.table_rows) * (each.width + _OBJECT_BYTES) for each in values)
 
 
 def _after_offset(node: plan.Limit, source: Vectors) -> Vectors:

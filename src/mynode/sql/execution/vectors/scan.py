@@ -23,7 +23,7 @@ from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.choice import KEPT_ROW_US
-from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Mask, joined
+from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Mask, joined, portions
 from mynode.sql.execution.vectors.decoding import decoded
 from mynode.sql.execution.vectors.expressions import Test
 from mynode.values.compare import exact
@@ -138,10 +138,18 @@ class ColumnScan:
                 passed = self._sifted(part, sieve, context, began)
                 yield from (self._decoded(records, list(self._names)) for records in _regrouped(passed))
 
+    def passing_keys(self, sieve: Sieve, stretch: Stretch, context: ExecutionContext, began: int) -> list[bytes]:
+        """The keys of the rows that pass. Nothing enters the read set. For `began`, see `StretchCache.keep`."""
+        if (found := self._by_cache(stretch, sieve, context)) is not None:
+            return [key for part in portions(np.flatnonzero(found[1])) for key in found[0].at(part)]
+        tested = self._by_records(stretch, sieve, context, began)
+        return [key for keys, _, mask in tested for key in compress(keys, mask)]
+
     def decoding_us(self, context: ExecutionContext) -> float:
         """About how long the stretches that are not in the cache take to decode, per row of the whole table."""
         whole = list(stretches(context.transaction, *self.whole))
-        missing = [each for each in whole if not (self._is_kept(each) or self._can_sift(COLUMN_CACHE.find(each)))]
+        missing = [each for each in whole if not self._is_kept(each)]
+        missing = [each for each in missing if not self._can_sift(COLUMN_CACHE.find(each), self.sieve)]
         if not missing:
             return 0
         runs = missing[0].reader.unrecorded().scan_runs(missing[0].low, missing[0].high, first=_SAMPLE, longest=_SAMPLE)
@@ -153,8 +161,8 @@ class ColumnScan:
         items = COLUMN_CACHE.find(stretch)
         return _Length in items and all(name in items for name in self._names.values())
 
-    def _can_sift(self, kept: Mapping[Hashable, Sized]) -> bool:
-        return self.sieve is not None and _Keys in kept and all(self._names[id_] in kept for id_ in self.sieve.columns)
+    def _can_sift(self, kept: Mapping[Hashable, Sized], sieve: Sieve | None) -> bool:
+        return sieve is not None and _Keys in kept and all(self._names[id_] in kept for id_ in sieve.columns)
 
     def _decoded(self, records: Sequence[bytes], ids: Sequence[int]) -> Batch:
         vectors = decoded(records, self._table, [self._ordinals[id_] for id_ in ids])
@@ -162,21 +170,33 @@ class ColumnScan:
 
     def _sifted(self, stretch: Stretch, sieve: Sieve, context: ExecutionContext, began: int) -> Iterator[list[bytes]]:
         """The records that pass. If the cache has the tested columns, no others are read."""
-        kept, names = COLUMN_CACHE.find(stretch), {id_: self._names[id_] for id_ in sieve.columns}
-        if self._can_sift(kept):
-            tested = Batch(kept[_Length].rows, {id_: kept[name] for id_, name in names.items()})
-            yield from _chosen(stretch, kept[_Keys], sieve.passing(tested, context))
-            return
+        if (found := self._by_cache(stretch, sieve, context)) is not None:
+            return _chosen(stretch, *found)
+        return (list(compress(records, mask)) for _, records, mask in self._by_records(stretch, sieve, context, began))
+
+    def _by_cache(self, stretch: Stretch, sieve: Sieve, context: ExecutionContext) -> tuple[_Keys, Mask] | None:
+        """The keys, and which of their rows pass; None unless the cache has the tested columns."""
+        if not self._can_sift(kept := COLUMN_CACHE.find(stretch), sieve):
+            return None
+        tested = Batch(kept[_Length].rows, {id_: kept[self._names[id_]] for id_ in sieve.columns})
+        return kept[_Keys], sieve.passing(tested, context)
+
+    def _by_records(
+        self, stretch: Stretch, sieve: Sieve, context: ExecutionContext, began: int
+    ) -> Iterator[tuple[list[bytes], Sequence[bytes], list[bool]]]:
+        """The keys and records, and which of them pass. The tested columns and the keys are then kept."""
+        names = {id_: self._names[id_] for id_ in sieve.columns}
         keys: list[bytes] = []
         parts: list[Batch] = []
         size_bytes = count = 0
         for records in _records(stretch, keys):
             parts.append(tested := self._decoded(records, sieve.columns))
+            own, mask = keys[-len(records) :], sieve.passing(tested, context)
             size_bytes += tested.size_bytes + len(records) * len(keys[-1])
             if size_bytes > _most_bytes() or not stretch.twigs:
                 del parts[:], keys[:]
-            count += len(passed := list(compress(records, sieve.passing(tested, context).tolist())))
-            yield passed
+            count += int(mask.sum())
+            yield own, records, mask.tolist()
         if parts:
             items: dict[Hashable, Sized] = {names[id_]: each for id_, each in joined(parts).compact().vectors().items()}
             COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(len(keys)), _Keys: _Keys(keys, count)}, began)
