@@ -11,8 +11,10 @@ from __future__ import annotations
 import operator
 import sys
 from collections.abc import Callable, Hashable
+from datetime import date, datetime
 from decimal import Decimal
 from typing import Any, Final, TypeAlias
+from uuid import UUID
 
 from mynode.base.pausing import MOST_AT_ONCE, pause_if_due, with_pauses
 from mynode.values.citext import Citext
@@ -24,6 +26,9 @@ from mynode.values.records import Record
 from mynode.values.types import CITEXT, FLOAT, INTERVAL, JSONB, NUMERIC, REAL, RECORD, SqlType, Value
 
 OrderKey: TypeAlias = tuple[object, ...]
+
+_FEW_ELEMENTS: Final = 32
+_ORDERED: Final = frozenset((int, bool, float, Decimal, date, datetime, UUID))
 
 
 def compare(left: Value, right: Value) -> int | None:
@@ -44,10 +49,32 @@ def order_key(value: Value) -> OrderKey:
     if value != value:
         return (1,)
     if isinstance(value, Record):
-        return (0, ArrayKey(value.values))
+        return (0, _plain(value.values) or ArrayKey(value.values))
     if isinstance(value, tuple):
-        return (1.5, ArrayKey(value))  # In another array it comes after all values, before NULL.
+        return (1.5, _plain(value) or ArrayKey(value))  # In another array it comes after all values, before NULL.
     return (0, value)
+
+
+def _plain(values: tuple[Any, ...]) -> tuple[Any, ...] | None:
+    """A tuple that Python compares correctly and quickly, if there is one. Rows in it are tuples too."""
+    if len(values) > _FEW_ELEMENTS:
+        return None
+    has_rows = False
+    for value in values:
+        kind = type(value)
+        if kind is Record:
+            has_rows = True
+        elif not (len(value) < LONG_KEY_CHARS if kind is str else kind in _ORDERED and value == value):
+            return None
+    if not has_rows:
+        return values
+    parts = tuple([_plain(each.values) or None if type(each) is Record else each for each in values])
+    return None if None in parts else parts
+
+
+def _with_rows(plain: tuple[Any, ...]) -> tuple[Any, ...]:
+    """The inverse of `_plain`."""
+    return tuple([Record((), _with_rows(each)) if type(each) is tuple else each for each in plain])
 
 
 def has_labels(type_: SqlType) -> bool:
@@ -72,7 +99,7 @@ def _numbered(value: Value, type_: SqlType) -> Value:
 class ArrayKey:
     """The sort key for an array. The first elements that differ decide, and then the length.
 
-    It can pause between its elements.
+    It can pause between its elements. It can also be compared with the results of `_plain`.
     """
 
     __slots__ = ("value",)
@@ -81,34 +108,37 @@ class ArrayKey:
         self.value = value
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, ArrayKey) and len(self.value) == len(other.value) and self._compared(other) == 0
+        if isinstance(other, ArrayKey):
+            return len(self.value) == len(other.value) and self._compared(other) == 0
+        return isinstance(other, tuple) and self._compared(other) == 0
 
-    def __lt__(self, other: ArrayKey) -> bool:
+    def __lt__(self, other: ArrayKey | tuple[Any, ...]) -> bool:
         return self._compared(other) < 0
 
-    def __gt__(self, other: ArrayKey) -> bool:
+    def __gt__(self, other: ArrayKey | tuple[Any, ...]) -> bool:
         return self._compared(other) > 0
 
-    def __le__(self, other: ArrayKey) -> bool:
+    def __le__(self, other: ArrayKey | tuple[Any, ...]) -> bool:
         return self._compared(other) <= 0
 
-    def __ge__(self, other: ArrayKey) -> bool:
+    def __ge__(self, other: ArrayKey | tuple[Any, ...]) -> bool:
         return self._compared(other) >= 0
 
     def __hash__(self) -> int:
         return hash(canonical(self.value))
 
-    def _compared(self, other: ArrayKey) -> int:
+    def _compared(self, other: ArrayKey | tuple[Any, ...]) -> int:
         """-1, 0 or 1 if the array is less than, equal to or greater than the other one."""
         pause_if_due()
-        pairs = zip(self.value, other.value, strict=False)
+        others = other.value if isinstance(other, ArrayKey) else _with_rows(other)
+        pairs = zip(self.value, others, strict=False)
         for mine, theirs in pairs if len(self.value) <= MOST_AT_ONCE else with_pauses(pairs):
             if mine == theirs:
                 continue
             left, right = order_key(mine), order_key(theirs)
             if left != right:
                 return -1 if left < right else 1
-        return (len(self.value) > len(other.value)) - (len(self.value) < len(other.value))
+        return (len(self.value) > len(others)) - (len(self.value) < len(others))
 
 
 LONG_KEY_CHARS: Final = 1_024
