@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import UTC
 from decimal import Decimal
+from itertools import product
+from unittest.mock import patch
 
 import msgpack
 from hypothesis import given
@@ -22,7 +24,8 @@ from mynode.values.compare import (
 )
 from mynode.values.key_codec import column_encoder, encode_columns, encode_key, encode_value
 from mynode.values.packing import pack_value, unpack_value
-from mynode.values.text import format_text, parse_text
+from mynode.values.records import Record
+from mynode.values.text import format_text, formatter, parse_text
 from mynode.values.types import (
     BIGINT,
     BOOLEAN,
@@ -31,12 +34,14 @@ from mynode.values.types import (
     FLOAT,
     MAX_BIGINT,
     NUMERIC,
+    REAL,
     TEXT,
     TIMESTAMP,
     TIMESTAMPTZ,
     UUID,
     SqlType,
     Value,
+    array_of,
 )
 from tests.support.examples import CHARACTERS
 
@@ -82,6 +87,27 @@ def test_bytes_are_ordered_as_values(pair: tuple[Value, Value]) -> None:
     order = compare(left, right)
     if order is not None:
         assert (encode_value(left) > encode_value(right)) - (encode_value(left) < encode_value(right)) == order
+
+
+FEW_FLOATS = st.sampled_from([None, float("nan"), 0.0, -0.0, 1.0])
+FEW_ROWS = st.builds(Record, st.just(("a", "b")), st.tuples(FEW_FLOATS, st.sampled_from([None, "", "a", "a" * 2_000])))
+ARRAYS = [st.lists(each, max_size=3).map(tuple) for each in (FEW_FLOATS, st.none() | FEW_ROWS, st.tuples(FEW_FLOATS))]
+
+
+@given(st.one_of([st.lists(each, min_size=2, max_size=6) for each in (*ARRAYS, st.one_of(ARRAYS[::2]), FEW_ROWS)]))
+def test_short_arrays_and_rows_are_ordered_like_long_ones(values: list[Value]) -> None:
+    def results() -> list[tuple[bool, ...]]:
+        pairs = product(map(order_key, values), repeat=2)
+        return [(a == b, a != b, a < b, a <= b, a > b, a >= b) for a, b in pairs]
+
+    with patch("mynode.values.compare._FEW_ELEMENTS", -1):
+        expected = results()
+    assert results() == expected
+
+
+@given(st.lists(FLOATS, max_size=5).map(tuple), st.sampled_from([FLOAT, REAL]))
+def test_an_array_of_floats_has_the_texts_of_its_elements(array: tuple[float, ...], element: SqlType) -> None:
+    assert formatter(array_of(element))(array) == "{" + ",".join(map(formatter(element), array)) + "}"
 
 
 @given(KEYS)

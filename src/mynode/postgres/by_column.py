@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from functools import partial
-from itertools import chain, repeat
+from itertools import chain, islice, repeat
 from operator import add, attrgetter, countOf
 from types import NoneType
 from typing import Any, Final
@@ -27,7 +27,7 @@ from mynode.values.citext import Citext, Collated
 from mynode.values.datetimes import format_offset
 from mynode.values.documents import Json, Jsonb
 from mynode.values.styles import styles
-from mynode.values.text import FLOAT_DIGITS, REAL_DIGITS, format_float
+from mynode.values.text import FLOAT_DIGITS, REAL_DIGITS, format_floats
 from mynode.values.time_zones import session_zone
 
 _LENGTHS_KEPT: Final = 1_024
@@ -131,20 +131,6 @@ def _numerics(values: Sequence[Decimal]) -> list[str] | None:
     return None if "E" in "".join(texts) else texts  # SQL writes no exponents.
 
 
-def _floats(sure_digits: int, values: Sequence[float]) -> list[str] | None:
-    """None if the session wants them rounded. JSON writes them as SQL does, unless they are extreme or NaN."""
-    if styles().float_digits <= 0:
-        return None
-    joined, limit = f",{json.encode(values)[1:-1].decode()},", 10.0**sure_digits
-    texts = joined.replace(".0,", ",")[1:-1].split(",")
-    if not any(part in joined for part in ("e", "null", ",0.0000", "-0.0000")) and max(map(abs, values)) < limit:
-        return texts
-    return [
-        text if 1e-4 <= abs(value) < limit else format_float(value, sure_digits)
-        for text, value in zip(texts, values, strict=True)
-    ]
-
-
 def _bytes(values: Sequence[bytes]) -> list[str] | None:
     return None if styles().escapes_bytes else ["\\x" + value.hex() for value in values]
 
@@ -169,10 +155,13 @@ def _times(values: Sequence[time]) -> list[str]:
 
 
 def _arrays(values: Sequence[tuple[Any, ...]]) -> Sequence[str] | None:
-    """None unless all elements are integers, or texts that need no quotes."""
+    """None unless all elements are numbers, UUIDs, or texts that need no quotes."""
     elements = list(chain.from_iterable(values))
     if (kind := _only_type(elements)) is int:
         return ["{" + text + "}" for text in json.encode(values)[2:-2].decode().split("],[")]
+    if kind in (float, Decimal, UUID):
+        texts = iter(_texts(text_of, elements, kind))
+        return ["{" + ",".join(islice(texts, len(value))) + "}" for value in values]
     if kind is not str or may_need_quotes(elements):
         return None
     return _strings(["{" + text + "}" for text in map(",".join, values)])
@@ -188,8 +177,8 @@ _AT_ONCE: Final[dict[tuple[object, type], Callable[[Sequence[Any]], Sequence[str
     (text_of, int): lambda values: json.encode(values)[1:-1].decode().split(","),
     (text_of, bool): lambda values: list(map("ft".__getitem__, values)),
     (text_of, Decimal): _numerics,
-    (text_of, float): partial(_floats, FLOAT_DIGITS),
-    (text_of_real, float): partial(_floats, REAL_DIGITS),
+    (text_of, float): partial(format_floats, FLOAT_DIGITS),
+    (text_of_real, float): partial(format_floats, REAL_DIGITS),
     (text_of, bytes): _bytes,
     (text_of, date): _as_in_json,
     (text_of, UUID): _as_in_json,

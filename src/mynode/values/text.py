@@ -141,6 +141,7 @@ _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     ),
 }
 """Patterns of texts that Python's own functions read as SQL does, or reject. `(?:a|)` is faster than `(?:a)?`."""
+_FLOATS_AT_ONCE: Final = 4_096
 _SHORTEST_FIXED_EXPONENT: Final = -4
 FLOAT_DIGITS: Final = 15
 REAL_DIGITS: Final = 6
@@ -288,6 +289,10 @@ def format_text(value: Value) -> str:
     return _writer(kind)(value)
 
 
+def _array_text(array: tuple[Any, ...]) -> str:
+    return short_array_text(array) or _float_array(FLOAT_DIGITS, array) or format_array(array, format_text)
+
+
 @cache
 def _writer(kind: type) -> Callable[[Any], str]:
     writers: list[tuple[type | UnionType, Callable[[Any], str]]] = [
@@ -303,7 +308,7 @@ def _writer(kind: type) -> Callable[[Any], str]:
         (Interval, format_interval),
         (Record, lambda value: format_record(value, format_text)),
         (Range | Multirange, lambda value: format_range(value, format_text)),
-        (tuple, lambda value: short_array_text(value) or format_array(value, format_text)),
+        (tuple, _array_text),
     ]
     found = next((write for kinds, write in writers if issubclass(kind, kinds)), None)
     return found or unreachable(f"no text form of {kind.__name__}")
@@ -313,6 +318,8 @@ def formatter(type_: SqlType) -> Callable[[Any], str]:
     """`format_text` for the values of a type. Only its type tells a REAL from a float, or the length of a CHAR(n)."""
     if type_.element is not None:
         write = formatter(type_.element)
+        if type_.element.base is REAL:
+            return lambda value: _float_array(REAL_DIGITS, value) or format_array(value, write)
         return format_text if write is format_text else lambda value: format_array(value, write)
     if type_.base is BPCHAR and type_.modifiers:
         return methodcaller("ljust", type_.modifiers[0])
@@ -322,6 +329,26 @@ def formatter(type_: SqlType) -> Callable[[Any], str]:
 def format_real(value: float) -> str:
     """The text form of a REAL."""
     return format_float(value if styles().float_digits > 0 else exact(value), REAL_DIGITS)
+
+
+def format_floats(sure_digits: int, values: Sequence[float]) -> list[str] | None:
+    """A quick `format_float` for some values; None if the session rounds them. JSON differs only for extreme ones."""
+    if styles().float_digits <= 0:
+        return None
+    joined, limit = f",{msgspec.json.encode(values)[1:-1].decode()},", 10.0**sure_digits
+    texts = joined.replace(".0,", ",")[1:-1].split(",")
+    if not any(part in joined for part in ("e", "null", ",0.0000", "-0.0000")) and max(map(abs, values)) < limit:
+        return texts
+    return [
+        text if 1e-4 <= abs(value) < limit else format_float(value, sure_digits)
+        for text, value in zip(texts, values, strict=True)
+    ]
+
+
+def _float_array(sure_digits: int, array: tuple[Any, ...]) -> str | None:
+    """A quick way to the text form of an array that has only floats, such as an embedding."""
+    is_quick = type(array) is tuple and len(array) <= _FLOATS_AT_ONCE and set(map(type, array)) == {float}
+    return f"{{{','.join(texts)}}}" if is_quick and (texts := format_floats(sure_digits, array)) else None
 
 
 def format_float(value: float, sure_digits: int = FLOAT_DIGITS) -> str:

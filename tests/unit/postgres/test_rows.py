@@ -4,6 +4,7 @@ from contextvars import copy_context
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from math import inf, nan
+from uuid import UUID
 
 import pytest
 
@@ -35,6 +36,9 @@ def test_many_rows_are_encoded_like_single_ones() -> None:
         [(1, -2), (), (3,)],
         [((1,), (2,)), (3,)],
         [("a", "é"), ()],
+        [(1.0, nan, 1e-9), (), (-0.0,)],
+        [(Decimal("1.50"),), (Decimal("0E-9"), Decimal("NaN"))],
+        [(UUID(int=1), UUID(int=2)), ()],
         *([("a", odd)] for odd in ("", "b,c", "null", "b c", "{", '"', "\\", None)),
         [0.0, -0.0, 10.0, 100.5, 1 / 3, 1e-4, 999_999_999_999_999.0],
         *([1.5, odd] for odd in (1e15, -1e15, 1e-5, -9e-5, 1e-9, 1e300, inf, nan)),
