@@ -85,7 +85,10 @@ class Jsonb(Json):
     def order(self) -> bytes:
         """Bytes that sort as the values do. No encoding is a prefix of another."""
         if not self._order:
-            self._order = _EMPTY_ARRAY if self.text == "[]" else fold(self.text, _scalar, _array, _object)
+            if (text := self.text)[0] in "[{":
+                self._order = _EMPTY_ARRAY if text == "[]" else fold(text, _scalar, _array, _object)
+            else:
+                self._order = _scalar(text)
         return self._order
 
     def __sizeof__(self) -> int:

@@ -24,7 +24,7 @@ from mynode.sql.execution.runtime import (
     ContextFunction,
     picked,
 )
-from mynode.sql.functions.comparison import FOLDED, is_folded, ordinal_of_label
+from mynode.sql.functions.comparison import FOLDED, JSONB_ORDER, is_folded, ordinal_of_label
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -37,6 +37,7 @@ from mynode.values.compare import AFTER_TEXTS, LONG_KEY_CHARS, order_key_for
 from mynode.values.types import (
     BIGINT,
     INTEGERS,
+    JSONB,
     SHORT_TYPES,
     TEXT,
     UUID,
@@ -254,6 +255,8 @@ class Compiler:
             value = Call(ordinal_of_label(value.type), (value,))
         elif is_folded(value.type):
             value = Call(FOLDED, (value,))
+        elif value.type is JSONB:
+            value = Call(JSONB_ORDER, (value,))
         code = self._source.value(value)
         given = "v" if code.nullable else f"(v := {code.text})"
         if value.type in OF_ANY_LENGTH:

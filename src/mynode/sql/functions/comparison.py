@@ -18,10 +18,12 @@ from mynode.values.compare import (
 )
 from mynode.values.types import (
     BOOLEAN,
+    BYTEA,
     CITEXT,
     COMPARABLE_TYPES,
     FLOAT,
     INTEGER,
+    JSONB,
     NUMERIC,
     REAL,
     SAME_AS_TEXT,
@@ -90,6 +92,7 @@ def ordinal_of_label(type_: SqlType) -> Function:
 
 FOLDED: Final = Function("folded", (CITEXT,), TEXT, operator.attrgetter("folded"), "{0}.folded")
 """The sort key of a CITEXT, or of a text with a collation."""
+JSONB_ORDER: Final = Function("jsonb_order", (JSONB,), BYTEA, operator.attrgetter("order"), "{0}.order")
 
 
 def is_folded(type_: SqlType) -> bool:
