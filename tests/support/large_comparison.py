@@ -118,6 +118,7 @@ class Queries:
         left, right, start = self.value("t", forms), self.value("u", forms), f"SELECT {self.value('t')}"
         join, negation = self.choice(("JOIN", "LEFT JOIN")), self.choice(("", "NOT"))
         small, equal = f"(SELECT * FROM {other} AND id < 40) u", f"{left} = {right}"
+        operator = self.choice(("UNION", "INTERSECT", "EXCEPT", "INTERSECT ALL", "EXCEPT ALL"))
         tiny = f"(SELECT * FROM {source} AND id < 5) t"
         return self.choice((
             f"{start}, count(*) FROM {source} AND {negation} EXISTS (SELECT FROM {other} AND {equal}) GROUP BY 1",
@@ -126,7 +127,9 @@ class Queries:
             f"{start}, count(u.id) FROM {tiny} {join} {other.replace('WHERE', 'ON')} AND {left} < {right} GROUP BY 1",
             f"SELECT id, w, count(k) OVER () FROM h RIGHT JOIN {source.replace('WHERE', 'ON h.e = t.e WHERE')}"
             " ORDER BY id, k LIMIT 3",
-            f"SELECT {left} FROM {source} {self.choice(('UNION', 'INTERSECT', 'EXCEPT'))} SELECT {right} FROM {other}",
+            f"SELECT {left} FROM {source} {operator} SELECT {right} FROM {other}",
+            f"{start}, count(*), {self.aggregate('u')} FROM (SELECT * FROM {source}) t"
+            f" FULL JOIN (SELECT * FROM {other}) u ON {equal} AND t.id = u.id + u.a GROUP BY 1",
         ))  # fmt: skip
 
     def of_sets(self):
@@ -135,12 +138,39 @@ class Queries:
         listed, source = ", ".join(self.random.sample(calls, 2)), self.source("t")
         return f"SELECT {keys}, {listed} FROM {source} GROUP BY {self.choice(('ROLLUP', 'CUBE'))} ({keys})"
 
+    def collected(self):
+        value, order = self.choice(("t.b", "t.w", "t.a::text")), self.order(self.choice(ORDERS))
+        call = self.choice((
+            f"string_agg({value}, ',' ORDER BY {order})",
+            f"string_agg(DISTINCT {value}, ',')",
+            f"array_agg(t.x ORDER BY t.x DESC, {order})",
+            f"jsonb_agg({value} ORDER BY {order})",
+            f"percentile_cont(0.3) WITHIN GROUP (ORDER BY {self.choice('adey')})",
+            f"percentile_disc(ARRAY[0.5, 0.9]) WITHIN GROUP (ORDER BY {self.choice('abcd')} DESC)",
+            f"mode() WITHIN GROUP (ORDER BY {self.choice('abe')})",
+            f"{self.choice(('stddev', 'var_pop', 'sum'))}({self.choice('ade')})",
+            "count(DISTINCT e)",
+        ))  # fmt: skip
+        condition = f" FILTER (WHERE {self.test(self.choice('abe'))})".replace("@", "t.")
+        return f"({call}{self.choice(('', '', condition))})::text"
+
+    def of_collections(self):
+        calls = ", ".join(self.collected() for _ in range(self.random.randint(1, 3)))
+        key, groups = self.choice(((f"{self.value('t')}, ", " GROUP BY 1"),) * 3 + (("", ""),))
+        return f"SELECT {key}{calls} FROM {self.source('t')}{groups}"
+
+    def of_long_scans(self):
+        rare = self.choice(("y = 3", "id % 997 = 1", "c + INTERVAL '1 h' > '2026-05-08Z'", "d * e > 3500"))
+        rest = self.choice(("LIMIT 40", "DESC LIMIT 40", "FOR UPDATE"))
+        return f"SELECT id, w FROM {self.source('t')} AND {rare} ORDER BY id {rest}"
+
     def query(self):
         if self.random.random() < 0.1:
             name = self.choice("abe")
             inner = self.of_indexes(f" AND t.{name} {self.choice('=>')} h.{name}")
             return f"SELECT k, q.* FROM h LEFT JOIN LATERAL ({inner}) q ON true WHERE k < 3"
-        return self.choice((self.of_indexes, self.of_joins) * 2 + (self.of_windows, self.of_sets))()
+        others = (self.of_windows, self.of_sets, self.of_collections, self.of_long_scans)
+        return self.choice((self.of_indexes, self.of_joins) * 2 + others)()
 
 
 def compare(connection, count, seed, rows=ROWS):
