@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from functools import total_ordering
-from typing import Protocol
+from typing import Final, Protocol
 
-from mynode.base.limits import PORTION
 from mynode.values.portions import lower
+
+_SHORT_CHARS: Final = 128
+"""Longer texts get their keys at once. Comparing a batch of them would otherwise take too long without a pause."""
 
 
 class Folding(Protocol):
@@ -35,13 +37,13 @@ _LOWER_CASE: Folding = _LowerCase()
 
 @total_ordering
 class Citext:
-    """A text that never changes. Most uses need no key, so that is computed on first use."""
+    """A text that never changes. Most uses need no key, so a short text computes it on first use."""
 
     __slots__ = ("_key", "folding", "text")
 
-    def __init__(self, text: str, folding: Folding) -> None:
+    def __init__(self, text: str, folding: Folding, key: str | None = None) -> None:
         self.text, self.folding = text, folding
-        self._key = folding.key(text) if len(text) > PORTION else None  # That can pause, which a comparison must not.
+        self._key = folding.key(text) if key is None and len(text) > _SHORT_CHARS else key
 
     @classmethod
     def of(cls, text: str) -> Citext:
@@ -80,14 +82,11 @@ class Citext:
     def __sizeof__(self) -> int:
         return 2 * self.text.__sizeof__()
 
-    def __reduce__(self) -> tuple[type[Citext], tuple[str, Folding]]:
-        return type(self), (self.text, self.folding)
+    def __reduce__(self) -> tuple[type[Citext], tuple[str, Folding, str | None]]:
+        return type(self), (self.text, self.folding, self._key)
 
 
 class Collated(Citext):
     """A text whose `folding` is a collation (`late.collations`)."""
 
     __slots__ = ()
-
-    def __sizeof__(self) -> int:
-        return 5 * self.text.__sizeof__()

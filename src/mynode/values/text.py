@@ -332,7 +332,7 @@ def format_real(value: float) -> str:
 
 
 def format_floats(sure_digits: int, values: Sequence[float]) -> list[str] | None:
-    """A quick `format_float` for some values; None if the session rounds them. JSON differs only for extreme ones."""
+    """Like `format_float` for each value, but by the JSON encoder where that agrees. None if the session rounds."""
     if styles().float_digits <= 0:
         return None
     joined, limit = f",{msgspec.json.encode(values)[1:-1].decode()},", 10.0**sure_digits

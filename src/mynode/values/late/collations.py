@@ -108,7 +108,7 @@ class _Level(dict[int, str]):
         return weight
 
     def for_ascii(self) -> tuple[bytes, bytes]:
-        """The arguments of `bytes.translate`, which is several times as fast. No weight in ASCII is longer than one."""
+        """The arguments of `bytes.translate`, which is faster. An ASCII character has at most one as its weight."""
         weights = [self[code].encode("ascii") for code in range(128)]
         ignored = bytes(code for code, weight in enumerate(weights) if not weight)
         return b"".join(weight or b"\0" for weight in weights).ljust(256), ignored
