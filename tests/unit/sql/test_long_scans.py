@@ -76,6 +76,16 @@ def test_rows_without_room_are_not_decoded(decodings, monkeypatch):
     assert sum(decodings) == 12_000
 
 
+@pytest.mark.parametrize("sql", ["SELECT id FROM t WHERE {} LIMIT 1", "DELETE FROM t WHERE {} RETURNING id"])
+@pytest.mark.usefixtures("decodings")
+def test_a_slow_test_stays_behind_a_sub_query(loaded, monkeypatch, sql):
+    calls = []
+    monkeypatch.setattr("mynode.sql.functions.encodings._digest", lambda *given: calls.append(given) or b"")
+    for _ in range(3):
+        assert twin(loaded).rows(sql.format("k = (SELECT 7) AND md5(id::text) = 'a'")) == []
+    assert 0 < len(calls) < 1_000
+
+
 def test_own_writes_are_seen(loaded, decodings):
     database, sql = twin(loaded), "SELECT id FROM t WHERE k > 200 LIMIT 1"
     assert database.rows(sql) == database.rows(sql) == []

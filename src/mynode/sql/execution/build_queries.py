@@ -87,6 +87,7 @@ from mynode.sql.execution.vectors.choice import (
     with_values_below,
 )
 from mynode.sql.optimizer.bets import knowledge_in
+from mynode.sql.optimizer.condition_order import early_parts
 from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
 from mynode.sql.plan.expressions import (
     AggregateCall,
@@ -674,7 +675,7 @@ def _on_first_call(make: Callable[[], Callable[P, T]]) -> Callable[P, T]:
 def _early_parts(node: plan.Scan, condition: Expression) -> tuple[Expression, ...]:
     """The parts of the condition that need only the table's columns, and can be tested early and twice."""
     parts = () if is_volatile(condition) else conjuncts(condition)
-    return tuple(part for part in parts if node.key not in columns_in(part) and is_built_in(part))
+    return tuple(early_parts((part for part in parts if node.key not in columns_in(part)), is_built_in))
 
 
 def _sieve(node: plan.Scan, condition: Expression) -> Sieve | None:

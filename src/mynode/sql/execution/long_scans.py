@@ -3,9 +3,12 @@
 UPDATE, DELETE, FOR UPDATE and the scan below a LIMIT work on rows. After many rows of which few have passed, such a
 scan goes on a stretch at a time (`mvcc.stretches`). It tests the stretch's columns, and fetches the rows that pass.
 
-Decoded columns pay only if they are used again, and any write to a stretch ends them. Decoded rows survive all but the
-writes to their own leaf. So a stretch is still read row by row if it has changed since the last scan, unless its rows
-are not in the cache and would not fit there. So is one in which many rows pass, or in which the test fails.
+A stretch is still read row by row
+
+- if many of its rows pass,
+- if the test raises an error, or
+- if it has changed since the last scan, and the cache has its rows or room for them. A write discards the columns of
+  a whole stretch, but the rows of only one leaf.
 
 The filter above still decides, and the range that the scan has passed enters the read set as usual.
 """
@@ -32,6 +35,7 @@ from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.scan import Given, Relief
 from mynode.sql.execution.vectors.sizes import BULKY_BYTES, object_bytes
+from mynode.sql.optimizer.condition_order import early_parts
 from mynode.sql.plan.expressions import Expression, columns_in, conjunction
 from mynode.values.sizes import estimated_bytes
 
@@ -51,7 +55,7 @@ _WORTH: Final = 5_000
 
 def relief(node: plan.Scan, rows: TableRows, parts: Sequence[Expression]) -> Relief:
     """For a scan whose rows must pass all these conditions, which have no effects."""
-    light = (part for part in parts if columns_in(part) and object_bytes(node, columns_in(part)) <= BULKY_BYTES)
+    light = early_parts(filter(columns_in, parts), lambda part: object_bytes(node, columns_in(part)) <= BULKY_BYTES)
     if (condition := conjunction(tuple(light))) is None:
         return lambda *_: None
     passing = Compiler(node.table_columns).positions(condition)
@@ -64,7 +68,7 @@ def relief(node: plan.Scan, rows: TableRows, parts: Sequence[Expression]) -> Rel
         try:
             if len(passing(rows.arrange(sample) if rows.arrange else sample, context)) > _FEW * len(sample):
                 return None
-        except SqlError:  # The filter has had these rows, so another of its conditions is a guard.
+        except SqlError:  # The filter raised no error for these rows, so one of its other parts is a guard.
             return None
         count = view.tree.estimated_count(*rest)
         whole = list(stretches(Transaction(view, record_reads=False), rows.low, rows.high)) if count > _WORTH else []
@@ -78,7 +82,7 @@ def relief(node: plan.Scan, rows: TableRows, parts: Sequence[Expression]) -> Rel
 
 
 class _Seen(Frozen):
-    """An item of the cache that lasts until its stretch changes."""
+    """Marks a stretch in the cache. A later scan that finds it knows that the stretch has not changed."""
 
     size_bytes: int = 2_000
 

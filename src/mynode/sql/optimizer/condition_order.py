@@ -13,7 +13,7 @@ Here a part moves forward only if no row can make it fail, so that the written o
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final
 
@@ -64,6 +64,21 @@ def in_order(conditions: Sequence[Expression]) -> Sequence[Expression]:
             at_risk |= columns_of(call.arguments[-1] for call in calls if _is_risky(call))
             (last if at_risk else middle).append(part)
     return first + middle + last
+
+
+def early_parts(parts: Iterable[Expression], can_be_early: Callable[[Expression], bool]) -> Iterator[Expression]:
+    """Those that can be tested before the others. A slow one stays behind any other, which may spare it most rows."""
+    is_guarded = False
+    for part in parts:
+        calls = (each for each in walk(part) if isinstance(each, Call))
+        if not can_be_early(part):
+            is_guarded = True
+        elif not is_guarded or all(each.function.inline or _is_quick(each) for each in calls):
+            yield part
+
+
+def _is_quick(call: Call) -> bool:
+    return _is_trivial(call) or _is_test(call, _QUICK_TESTS)
 
 
 def _is_trivial(call: Call) -> bool:
