@@ -223,6 +223,7 @@ def test_one_group_can_be_larger_than_the_memory(monkeypatch, source):
     [
         "flag DESC NULLS LAST, b, free DESC",
         "b",
+        "ARRAY[b], k",
         "last",
         "last DESC",
         "u, k, k DESC, big",

@@ -295,7 +295,7 @@ class _Builder:
         )
 
     def _counted(self, node: plan.SetOperation) -> Vectors:
-        """It also does the work of a DISTINCT on its left side, unless EXPLAIN ANALYZE needs the rows of that."""
+        """INTERSECT or EXCEPT. It replaces a DISTINCT on its left side, unless EXPLAIN ANALYZE must measure that."""
         first = node.left.input if isinstance(node.left, plan.Distinct) and not self._rows.measures else node.left
         left, right = (self._renamed(side, node.columns, set(node.columns)) for side in (first, node.right))
         return counted(node, left, right, is_distinct=first is not node.left)

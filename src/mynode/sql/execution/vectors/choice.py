@@ -344,7 +344,7 @@ def once_many(source: Batches, by_vectors: Callable[[], Joining], by_rows: Calla
         batches, first, count, size_bytes = source(context), deque[list[Row]](), 0, 0
         while count <= _ESTIMATE_ERROR * LARGE_ROWS and size_bytes < _SEEN_BYTES:
             if (batch := next(batches, None)) is None:
-                count = 0  # They all fit into memory.
+                count = 0  # The input has ended, and the operator for rows is fast enough for it.
                 break
             first.append(batch)
             count, size_bytes = count + len(batch), size_bytes + estimated_bytes(batch)
@@ -468,9 +468,14 @@ def _is_stored(scan: plan.Scan) -> bool:
 
 
 def sorts_groups(node: plan.Aggregation) -> bool:
-    """Whether the states of its groups are so large that it sorts many rows; see `sorted_groups`."""
-    is_large = any(call.order or (node.keys and call.aggregate.keeps_values) for call in node.aggregates)
+    """Whether it sorts a large input instead of hashing it, because its states would keep many of the rows."""
+    keeping = (call for call in node.aggregates if call.order or (node.keys and call.aggregate.keeps_values))
+    is_large = any(call.filter is None or _keeps_most(plan.Filter(node.input, call.filter)) for call in keeping)
     return is_large and not node.more_keys and not any(each.deferred for each in node.input.columns)
+
+
+def _keeps_most(node: plan.Filter) -> bool:
+    return 2 * estimated_rows(node) > estimated_rows(node.input)
 
 
 def ignores_order(call: AggregateCall) -> bool:

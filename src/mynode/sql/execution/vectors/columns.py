@@ -54,6 +54,7 @@ BATCH_ROWS: Final = 65_536
 """About the most rows of a batch. An operation on them takes a millisecond or less."""
 
 _SAMPLED: Final = 16
+_FEW_VALUES: Final = 256
 _LONG_BYTES: Final = 40
 _NARROW: Final = ((2**7, np.int8), (2**15, np.int16), (2**31, np.int32))
 
@@ -189,6 +190,11 @@ class Objects:
     def compact(self) -> Objects:
         """The same values in as little memory as possible."""
         trimmed = self.trimmed()
+        if len(trimmed.values) > _FEW_VALUES:
+            are_used = np.zeros(len(trimmed.values), bool)
+            are_used[trimmed.codes] = True
+            if 2 * np.count_nonzero(are_used) < len(are_used):
+                trimmed = Objects((np.cumsum(are_used) - 1).take(trimmed.codes), trimmed.values[are_used])
         narrow = next(type_ for limit, type_ in _NARROW if len(trimmed.values) <= limit)
         return Objects(trimmed.codes.astype(narrow), trimmed.values)
 

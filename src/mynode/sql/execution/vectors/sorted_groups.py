@@ -139,7 +139,7 @@ class _Pass:
 
 
 def _arguments(call: AggregateCall) -> list[Expression | None]:
-    """None stands for the TRUE of `count(*)`. Before values that are not yet in their boxes, it applies FILTER."""
+    """None stands for the TRUE of `count(*)`. For boxed arguments, a None carries FILTER, and the bare ones follow."""
     given = [call.argument] if call.second is None else [call.argument, call.second]
     contents = [each.arguments[0] for each in given if isinstance(each, Call) and each.function.inline == BOXING]
     return [None, *contents] if call.aggregate.takes_nulls and len(contents) == len(given) else given

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import closing
 from dataclasses import replace
 from itertools import chain
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias, TypeVar
 
 import numpy as np
 
@@ -37,6 +37,8 @@ from mynode.values.types import Row
 
 Rows: TypeAlias = Iterator[list[Row]]
 T = TypeVar("T")
+
+_REPEATS: Final = 8
 
 
 class Key(Frozen):
@@ -155,7 +157,7 @@ class Sort:
 
     def _is_quick(self, batch: Batch) -> bool:
         """Whether it pays to sort such rows twice, as `Runs` does."""
-        return all(key.by_numpy(batch[id_]) for id_, key in self._keys.items())
+        return all(key.by_numpy(batch[id_]) or _has_few_values(batch[id_]) for id_, key in self._keys.items())
 
     def _candidates(self, batch: Batch, most: int, context: ExecutionContext) -> Batch:
         """The rows that can be among the first ones, as far as the first key tells."""
@@ -174,6 +176,11 @@ class Sort:
     def _order(self, batch: Batch, context: ExecutionContext, *, by_number: bool = False) -> Ordinals:
         keys = (each for id_, key in reversed(self._keys.items()) for each in key.arrays(batch[id_], context)[::-1])
         return radix_order(chain([numbers_of(batch)] if by_number else [], keys), len(batch))
+
+
+def _has_few_values(vector: Vector) -> bool:
+    """Python then compares few values, even if it is slow at that."""
+    return len(grouped([vector], len(vector))[1]) * _REPEATS < len(vector)
 
 
 def _popped(batches: list[Batch]) -> Iterator[Batch]:
