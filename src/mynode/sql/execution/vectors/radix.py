@@ -24,15 +24,18 @@ def radix_order(keys: Iterable[Array], length: int) -> Ordinals:
     order: Ordinals = np.arange(length)
     for digits in chain.from_iterable(map(_digits, keys)):
         pause_if_due()
-        order = order.take(np.argsort(digits.take(order), kind="stable"))
+        moves = np.argsort(digits.take(order), kind="stable")
+        pause_if_due()
+        order = order.take(moves)
     return order
 
 
 def _digits(array: Array) -> Iterator[Array]:
     """The integers in parts of 16 bits, the lowest first. numpy sorts these so fast that no pause is needed."""
-    offsets = (array.astype(np.int64) - int(array.min())).view(np.uint64)
-    for shift in range(0, int(offsets.max()).bit_length(), 16):
-        yield (offsets >> shift).astype(np.uint16)
+    pause_if_due()
+    offsets = np.subtract(array, int(array.min()), dtype=np.int64).view(np.uint64)
+    parts = offsets.astype("<u8", copy=False).view("<u2").reshape(-1, 4)
+    yield from parts.T[: -(-int(offsets.max()).bit_length() // 16)]
 
 
 def ranked(vector: Objects) -> Numbers | None:
