@@ -93,6 +93,10 @@ def test_own_writes_are_seen(loaded, decodings):
     transaction = Transaction(database.view)
     database.run(transaction, "UPDATE t SET k = 300 WHERE id = 9001")
     assert database.run(transaction, sql).rows == [(9001,)]
+    decodings.clear()
+    moved = "UPDATE t SET id = id + 49 WHERE id % 1000 IN (1, 50) AND price >= 0 RETURNING id"
+    assert database.run(transaction, moved).rows == [(id_ + 49,) for id_ in range(1, 12_000, 1_000)]
+    assert decodings
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,8 @@ scan goes on a stretch at a time (`mvcc.stretches`). It tests the stretch's colu
 A stretch is still read row by row
 
 - if many of its rows pass,
-- if the test raises an error, or
+- if the test raises an error,
+- if the transaction has written in it, or
 - if it has changed since the last scan, and the cache has its rows or room for them. A write discards the columns of
   a whole stretch, but the rows of only one leaf.
 
@@ -27,13 +28,12 @@ from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Run
 from mynode.mvcc.stretches import COLUMN_CACHE, Stretch, stretches
 from mynode.mvcc.transaction import Transaction
-from mynode.mvcc.view import ReadView
 from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.scan import Given, Relief
+from mynode.sql.execution.scan import Begun, Given, Relief
 from mynode.sql.execution.vectors.sizes import BULKY_BYTES, object_bytes
 from mynode.sql.optimizer.condition_order import early_parts
 from mynode.sql.plan.expressions import Expression, columns_in, conjunction
@@ -62,7 +62,7 @@ def relief(node: plan.Scan, rows: TableRows, parts: Sequence[Expression]) -> Rel
     finder = cache(lambda: vectors.key_finder(node, rows, condition))
 
     def relieve(
-        view: ReadView, rest: KeyLimits, last: Run, give: Given, context: ExecutionContext
+        begun: Begun, rest: KeyLimits, last: Run, give: Given, context: ExecutionContext
     ) -> Iterator[Run] | None:
         sample, kept = last[1], give.decoder.cache
         try:
@@ -70,10 +70,11 @@ def relief(node: plan.Scan, rows: TableRows, parts: Sequence[Expression]) -> Rel
                 return None
         except SqlError:  # The filter raised no error for these rows, so one of its other parts is a guard.
             return None
-        count = view.tree.estimated_count(*rest)
-        whole = list(stretches(Transaction(view, record_reads=False), rows.low, rows.high)) if count > _WORTH else []
+        reader = (begun if isinstance(begun, Transaction) else Transaction(begun)).unrecorded()
+        count = reader.view.tree.estimated_count(*rest)
+        whole = stretches(reader, rows.low, rows.high) if count > _WORTH else ()
         ahead = [each for each in whole if each.low < rest[1] and each.high > rest[0]]
-        if not (ahead and all(each.twigs for each in ahead)):
+        if not any(each.twigs for each in ahead):
             return None
         do_rows_fit = kept.kept_bytes + count * estimated_bytes(sample) / len(sample) <= kept.limit_bytes
         return _Scan(finder, rest, give, context, do_rows_fit, COLUMN_CACHE.now()).runs(ahead)
@@ -103,7 +104,7 @@ class _Scan(Frozen):
             pause_if_due()
             reader, low, high = stretch.reader, max(stretch.low, self.limits[0]), min(stretch.high, self.limits[1])
             try:
-                keys = None if has_failed else self._passing(stretch)
+                keys = self._passing(stretch) if stretch.twigs and not has_failed else None
             except SqlError:  # The filter raises it again, if the statement gets as far as that row.
                 keys, has_failed = None, True
             if keys is None or len(keys) > _FEW * reader.view.tree.estimated_count(stretch.low, stretch.high):

@@ -38,7 +38,9 @@ FirstRows: TypeAlias = Callable[[ExecutionContext], int]
 Sieve: TypeAlias = Callable[[Sequence[Row], ExecutionContext], Sequence[int]]
 """The positions of the rows that the filter above a scan may accept. It has no effects."""
 
-Relief: TypeAlias = Callable[[ReadView, KeyLimits, Run, "Given", ExecutionContext], Iterator[Run] | None]
+Begun: TypeAlias = ReadView | Transaction
+"""What a scan saw when it began: a view, or the transaction with its own writes until then."""
+Relief: TypeAlias = Callable[[Begun, KeyLimits, Run, "Given", ExecutionContext], Iterator[Run] | None]
 """Gets the rest of a long scan's range, and its last run. See `long_scans`."""
 
 _LONG_ROWS: Final = 5_000
@@ -139,8 +141,10 @@ def rows_between(
     steps = [partial(_sifted, rows, sieve, context, is_exact)] if sieve else []
     if give.search and not transaction.notes.reads_exactly:  # SKIP LOCKED must see the rows that others hold.
         decoder = decoder.searching(partial(give.search, context))
-        if give.relief and not transaction.has_written_in(low, high):
-            steps.insert(0, partial(_relieved, give.relief, transaction.view, (low, high), give, context))
+        has_written = bool(transaction.writes)  # Copying its writes would slow down a short range.
+        if give.relief and (not has_written or (low, high) == (rows.low, rows.high)):
+            begun = transaction.at_present() if has_written else transaction.view
+            steps.insert(0, partial(_relieved, give.relief, begun, (low, high), give, context))
     runs = transaction.scan_runs(
         low,
         high,
@@ -155,14 +159,14 @@ def rows_between(
 
 
 def _relieved(
-    relief: Relief, view: ReadView, limits: KeyLimits, give: Given, context: ExecutionContext, runs: Iterator[Run]
+    relief: Relief, begun: Begun, limits: KeyLimits, give: Given, context: ExecutionContext, runs: Iterator[Run]
 ) -> Iterator[Run]:
     count = 0
     for run in runs:
         yield run
         if (count := count + len(run[1])) > _LONG_ROWS and run[0]:
             count, rest = 0, (limits[0], run[0][-1]) if give.reverse else (run[0][-1] + b"\0", limits[1])
-            if others := relief(view, rest, run, give, context):
+            if others := relief(begun, rest, run, give, context):
                 yield from others
                 return
 
