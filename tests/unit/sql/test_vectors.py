@@ -126,9 +126,9 @@ IN_ANOTHER_ORDER = (
     "SELECT k % 3, array_agg(price * 2), sum(100 / k) FILTER (WHERE k <> 0), count(*), sum(f) FROM t GROUP BY 1",
     "SELECT id, array_agg(s), json_agg(t), jsonb_object_agg(id, k), array_agg(1), json_agg(b) FROM t GROUP BY 1",
     "SELECT flag, b, string_agg(s, flag ORDER BY at DESC, u), array_agg(id ORDER BY f), avg(k) FROM t GROUP BY 1, 2",
-    "SELECT odd, u, array_agg(id ORDER BY 100 / k) FILTER (WHERE k <> 0), min(free) FROM t GROUP BY 1, 2",
+    "SELECT odd, u, array_agg(id ORDER BY 100 / k) FILTER (WHERE k <> 0), json_agg(k) FROM t GROUP BY 1, 2",
     "SELECT list, array_agg(DISTINCT k), string_agg(DISTINCT s, ','), count(DISTINCT free) FROM t GROUP BY 1",
-    "SELECT b, array_agg(k) FILTER (WHERE id > 280), string_agg(s, '') FILTER (WHERE id < 0) FROM t GROUP BY 1",
+    "SELECT b, array_agg(k) FILTER (WHERE id > 280), string_agg(s, '') FILTER (WHERE k IS NOT NULL) FROM t GROUP BY 1",
     "SELECT s, mode() WITHIN GROUP (ORDER BY k), percentile_disc(0.3) WITHIN GROUP (ORDER BY day) FROM t GROUP BY 1",
     "SELECT k, percentile_cont(ARRAY[k / 40.0, 1]) WITHIN GROUP (ORDER BY price) FROM t WHERE k > 0 GROUP BY 1",
     "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY f), percentile_disc(0.9) WITHIN GROUP (ORDER BY s),"

@@ -78,10 +78,9 @@ from mynode.sql.execution.vectors.choice import (
     if_dense,
     if_large,
     if_many_entries,
+    if_many_rows,
     is_settled,
-    once_many,
     ranges_of,
-    sorts_groups,
     stored_scans,
     until_many,
     with_values_below,
@@ -601,11 +600,8 @@ class QueryBuilder:
             grouping.GroupKey(Compiler(columns).groups(each), Compiler(columns).accumulate(each, node.aggregates))
             for each in all_keys
         ]
-        source = self.query(node.input)
-        by_rows = partial(grouping.grouped, keys=keys, steps=steps, always=_groups_without_rows(node))
-        if not sorts_groups(node) or self.uses_routines or outer_columns(node) or is_volatile_plan(node):
-            return by_rows(source)
-        return once_many(source, cache(lambda: vectors.aggregating_rows(node)), by_rows)
+        if_many = None if self.uses_routines else if_many_rows(node, lambda: vectors.aggregating_rows(node))
+        return grouping.grouped(self.query(node.input), keys, steps, _groups_without_rows(node), if_many)
 
 
 def _groups_without_rows(node: plan.Aggregation) -> list[Row]:

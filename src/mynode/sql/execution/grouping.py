@@ -7,20 +7,22 @@ partition is then grouped in the same way. Two kinds of aggregates make the grou
 |-----------------------------------------|----------------------------------------------------------------------------|
 | with DISTINCT                           | new values wait in a spool, and go through DISTINCT when the input ends    |
 | collects values, or has ORDER BY        | the rows of all groups are spread; a group goes on with its partition      |
+
+With many rows, the second kind usually sorts them instead (`vectors.sorted_groups`).
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import closing
-from itertools import compress, islice
+from itertools import chain, compress, islice
 from operator import call
 from typing import Any, Final, TypeAlias
 
 from mynode.base import intake
 from mynode.base.frozen import Frozen
-from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, pause_to_clean_up, with_pauses
 from mynode.sql.execution.compiler import Accumulate, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, Memory, in_batches
@@ -44,6 +46,7 @@ _SAMPLE: Final = 64
 _DEEPEST: Final = 8
 """How often rows are spread again. Groups that still share a partition have equal hashes."""
 _PART_BYTES: Final = 200
+_SEEN_BYTES: Final = 16 * MIB
 _EVERY_ROW: Final[list[Value]] = [True]
 _ONLY_GROUP: Final[Row] = ()
 
@@ -75,6 +78,13 @@ class GroupKey(Frozen):
 
     part: Callable[[Sequence[Row], ExecutionContext], dict[Row, list[Row]]]
     accumulate: Accumulate | None
+
+
+class IfMany(Frozen):
+    """Another operator for the same groups, which is faster for an input with more than so many rows."""
+
+    rows: float
+    operator: Callable[[], Callable[[Iterable[list[Row]], ExecutionContext], Iterator[list[Row]]]]
 
 
 _Part: TypeAlias = tuple[Row, list[Row]]
@@ -293,7 +303,11 @@ class _Groups:
 
 
 def grouped(
-    source: Batches, keys: Sequence[GroupKey], steps: Sequence[AggregateStep], always: Sequence[Row]
+    source: Batches,
+    keys: Sequence[GroupKey],
+    steps: Sequence[AggregateStep],
+    always: Sequence[Row],
+    if_many: IfMany | None,
 ) -> Batches:
     """One row for each group: its key, then the results of the aggregates. Without a key, all rows are one group.
 
@@ -307,17 +321,35 @@ def grouped(
         return _totals(source, steps)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        batches = source(context)
+        if if_many is not None:
+            batches, are_many = _looked_at(batches, if_many.rows)
+            if are_many:
+                yield from if_many.operator()(batches, context)
+                return
         groups = _Groups(keys, steps, context)
         try:
             for key in always:
                 groups.new(key)
-            for batch in intake.merged(source(context), _GROUPED_AT_ONCE) if keys else source(context):
+            for batch in intake.merged(batches, _GROUPED_AT_ONCE) if keys else batches:
                 groups.take(batch)
             yield from groups.results()
         finally:
             groups.close()
 
     return run
+
+
+def _looked_at(batches: Iterator[list[Row]], many: float) -> tuple[Iterator[list[Row]], bool]:
+    """The same batches, and whether they begin with many rows: over ten times `many`, or over `many` large ones."""
+    first: list[list[Row]] = []
+    count = size_bytes = 0
+    for batch in batches:
+        count, size_bytes = count + len(batch), size_bytes + (estimated_bytes(batch) if first else 0)
+        first.append(batch)
+        if count > 10 * many or size_bytes > _SEEN_BYTES:
+            return chain((first.pop(0) for _ in range(len(first))), batches), count > many
+    return iter(first), False
 
 
 def _totals(source: Batches, steps: Sequence[AggregateStep]) -> Batches:

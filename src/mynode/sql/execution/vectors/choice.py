@@ -14,7 +14,6 @@ instead (`if_many_entries`).
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
@@ -26,7 +25,7 @@ from msgspec import structs
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.limits import MIB, ROWS_PER_BATCH
+from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE
@@ -34,6 +33,7 @@ from mynode.relation.paths import KeyLimits, access_paths
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
+from mynode.sql.execution.grouping import IfMany
 from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.scan import Ranges, key_range
 from mynode.sql.execution.vectors.kinds import kind_of
@@ -50,6 +50,8 @@ from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
     Expression,
+    IsNull,
+    Not,
     PlanColumn,
     as_inner,
     columns_of,
@@ -57,7 +59,6 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import are_read_whole, expressions, inputs, is_volatile_plan, nodes, outer_columns
 from mynode.values.compare import has_equal_forms
-from mynode.values.sizes import estimated_bytes
 from mynode.values.types import NUMERIC, Row, has_rows
 
 Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[B] | None]
@@ -83,7 +84,6 @@ KEPT_ROW_US: Final = 0.01
 _ROW_US: Final = 0.5
 """That of a row in the operators for rows."""
 _FEW_LOOKUPS: Final = 32
-_SEEN_BYTES: Final = 16 * MIB
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.Apply, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
@@ -337,21 +337,10 @@ def until_many(
     return run
 
 
-def once_many(source: Batches, by_vectors: Callable[[], Joining], by_rows: Callable[[Batches], Batches]) -> Batches:
-    """An operator that reads all its input, and uses vectors if that turns out to have many rows."""
-
-    def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        batches, first, count, size_bytes = source(context), deque[list[Row]](), 0, 0
-        while count <= _ESTIMATE_ERROR * LARGE_ROWS and size_bytes < _SEEN_BYTES:
-            if (batch := next(batches, None)) is None:
-                count = 0  # The input has ended, and the operator for rows is fast enough for it.
-                break
-            first.append(batch)
-            count, size_bytes = count + len(batch), size_bytes + estimated_bytes(batch)
-        rows = chain((first.popleft() for _ in range(len(first))), batches)
-        yield from by_vectors()(rows, context) if count > LARGE_ROWS else by_rows(lambda _: rows)(context)
-
-    return run
+def if_many_rows(node: plan.Aggregation, by_vectors: Callable[[], Joining]) -> IfMany | None:
+    """For an aggregation whose input is not known to be large."""
+    may_sort = sorts_groups(node) and not outer_columns(node) and not is_volatile_plan(node)
+    return IfMany(LARGE_ROWS, cache(by_vectors)) if may_sort else None
 
 
 def _most_lookups(node: plan.LookupJoin) -> float:
@@ -470,12 +459,13 @@ def _is_stored(scan: plan.Scan) -> bool:
 def sorts_groups(node: plan.Aggregation) -> bool:
     """Whether it sorts a large input instead of hashing it, because its states would keep many of the rows."""
     keeping = (call for call in node.aggregates if call.order or (node.keys and call.aggregate.keeps_values))
-    is_large = any(call.filter is None or _keeps_most(plan.Filter(node.input, call.filter)) for call in keeping)
+    is_large = any(call.aggregate.picks or _keeps_most(call.filter) for call in keeping)
     return is_large and not node.more_keys and not any(each.deferred for each in node.input.columns)
 
 
-def _keeps_most(node: plan.Filter) -> bool:
-    return 2 * estimated_rows(node) > estimated_rows(node.input)
+def _keeps_most(condition: Expression | None) -> bool:
+    """Judged by its form, because an estimate would make even a short query's plan depend on its parameters."""
+    return condition is None or (isinstance(condition, Not) and isinstance(condition.operand, IsNull))
 
 
 def ignores_order(call: AggregateCall) -> bool:
