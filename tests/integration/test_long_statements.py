@@ -8,6 +8,7 @@ import pytest
 import trio
 
 from mynode.base.errors import MyNodeError, QueryCanceledError
+from mynode.base.pausing import counted_turns
 from mynode.base.sql_errors import NumericOutOfRangeError, SqlSyntaxError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
@@ -18,6 +19,14 @@ ROWS = 20_000 if IS_SOAK else 4_000
 MANY = 16_384 if IS_SOAK else 4_096
 
 
+@pytest.fixture
+def _turns_of_calls():
+    """So that the number of turns does not depend on the machine's speed."""
+    with counted_turns(200):
+        yield
+
+
+@pytest.mark.usefixtures("_turns_of_calls")
 async def test_a_long_statement_is_worked_on_beside_the_others() -> None:
     long_text = "INSERT INTO t VALUES " + ", ".join(f"({number}, {number % 7} + 1)" for number in range(ROWS))
     async with trio.open_nursery() as nursery:
