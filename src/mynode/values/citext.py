@@ -5,10 +5,11 @@ from __future__ import annotations
 from functools import total_ordering
 from typing import Final, Protocol
 
+from mynode.base.pausing import pause_if_due
 from mynode.values.portions import lower
 
 _SHORT_CHARS: Final = 128
-"""Longer texts get their keys at once. Comparing a batch of them would otherwise take too long without a pause."""
+"""A batch of such texts gets its keys without a pause."""
 
 
 class Folding(Protocol):
@@ -37,13 +38,12 @@ _LOWER_CASE: Folding = _LowerCase()
 
 @total_ordering
 class Citext:
-    """A text that never changes. Most uses need no key, so a short text computes it on first use."""
+    """A text that never changes. Most uses need no key, so that is computed on first use."""
 
     __slots__ = ("_key", "folding", "text")
 
     def __init__(self, text: str, folding: Folding, key: str | None = None) -> None:
-        self.text, self.folding = text, folding
-        self._key = folding.key(text) if key is None and len(text) > _SHORT_CHARS else key
+        self.text, self.folding, self._key = text, folding, key
 
     @classmethod
     def of(cls, text: str) -> Citext:
@@ -52,8 +52,10 @@ class Citext:
 
     @property
     def folded(self) -> str:
-        """The key."""
+        """The key. Computing it can pause."""
         if self._key is None:
+            if len(self.text) > _SHORT_CHARS:
+                pause_if_due()
             self._key = self.folding.key(self.text)
         return self._key
 
