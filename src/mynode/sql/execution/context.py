@@ -315,6 +315,12 @@ def in_batches(rows: Sequence[Row]) -> Iterator[list[Row]]:
         yield list(rows[start : start + ROWS_PER_BATCH])
 
 
+def popped(batches: list[B]) -> Iterator[B]:
+    """The batches, each removed from the list, so that it is freed after its use."""
+    while batches:
+        yield batches.pop(0)
+
+
 def map_batches(
     execution: Execution,
     change: Callable[[list[Row]], list[Row]] = lambda batch: batch,

@@ -25,7 +25,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, pause_to_clean_up, with_pauses
 from mynode.sql.execution.compiler import Accumulate, RowsFunction
-from mynode.sql.execution.context import Batches, ExecutionContext, Memory, in_batches
+from mynode.sql.execution.context import Batches, ExecutionContext, Memory, in_batches, popped
 from mynode.sql.execution.partitions import Answering, Entry, Partitions, SpilledTable
 from mynode.sql.execution.sort import SortPass, in_order
 from mynode.sql.execution.spool import Spool
@@ -348,7 +348,7 @@ def _looked_at(batches: Iterator[list[Row]], many: float) -> tuple[Iterator[list
         count, size_bytes = count + len(batch), size_bytes + (estimated_bytes(batch) if first else 0)
         first.append(batch)
         if count > 10 * many or size_bytes > _SEEN_BYTES:
-            return chain((first.pop(0) for _ in range(len(first))), batches), count > many
+            return chain(popped(first), batches), count > many
     return iter(first), False
 
 

@@ -36,7 +36,7 @@ from mynode.sql.execution.spool import Spool, batches_of
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.range_offsets import RANGE_OFFSETS
 from mynode.sql.functions.windows import Span, WindowFunction
-from mynode.sql.plan.expressions import Case, Constant, Expression, PlanColumn, WindowCall
+from mynode.sql.plan.expressions import Constant, Expression, PlanColumn, WindowCall, only_if
 from mynode.sql.syntax.ast.windows import FrameMode
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import BOOLEAN, Row, Value
@@ -85,7 +85,7 @@ def _step(call: WindowCall, columns: Sequence[PlanColumn]) -> WindowStep:
         counted = call.arguments or (Constant(True, BOOLEAN),)
         if call.filter is not None:  # rows with a NULL are ignored
             first, *rest = counted
-            counted = (Case(None, 0, ((call.filter, first),), Constant(None, first.type), first.type), *rest)
+            counted = (only_if(call.filter, first), *rest)
         arguments = [values(*counted)]
     frame, order = call.frame, call.window.order
     start, end = (

@@ -39,7 +39,7 @@ from mynode.sql.functions.backends import BACKENDS
 from mynode.sql.functions.bit_strings import BIT_AGGREGATES, BIT_STRINGS
 from mynode.sql.functions.bits import BITS
 from mynode.sql.functions.catalog import CATALOG
-from mynode.sql.functions.comparison import COMPARISONS, comparisons_of_enum
+from mynode.sql.functions.comparison import COMPARISONS, comparisons_of_enum, is_folded
 from mynode.sql.functions.conditional import CONDITIONAL
 from mynode.sql.functions.date_arithmetic import DATE_ARITHMETIC
 from mynode.sql.functions.dates import DATES
@@ -245,7 +245,7 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
             return array_agg_of(given)
     if name in ("min", "max") and given is not None and (given.labels or _is_own_array(given)):
         return extreme_of(name, given)
-    if name in ("min", "max") and given is not None and (given is CITEXT or (given.collation and not given.element)):
+    if name in ("min", "max") and given is not None and is_folded(given):
         return replace(resolve_aggregate(name, (UUID,), position), parameter=given, result=given)
     for wanted in (given, TEXT if given in (UNKNOWN, CITEXT, *SAME_AS_TEXT) or (given and given.collation) else None):
         for aggregate in fitting:

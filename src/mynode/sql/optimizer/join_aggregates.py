@@ -63,6 +63,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     is_nullable,
     is_steady,
+    only_if,
 )
 from mynode.sql.plan.parts import below_filter, calls_volatile, expressions, nodes, outer_columns
 from mynode.values.types import INTEGER, NUMERIC, Category
@@ -136,7 +137,7 @@ def _with_late_errors(totals: plan.Project) -> plan.Project:
             succeeds = IsNull(Call(RAISE_ERROR, (ColumnValue(columns[-1]),)))
             for at, value in enumerate(values):
                 if columns[ordinal] in columns_in(value):
-                    values[at] = Case(None, 0, ((succeeds, value),), Constant(None, value.type), value.type)
+                    values[at] = only_if(succeeds, value)
     return plan.Project(replace(source, aggregates=tuple(calls), columns=tuple(columns)), tuple(values), totals.columns)
 
 

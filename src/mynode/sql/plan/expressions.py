@@ -554,6 +554,11 @@ def conjuncts(expression: Expression) -> tuple[Expression, ...]:
     return tuple(part for operand in expression.operands for part in conjuncts(operand))
 
 
+def only_if(condition: Expression, value: Expression) -> Case:
+    """The value where the condition is TRUE. Elsewhere it is NULL, and is not computed."""
+    return Case(None, 0, ((condition, value),), Constant(None, value.type), value.type)
+
+
 def conjunction(conditions: tuple[Expression, ...]) -> Expression | None:
     """The inverse of `conjuncts`; None for no conditions."""
     if len(conditions) > 1:

@@ -240,6 +240,12 @@ def either(first: Mask | None, second: Mask | None) -> Mask | None:
     return first if second is None else second if first is None else first | second
 
 
+def have_nulls(vectors: Iterable[Vector]) -> Mask:
+    """The rows in which one of these vectors has NULL."""
+    mask: Mask = np.logical_or.reduce([vector.are_null() for vector in vectors])
+    return mask
+
+
 def nulls_of(left: Numbers, right: Numbers) -> Mask | None:
     """The rows in which one of two operands is NULL. An operand can have a single value for all rows."""
     nulls = either(left.nulls, right.nulls)

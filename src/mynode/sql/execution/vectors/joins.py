@@ -24,6 +24,7 @@ from mynode.sql.execution.vectors.columns import (
     Numbers,
     Ordinals,
     enlarged,
+    have_nulls,
     joined,
     only_nulls,
 )
@@ -140,7 +141,7 @@ class HashJoin:
         """The right rows with a NULL in their key wait in a spool, because no hash function could spread them."""
 
         def noted(batch: Batch) -> Batch:
-            if rows := batch.where(self._have_nulls(batch)):
+            if rows := batch.where(have_nulls(batch[id_] for id_ in self._keys)):
                 alone.add([self._alone(rows, self._left).compact()])
             return batch
 
@@ -159,11 +160,7 @@ class HashJoin:
                     yield batch.take(rows)
 
     def _without_nulls(self, batch: Batch) -> Batch:
-        return batch.where(~self._have_nulls(batch))
-
-    def _have_nulls(self, batch: Batch) -> Mask:
-        mask: Mask = np.logical_or.reduce([batch[id_].are_null() for id_ in self._keys])
-        return mask
+        return batch.where(~have_nulls(batch[id_] for id_ in self._keys))
 
     def _alone(self, rows: Batch, other: Side) -> Batch:
         """Rows without a partner, with NULLs for the other side."""

@@ -26,7 +26,7 @@ from mynode.sql.execution.grouping import keep_for_one_group, not_seen
 from mynode.sql.execution.spool import Spool
 from mynode.sql.execution.vectors.aggregation import argument_values
 from mynode.sql.execution.vectors.choice import ignores_order
-from mynode.sql.execution.vectors.columns import Batch, Objects, Ordinals, Vector, joined, portions
+from mynode.sql.execution.vectors.columns import Batch, Objects, Ordinals, Vector, have_nulls, joined, portions
 from mynode.sql.execution.vectors.expressions import Computed, may_be_long
 from mynode.sql.execution.vectors.keys import differ
 from mynode.sql.execution.vectors.sorting import Sort
@@ -35,13 +35,12 @@ from mynode.sql.functions.arrays import BOXING
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
-    Case,
     ColumnValue,
-    Constant,
     Expression,
     PlanColumn,
     SortKey,
     columns_of,
+    only_if,
 )
 from mynode.values.types import Value
 
@@ -81,8 +80,7 @@ def _order_of(call: AggregateCall) -> tuple[SortKey, ...]:
     def guarded(key: SortKey) -> SortKey:
         if call.filter is None or isinstance(key.value, ColumnValue):
             return key
-        type_ = key.value.type
-        return replace(key, value=Case(None, 0, ((call.filter, key.value),), Constant(None, type_), type_))
+        return replace(key, value=only_if(call.filter, key.value))
 
     return tuple(map(guarded, call.order))
 
@@ -165,9 +163,7 @@ class _State:
     def add(self, arguments: Sequence[Vector], ends: Ordinals) -> list[Value]:
         """Add rows. Returns the results of the groups that end before the rows with these ordinals."""
         needs_boxes = self._needs_boxes
-        known = np.flatnonzero(
-            ~np.logical_or.reduce([each.are_null() for each in arguments[: 1 if needs_boxes else 2]])
-        )
+        known = np.flatnonzero(~have_nulls(arguments[:1] if needs_boxes else arguments))
         ends, results, done = np.searchsorted(known, ends), list[Value](), 0
         initial, step, finish = self._aggregate.initial, self._aggregate.step, self._aggregate.finish
         for ordinals in portions(known) if len(known) else [known]:

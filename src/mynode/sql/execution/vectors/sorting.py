@@ -11,7 +11,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 import numpy as np
 
 from mynode.base.frozen import Frozen
-from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.context import ExecutionContext, popped
 from mynode.sql.execution.sort import SortPass, in_order, sort_passes, sorted_rows
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
@@ -141,7 +141,7 @@ class Sort:
                     held.add(self._sorted(joined(held.close()), most, context).compact())
                 if held.must_spill:
                     if not (held.rows >= FEWEST_ROWS and runs.can_be_merged and self._is_quick(held.batches[-1])):
-                        yield from by_rows(chain(runs.unmerged(), _popped(held.close()), keyed))
+                        yield from by_rows(chain(runs.unmerged(), popped(held.close()), keyed))
                         return
                     runs.add(self._sorted(joined(held.close()), most, context))
             if runs and held.rows:
@@ -181,11 +181,6 @@ class Sort:
 def _has_few_values(vector: Vector) -> bool:
     """Python then compares few values, even if it is slow at that."""
     return len(grouped([vector], len(vector))[1]) * _REPEATS < len(vector)
-
-
-def _popped(batches: list[Batch]) -> Iterator[Batch]:
-    while batches:
-        yield batches.pop(0)
 
 
 def _growing(count: int, step: int = 256) -> Iterator[Ordinals]:
