@@ -78,6 +78,12 @@ QUERIES = (
     "SELECT count(f), sum(DISTINCT f), avg(k) FILTER (WHERE b), min(day), sum(100 / k) FILTER (WHERE k <> 0) FROM t",
     "SELECT count(*), count(DISTINCT s), sum(price) FROM t WHERE k + 0 > 99",
     "SELECT b, count(DISTINCT k), sum(f), min(free) FROM t WHERE id <> 0 GROUP BY b",
+    "SELECT flag, count(DISTINCT k), count(DISTINCT s), sum(DISTINCT free), max(s), stddev(f) FROM t GROUP BY flag",
+    "SELECT free, s, count(DISTINCT k) FILTER (WHERE b), avg(DISTINCT k), count(DISTINCT list) FROM t GROUP BY 1, 2",
+    "SELECT count(DISTINCT 100 / k) FILTER (WHERE k <> 0), count(DISTINCT f), sum(DISTINCT f), count(*) FROM t",
+    "SELECT count(DISTINCT k), count(DISTINCT s), min(s) FROM t WHERE k + 0 > 99",
+    "SELECT b, count(DISTINCT coalesce(id, (SELECT k FROM t))), count(DISTINCT u) FROM t WHERE id <> 0 GROUP BY b",
+    "SELECT id, sum(price * 1.0), sum(price * 1.00), sum(f * 0), sum(f * '-0') FROM t GROUP BY id",
     "SELECT avg(trunc(k * 0.0, 21)) FROM t",
     "SELECT b, stddev(k), variance(big), var_pop(price), stddev_pop(free), variance(price / 7), var_samp(big * 1e50),"
     " stddev(odd) FILTER (WHERE id > 7), variance(nullif(id, id)), var_pop(trunc(price, 40)) FROM t GROUP BY b",

@@ -26,8 +26,9 @@ the same too, unless an operator says otherwise.
 | `keys` | numbers for equal keys, which take the place of hash tables |
 | `joins`, `aggregation`, `set_operations`, `sorting`, `spilling` | the operators that hold rows |
 | `radix`, `runs` | the order of integers and short texts; sorts beyond `work_mem` |
-| `partials` | the aggregates |
+| `partials`, `hashed_groups` | the aggregates with small states |
 | `sorted_groups` | the aggregates that collect their values, or have an order |
+| `passes` | several ways to group the same rows |
 | `export` | records as the result of a plain scan |
 | `build` | from plan nodes to operators |
 """

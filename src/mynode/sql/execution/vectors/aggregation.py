@@ -12,7 +12,7 @@ group of its own. The second step then adds the values to the earlier result one
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from itertools import chain
 from typing import Final
@@ -25,18 +25,12 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
-    Numbers,
     Objects,
     Ordinals,
     Vector,
-    Vectors,
-    enlarged,
     joined,
-    only_nulls,
 )
-from mynode.sql.execution.vectors.expressions import Computed, Evaluate, evaluator, may_be_long, tester
 from mynode.sql.execution.vectors.keys import grouped
-from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.execution.vectors.partials import Partial, finished, partials_of
 from mynode.sql.execution.vectors.spilling import (
     LOOSE_BYTES,
@@ -49,17 +43,16 @@ from mynode.sql.execution.vectors.spilling import (
     without_numbers,
 )
 from mynode.sql.functions.function import Aggregate
-from mynode.sql.plan.expressions import Expression, columns_of
+from mynode.values.types import SqlType
 
 _FIRST_PARTIAL: Final = -2
 
 
 class Call(Frozen):
-    """An aggregate of a query, whose result has the id `column`. `argument` is None for `count(*)`."""
+    """An aggregate, with the ids of the columns that have its argument and its result."""
 
     aggregate: Aggregate
-    argument: Expression | None
-    filter: Expression | None
+    argument: int
     column: int
 
 
@@ -67,23 +60,12 @@ class Aggregation:
     """One row for each group, in the order of their first rows. Without keys, all rows are one group.
 
     Args:
-        keys: by their ids in the result.
-        begun: further aggregates, for which the source has the `partial_results` of smaller groups.
+        keys: the types of the key columns, by their ids.
+        begun: further aggregates, for which the rows have the `partial_results` of smaller groups.
     """
 
-    def __init__(
-        self, source: Vectors, keys: Mapping[int, Expression], calls: Sequence[Call], begun: Sequence[Call] = ()
-    ) -> None:
-        self._source = source
-        self._keys = {id_: key.type for id_, key in keys.items()}
-        arguments = {call.column: call.argument for call in calls if call.argument is not None}
-        values = {call.column: argument_values(call.argument, call.filter) for call in calls}
-        self._computed = Computed(
-            {**{id_: evaluator(key) for id_, key in keys.items()}, **values},
-            [id_ for id_, value in {**keys, **arguments}.items() if may_be_long(value)],
-        )
-        filters = [call.filter for call in calls if call.filter is not None]
-        self._used = [column.id for column in columns_of([*keys.values(), *arguments.values(), *filters])]
+    def __init__(self, keys: Mapping[int, SqlType], calls: Sequence[Call], begun: Sequence[Call] = ()) -> None:
+        self._keys = dict(keys)
         self._partials: dict[int, Partial] = {}
         self._calls: list[tuple[Call, list[int]]] = []
         """Each call with the ids of the columns for its partial results."""
@@ -95,10 +77,10 @@ class Aggregation:
         self._begun = [id_ for _, ids in self._calls[: len(begun)] for id_ in ids]
         self._is_in_order = any(each.is_in_order for each in self._partials.values())
 
-    def __call__(self, context: ExecutionContext) -> Iterator[Batch]:
-        """Run the operator."""
+    def run(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
+        """The groups of these rows, which should come in large batches."""
         is_empty = True
-        for batch in self.partial_results(context):
+        for batch in self.partial_results(batches, context):
             is_empty = False
             results = {call.column: finished(call.aggregate, [batch[at] for at in ids]) for call, ids in self._calls}
             yield batch.beside(results, self._keys)
@@ -106,10 +88,9 @@ class Aggregation:
             empty = {call.column: call.aggregate.finish(call.aggregate.initial) for call, _ in self._calls}
             yield Batch(1, {id_: Objects.of([value]) for id_, value in empty.items()})
 
-    def partial_results(self, context: ExecutionContext) -> Iterator[Batch]:
+    def partial_results(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The groups, before their aggregates are finished."""
-        rows = enlarged(self._source(context), [*self._used, *self._begun])
-        for groups in self._combined(map(self._reduced, self._computed.beside(rows, self._begun, context)), 0, context):
+        for groups in self._combined(map(self._reduced, batches), 0, context):
             for start in range(0, len(groups), BATCH_ROWS):
                 yield groups.take(np.arange(start, min(start + BATCH_ROWS, len(groups))))
 
@@ -124,7 +105,7 @@ class Aggregation:
                 if id_ in self._begun:
                     vectors[id_] = each.again(batch[id_], groups, len(firsts))
                     continue
-                values = batch[call.column]
+                values = batch[call.argument]
                 is_same = self._is_in_order and each.first is each.again
                 vectors[id_] = values if is_same else each.first(values, groups, len(firsts))
         return Batch(len(firsts), vectors).compact()
@@ -169,21 +150,3 @@ _MOST_BATCHES: Final = 256
 
 def _groups(keys: Sequence[Vector], length: int) -> tuple[Ordinals, Ordinals]:
     return grouped(keys, length) if keys else (np.zeros(length, np.intp), np.zeros(1, np.intp))
-
-
-def argument_values(value: Expression | None, condition: Expression | None) -> Evaluate:
-    """The argument for each row; NULL for the rows that the filter rejects, for which it is not computed."""
-    argument = None if value is None else evaluator(value)
-    test = None if condition is None else tester(condition)
-
-    def run(batch: Batch, context: ExecutionContext) -> Vector:
-        mask = None if test is None else test(batch, context)
-        if argument is None:
-            return Numbers(Kind.BOOLEAN, np.ones(len(batch), bool), None if mask is None else ~mask, 1)
-        if mask is None:
-            return argument(batch, context)
-        if not mask.any():
-            return only_nulls(len(batch))
-        return argument(batch.where(mask), context).take(np.cumsum(mask) - 1).with_nulls(~mask)
-
-    return run

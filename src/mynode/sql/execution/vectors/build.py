@@ -22,7 +22,6 @@ from mynode.sql.execution.long_scans import KeyFinder
 from mynode.sql.execution.operators import behind, checked_counts
 from mynode.sql.execution.scan import Ranges
 from mynode.sql.execution.sort import limits_of, rows_wanted
-from mynode.sql.execution.vectors.aggregation import Aggregation, Call
 from mynode.sql.execution.vectors.choice import (
     Instead,
     fetches_many,
@@ -41,7 +40,9 @@ from mynode.sql.execution.vectors.columns import (
 from mynode.sql.execution.vectors.conversion import from_rows, to_rows
 from mynode.sql.execution.vectors.export import exported as exported
 from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
+from mynode.sql.execution.vectors.hashed_groups import HashedAggregation
 from mynode.sql.execution.vectors.joins import HashJoin, Side, scanned_or_looked_up
+from mynode.sql.execution.vectors.passes import Pass
 from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice, Sieve
 from mynode.sql.execution.vectors.set_operations import counted
 from mynode.sql.execution.vectors.sizes import BULKY_BYTES, object_bytes
@@ -66,8 +67,6 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import expressions, nodes, outer_columns
 from mynode.values.types import Row
 
-_DISTINCT_VALUE: Final = -1_000_000
-"""The id of the column with the values of aggregates with DISTINCT."""
 _FEW: Final = 0.25
 """A filter that keeps a smaller share of the rows is worth testing twice, as a `Sieve`."""
 
@@ -240,10 +239,7 @@ class _Builder:
                 return _after_offset(node, self.input(node.input, wanted))
             case plan.Distinct():
                 keys = {column.id: ColumnValue(column) for column in node.columns}
-                return Aggregation(self.input(node.input, set(node.columns)), keys, ())
-            case plan.Aggregation() if sorts_groups(node):
-                aggregation, source = SortedAggregation(node), self.input(node.input, columns_of(expressions(node)))
-                return lambda context: aggregation.run(_later(source, context), context)
+                return _grouped(HashedAggregation(keys, {}).run, self.input(node.input, set(node.columns)))
             case plan.Aggregation():
                 return self._aggregation(node)
             case plan.Join():
@@ -313,18 +309,10 @@ class _Builder:
         return run
 
     def _aggregation(self, node: plan.Aggregation) -> Vectors:
-        """With DISTINCT, the rows are first grouped by its values, too. The other aggregates begin there."""
-        columns, source = node.columns[: len(node.keys)], self.input(node.input, columns_of(expressions(node)))
-        keys = {column.id: key for column, key in zip(columns, node.keys, strict=True)}
-        results = [(call, each.id) for call, each in zip(node.aggregates, node.columns[len(keys) :], strict=True)]
-        plain = [Call(call.aggregate, call.argument, call.filter, id_) for call, id_ in results if not call.distinct]
-        argument = next((call.argument for call in node.aggregates if call.distinct), None)
-        if argument is None:
-            return Aggregation(source, keys, plain)
-        value = ColumnValue(PlanColumn(_DISTINCT_VALUE, "", argument.type, nullable=True))
-        by_value = Aggregation(source, {**keys, _DISTINCT_VALUE: argument}, plain)
-        calls = [Call(call.aggregate, value, None, id_) for call, id_ in results if call.distinct]
-        return Aggregation(by_value.partial_results, {each.id: ColumnValue(each) for each in columns}, calls, plain)
+        ids, source = [each.id for each in node.columns], self.input(node.input, columns_of(expressions(node)))
+        keys, calls = dict(zip(ids, node.keys, strict=False)), zip(ids[len(node.keys) :], node.aggregates, strict=True)
+        groups = SortedAggregation(node) if sorts_groups(node) else HashedAggregation(keys, dict(calls))
+        return _grouped(groups.run, source)
 
     def lookup_join(
         self, node: plan.LookupJoin, wanted: Set[PlanColumn]
@@ -349,6 +337,10 @@ class _Builder:
 
         scan = self._scan(lookup.scan, needed | columns_of(lookup.bounds), by_path=False)
         return scanned_or_looked_up(join, scan, lookup, look_up, ranges_for, id(node)), set(columns)
+
+
+def _grouped(groups: Pass, source: Vectors) -> Vectors:
+    return lambda context: groups(_later(source, context), context)
 
 
 def _after_offset(node: plan.Limit, source: Vectors) -> Vectors:

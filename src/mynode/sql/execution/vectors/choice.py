@@ -441,7 +441,7 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return True
         case plan.Aggregation():
             is_simple = all(call.aggregate in _AGGREGATES and not call.order for call in node.aggregates)
-            return is_simple and not node.more_keys and _has_one_distinct(node.aggregates)
+            return is_simple and not node.more_keys
     return False
 
 
@@ -469,21 +469,9 @@ def _keeps_most(condition: Expression | None) -> bool:
 
 
 def ignores_order(call: AggregateCall) -> bool:
-    """Whether its result is certainly the same for any order of the rows."""
-    return not call.order and _is_quickly_regrouped(call)
-
-
-def _has_one_distinct(calls: tuple[AggregateCall, ...]) -> bool:
-    """Whether all calls with DISTINCT have the same values, and the others may see their rows grouped by these."""
-    first = next((call for call in calls if call.distinct), None)
-    return first is None or all(
-        call.filter is None and call.argument == first.argument if call.distinct else _is_quickly_regrouped(call)
-        for call in calls
-    )
-
-
-def _is_quickly_regrouped(call: AggregateCall) -> bool:
-    """Whether its partial results are arrays of exact numbers. A sum of floats would depend on the order."""
+    """Whether its result is certainly the same for any order of the rows. A sum of floats is not."""
+    if call.order:
+        return False
     if call.argument is None or call.aggregate.name == "count":
         return True
     if call.argument.type.base is NUMERIC:  # With different scales, they are Python's objects.

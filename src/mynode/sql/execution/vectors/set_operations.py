@@ -16,17 +16,14 @@ from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
-from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Numbers, Vectors
+from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Numbers, Vectors, enlarged
 from mynode.sql.execution.vectors.keys import hashes
 from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.functions.registry import resolve_aggregate
-from mynode.sql.plan.expressions import ColumnValue, Not, PlanColumn
-from mynode.values.types import BOOLEAN
 
-_IS_LEFT: Final = PlanColumn(-3_000_000, "", BOOLEAN, nullable=False)
-_LEFT: Final = _IS_LEFT.id - 1
-_RIGHT: Final = _IS_LEFT.id - 2
-"""The ids of the counts."""
+_LEFT: Final = -3_000_000
+_RIGHT: Final = _LEFT - 1
+"""The ids of the columns that are NULL for the rows of the other side, and of their counts."""
 _FEW_ROWS: Final = 50_000
 _PLACES: Final = 2**20
 
@@ -49,12 +46,11 @@ def counted(node: plan.SetOperation, left: Vectors, right: Vectors, *, is_distin
             if rows := batch.where(seen.take(hashed(batch))) if count <= _FEW_ROWS else batch:
                 yield _marked(rows, is_left=False)
 
-    count, is_left = resolve_aggregate("count", (), 0), ColumnValue(_IS_LEFT)
-    keys = {column.id: ColumnValue(column) for column in node.columns}
-    groups = Aggregation(both, keys, [Call(count, None, is_left, _LEFT), Call(count, None, Not(is_left), _RIGHT)])
+    count, keys = resolve_aggregate("count", (), 0), {column.id: column.type for column in node.columns}
+    groups = Aggregation(keys, [Call(count, side, side) for side in (_LEFT, _RIGHT)])
 
     def run(context: ExecutionContext) -> Iterator[Batch]:
-        for batch in groups(context):
+        for batch in groups.run(enlarged(both(context)), context):
             own, other = _counts(batch, _LEFT), _counts(batch, _RIGHT)
             own = np.minimum(own, 1) if is_distinct else own
             common = np.minimum(own, other)
@@ -68,7 +64,9 @@ def counted(node: plan.SetOperation, left: Vectors, right: Vectors, *, is_distin
 
 
 def _marked(batch: Batch, *, is_left: bool) -> Batch:
-    return batch.beside({_IS_LEFT.id: Numbers(Kind.BOOLEAN, np.full(len(batch), is_left), None, 1)}, batch.ids)
+    yes, no = np.ones(len(batch), bool), np.zeros(len(batch), bool)
+    nulls = {_LEFT: no, _RIGHT: yes} if is_left else {_LEFT: yes, _RIGHT: no}
+    return batch.beside({side: Numbers(Kind.BOOLEAN, yes, mask, 1) for side, mask in nulls.items()}, batch.ids)
 
 
 def _counts(batch: Batch, id_: int) -> Array:

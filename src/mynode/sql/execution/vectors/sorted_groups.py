@@ -24,13 +24,14 @@ from mynode.sql import plan
 from mynode.sql.execution.context import ExecutionContext, Memory
 from mynode.sql.execution.grouping import keep_for_one_group, not_seen
 from mynode.sql.execution.spool import Spool
-from mynode.sql.execution.vectors.aggregation import argument_values
 from mynode.sql.execution.vectors.choice import ignores_order
 from mynode.sql.execution.vectors.columns import Batch, Objects, Ordinals, Vector, have_nulls, joined, portions
 from mynode.sql.execution.vectors.expressions import Computed, may_be_long
+from mynode.sql.execution.vectors.hashed_groups import argument_values
 from mynode.sql.execution.vectors.keys import differ
+from mynode.sql.execution.vectors.passes import in_passes
 from mynode.sql.execution.vectors.sorting import Sort
-from mynode.sql.execution.vectors.spilling import FIRST_KEY, for_readers
+from mynode.sql.execution.vectors.spilling import FIRST_KEY
 from mynode.sql.functions.arrays import BOXING
 from mynode.sql.plan.expressions import (
     AggregateCall,
@@ -56,22 +57,11 @@ class SortedAggregation:
         by_order: dict[tuple[SortKey, ...], dict[int, AggregateCall]] = {}
         for column, call in zip(results, node.aggregates, strict=True):
             by_order.setdefault(usual if ignores_order(call) else _order_of(call), {})[column.id] = call
-        self._passes = [_Pass(keys, order, calls) for order, calls in by_order.items()]
+        self._passes = [_Pass(keys, order, calls).run for order, calls in by_order.items()]
 
     def run(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The groups of these rows."""
-        keyed, (last, *others) = self._keys.beside(batches, self._used, context), self._passes
-        with ExitStack() as stack:
-
-            def kept(batches: Iterable[Batch]) -> Spool[Batch]:
-                spool = stack.enter_context(for_readers(context.memory))
-                for batch in batches:
-                    spool.add([batch.compact()])
-                return spool
-
-            rows = kept(keyed) if others else keyed
-            results = [iter(kept(each.run(rows, context))) for each in others]
-            yield from _side_by_side([*results, last.run(rows, context)])
+        return in_passes(self._passes, self._keys.beside(batches, self._used, context), context)
 
 
 def _order_of(call: AggregateCall) -> tuple[SortKey, ...]:
@@ -83,16 +73,6 @@ def _order_of(call: AggregateCall) -> tuple[SortKey, ...]:
         return replace(key, value=only_if(call.filter, key.value))
 
     return tuple(map(guarded, call.order))
-
-
-def _side_by_side(streams: Sequence[Iterator[Batch]]) -> Iterator[Batch]:
-    """Unites the columns of streams with the same number of rows. The last stream's columns win."""
-    heads = [Batch(0, {})] * len(streams)
-    while all(heads := [head or next(stream, head) for head, stream in zip(heads, streams, strict=True)]):
-        length = min(map(len, heads))
-        parts = (head.take(np.arange(length)).vectors() for head in heads)
-        yield Batch(length, {id_: vector for part in parts for id_, vector in part.items()})
-        heads = [head.take(np.arange(length, len(head))) for head in heads]
 
 
 class _Pass:
