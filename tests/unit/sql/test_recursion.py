@@ -11,6 +11,7 @@ from mynode.base.errors import QueryMemoryError
 from mynode.base.pausing import Pause, counted_turns, paced
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.engine import ExecutionContext
+from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
 
 ENDLESS = "WITH RECURSIVE t (n) AS (SELECT 1 UNION{} SELECT n + 1 FROM t) SELECT n FROM t WHERE n < 0"
@@ -67,3 +68,12 @@ def test_a_round_whose_condition_fails_for_all_rows_looks_nothing_up() -> None:
     assert database.rows(search) == [(111,)]
     (scan,) = (line for line in lines if " on link" in line)
     assert scan.endswith("rows=110 loops=11)")
+
+
+def test_a_round_can_be_larger_than_the_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mynode.sql.execution.context.MAX_QUERY_BYTES", 1_000_000)
+    step = "SELECT 30 * n + g FROM t, generate_series(0, 29) g WHERE n < 27000"
+    with spilling(100_000) as disk:
+        rows = SqlDatabase().rows(f"WITH RECURSIVE t (n) AS (SELECT 1 UNION ALL {step}) SELECT count(*), max(n) FROM t")
+    assert rows == [(1 + 30 + 900 + 27_000, 53_999)]
+    assert not disk.open_files

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
 from mynode.base.pausing import empty, pause_if_due
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.grouping import first_rows
+from mynode.sql.execution.spool import Spool
 from mynode.values.types import Row
 
 
@@ -20,7 +21,7 @@ class FoundRows:
     next round, so the cache does not keep them alive.
     """
 
-    rows: list[Row] = field(default_factory=list)
+    rows: Sequence[Row]
 
     def __iter__(self) -> Iterator[Row]:
         return iter(self.rows)
@@ -29,8 +30,8 @@ class FoundRows:
 def recursive(first: Batches, following: Batches, last: int, key_of: RowsFunction | None) -> Batches:
     """The rows of `first`, then the rows of `following`, which is repeated until it returns none.
 
-    Only the last round's rows are kept (with a key, all distinct rows). So an endless recursion does not need endless
-    memory. It ends when the caller stops reading, or at the statement's deadline.
+    Only the last round's rows are kept, in a spool (with a key, also all distinct rows). So an endless recursion does
+    not need endless memory. It ends when the caller stops reading, or at the statement's deadline.
 
     Args:
         last: the id of the outer column with which `following` reads the last rows.
@@ -39,31 +40,24 @@ def recursive(first: Batches, following: Batches, last: int, key_of: RowsFunctio
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         seen: set[Row] = set()
-        source, held, counted = first, 0, 0
-        known, found = FoundRows(), FoundRows()
-        with context.memory.holder() as hold:
+        source, known, found = first, Spool[Row](context.memory), Spool[Row](context.memory)
+        with context.memory.holder() as hold, known, found:
             try:
                 while True:
                     pause_if_due()
-                    context.outer[last] = (known,)
+                    context.outer[last] = given = (FoundRows(known.readable()),)
                     for batch in source(context):
                         new = batch if key_of is None else first_rows(batch, key_of(batch, context), seen)
                         if key_of is not None:
                             hold(new)
-                        counted += context.memory.keep(new)
-                        found.rows += new
+                        found.add(new)
                         yield new
-                        # The consumer may have run this recursion again in the meantime.
-                        context.outer[last] = (known,)
-                    context.memory.release(held)
-                    held, counted = counted, 0
-                    if not found.rows:
+                        context.outer[last] = given  # The consumer may have run this recursion again in the meantime.
+                    if not found:
                         return
-                    empty(known.rows)
-                    source, known, found = following, found, FoundRows()
+                    known.close()
+                    source, known, found = following, found, known
             finally:
-                context.memory.release(held + counted)
-                for rows in (known.rows, found.rows, seen):
-                    empty(rows)
+                empty(seen)
 
     return run
