@@ -275,3 +275,10 @@ def test_a_few_runs_of_a_sub_query_that_stops_early_keep_no_rows():
 )
 def test_no_rule_computes_a_value_before_its_guard(query, value):
     assert jobs().rows(f"SELECT count(*) FROM {query}", (value,)) == [(0,)]
+
+
+def test_the_columns_of_a_table_form_no_more_groups_than_it_has_rows():
+    database = jobs()
+    database.execute("ANALYZE")
+    (line,), *_ = database.rows("EXPLAIN SELECT FROM job a JOIN job b USING (tenant) GROUP BY a.id, a.tenant, a.state")
+    assert " rows=1500 " in line

@@ -44,6 +44,7 @@ from mynode.sql.plan.expressions import (
     Or,
     PlanColumn,
     columns_in,
+    columns_of,
     conjuncts,
     substitute,
 )
@@ -121,7 +122,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
         case plan.SetOperation():
             return estimated_rows(node.left) + estimated_rows(node.right)
         case plan.Recursion():
-            return _TURNS * estimated_rows(node.right)
+            return estimated_rows(node.left) + _TURNS * estimated_rows(node.right)
         case plan.LookupJoin() if node.kind in plan.ONE_SIDED:
             return estimated_rows(node.left) * _MATCHED
         case plan.LookupJoin():
@@ -298,14 +299,14 @@ def _share_without_partner(condition: Expression, node: plan.QueryNode) -> float
 
 def _groups(keys: Sequence[Expression], source: plan.QueryNode, rows_per_group: float) -> float:
     """The number of distinct combinations of the keys. `rows_per_group` is the guess without statistics."""
-    rows, groups = estimated_rows(source), 1.0
-    for key in keys:
-        for column in columns_in(key):
-            found = known(ColumnValue(column), (source,))
-            if found is None:
-                return rows / rows_per_group
-            groups = min(rows, groups * (found.statistics.values.distinct + bool(found.statistics.values.null_share)))
-    return groups
+    rows, by_scan = estimated_rows(source), dict[int, float]()
+    for column in columns_of(keys):
+        place = origin(ColumnValue(column), (source,))
+        if place is None or (found := known_column(*place)) is None:
+            return rows / rows_per_group
+        scan, values = place[0], found.statistics.values
+        by_scan[id(scan)] = min(scan.table_rows, by_scan.get(id(scan), 1) * (values.distinct + bool(values.null_share)))
+    return min(rows, prod(by_scan.values())) if by_scan else 1
 
 
 def _joined(node: plan.Join) -> float:

@@ -100,6 +100,7 @@ RULES: Final[tuple[Rule, ...]] = (
     use_index,
     unite_indexes,  # where no single index helps
     use_inverted_index,  # after use_index, whose choice it can replace
+    late_rule("first_round", lambda node: isinstance(node, plan.Recursion)),  # after use_index, for its estimate
     late_rule("bet_on_page", _is_page_of_subqueries),
     late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
     reduce_groups,  # after join_aggregates, whose groups it can reduce
