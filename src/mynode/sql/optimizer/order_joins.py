@@ -37,7 +37,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
 from mynode.sql.optimizer import join_graph
 from mynode.sql.optimizer.rewriting import change_inputs
-from mynode.sql.plan.expressions import Expression, PlanColumn, conjunction, conjuncts
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, conjunction, conjuncts
 
 MOST_EXACT: Final = 7
 """The largest number of inputs for which all orders are compared. Seven inputs have 3 ** 7 / 2 splits, which takes a
@@ -69,7 +69,8 @@ def _is_inner(node: plan.QueryNode) -> bool:
 def _ordered(node: plan.QueryNode) -> plan.QueryNode:
     if not _is_inner(node):
         return node
-    inputs, conditions = collect_inner_joins(node)
+    has_deferred = any(column.deferred for column in node.columns)  # A projection would raise their errors.
+    inputs, conditions = collect_inner_joins(node if has_deferred else _opened(node))
     if len(inputs) < 3:
         return node
     graph = join_graph.JoinGraph(inputs, conditions)
@@ -80,7 +81,16 @@ def _ordered(node: plan.QueryNode) -> plan.QueryNode:
         tree = _cheapest(graph, filter(graph.hangs_together, sets))
     else:
         tree = _greedy(graph)
-    return _built(tree, inputs, list(graph.conditions), graph, {})[0]
+    joins, _ = _built(tree, inputs, list(graph.conditions), graph, {})
+    is_wider = len(joins.columns) > len(node.columns)
+    return plan.Project(joins, tuple(map(ColumnValue, node.columns)), node.columns) if is_wider else joins
+
+
+def _opened(node: plan.QueryNode) -> plan.QueryNode:
+    """The inner joins without the projections between them that only hide columns, as `semi_to_inner` leaves them."""
+    if isinstance(node, plan.Project) and _is_inner(node.input):
+        return _opened(node.input) if node.values == tuple(map(ColumnValue, node.columns)) else node
+    return change_inputs(node, _opened) if _is_inner(node) else node
 
 
 def collect_inner_joins(node: plan.QueryNode) -> tuple[list[plan.QueryNode], list[Expression]]:
