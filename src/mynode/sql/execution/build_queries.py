@@ -44,7 +44,15 @@ from mynode.sql.execution import (
 )
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import B, Batches, RowsOf, Source
-from mynode.sql.execution.joins import JoinSide, hash_joined, inner_match, lookup_joined, tested_match
+from mynode.sql.execution.joins import (
+    JoinSide,
+    Match,
+    hash_joined,
+    if_many_pairs,
+    inner_match,
+    lookup_joined,
+    tested_match,
+)
 from mynode.sql.execution.read_ahead import first_rows_below
 from mynode.sql.execution.scan import (
     FEW_IN_LEAF,
@@ -118,12 +126,13 @@ from mynode.values.compare import has_equal_forms
 from mynode.values.types import BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
 
 if TYPE_CHECKING:
-    from mynode.sql.execution import grid_scan, long_scans, needles
+    from mynode.sql.execution import grid_scan, long_scans, needles, nested_loops
     from mynode.sql.execution.vectors import build as vectors
 else:
     grid_scan = LateModule("mynode.sql.execution.grid_scan", "scans of several columns of an index")
     long_scans = LateModule("mynode.sql.execution.long_scans", "long scans")
     needles = LateModule("mynode.sql.execution.needles", "long scans")
+    nested_loops = LateModule("mynode.sql.execution.nested_loops", "joins without keys")
     vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
 
 P = ParamSpec("P")
@@ -486,7 +495,7 @@ class QueryBuilder:
         """A projection, and the filter directly below it, as one operator."""
         source, condition = self._below_filter(node.input)
         if isinstance(source, plan.Join) and self._is_merged(source):
-            return self._inner_join(source, condition, node.values)
+            return self._join(source, condition, node.values)
         compiler = Compiler(source.columns)
         if condition is None and compiler.is_identity(node.values):
             return self.query(source)
@@ -508,23 +517,16 @@ class QueryBuilder:
         may_change = is_read_whole and not self.uses_routines
         return until_many(node, left, by_rows, by_vectors if may_change else None)
 
-    def _join(self, node: plan.Join) -> Batches:
-        if node.kind is plan.JoinKind.INNER:
-            return self._inner_join(node, None, None)
-        left, right = self._sides(node)
-        pairs = (*node.left.columns, *node.right.columns) if node.kind in plan.ONE_SIDED else node.columns
-        test = None if node.condition is None else Compiler(pairs).rows(node.condition, None)
-        only_keys = test is None and node.kind in plan.ONE_SIDED
-        return hash_joined(left, right, node.kind, tested_match(node.kind, right.width, test), only_keys=only_keys)
-
-    def _inner_join(
-        self, node: plan.Join, condition: Expression | None, values: Sequence[Expression] | None
+    def _join(
+        self, node: plan.Join, condition: Expression | None = None, values: Sequence[Expression] | None = None
     ) -> Batches:
-        """An inner join with the filter and projection directly above it, which read the pairs of rows directly."""
-        conditions = [part for part in (node.condition, condition) if part is not None]
-        compiler = Compiler(node.left.columns, node.right.columns)
-        make = compiler.pairs(conjunction(tuple(conditions)), values, short_keys=_has_short_keys(node))
-        return hash_joined(*self._sides(node), node.kind, inner_match(make))
+        """An inner join can do the filter and projection directly above it, which then read the pairs of rows."""
+        match = plain = _match(node, condition, values)
+        if not node.keys and node.condition is not None and node.kind is not plan.JoinKind.FULL:
+            rest = partial(_match, replace(node, condition=None), condition, values)
+            match = if_many_pairs(cache(lambda: nested_loops.matching(node, plain, rest)), plain)
+        only_keys = node.condition is None and node.kind in plan.ONE_SIDED
+        return hash_joined(*self._sides(node), node.kind, match, only_keys=only_keys)
 
     def _sides(self, node: plan.Join) -> tuple[JoinSide, JoinSide]:
         left, right = (
@@ -704,6 +706,16 @@ def _lazy_below(project: plan.Project) -> Iterator[int]:
                 yield id(node)
             used_by_others |= outer_columns(node.subquery)
         node = node.input
+
+
+def _match(node: plan.Join, condition: Expression | None, values: Sequence[Expression] | None) -> Match:
+    if node.kind is plan.JoinKind.INNER:
+        whole = conjunction(tuple(part for part in (node.condition, condition) if part is not None))
+        compiler = Compiler(node.left.columns, node.right.columns)
+        return inner_match(compiler.pairs(whole, values, short_keys=_has_short_keys(node)))
+    pairs = (*node.left.columns, *node.right.columns) if node.kind in plan.ONE_SIDED else node.columns
+    test = None if node.condition is None else Compiler(pairs).rows(node.condition, None)
+    return tested_match(node.kind, len(node.right.columns), test)
 
 
 def _has_short_keys(node: plan.Join) -> bool:

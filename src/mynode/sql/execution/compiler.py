@@ -240,6 +240,12 @@ class Compiler:
         loops = f"for r, partners in {found} if partners for o in partners{test}"
         return self._source.function(f"def f(found, c):\n p = c.parameters\n return [{row} {loops}]")
 
+    def partners(self, condition: Expression) -> Callable[[Row, Sequence[Row], Context], list[Row]]:
+        """Of some partners of a row, those for which the condition is TRUE."""
+        test = self._source.test(condition, True)
+        loop = f"for o in {self._source.batch(test)} if {test}"
+        return self._source.function(f"def f(r, rows, c):\n p = c.parameters\n return [o {loop}]")
+
     def is_identity(self, values: Sequence[Expression]) -> bool:
         """Whether the values are exactly the columns of the rows, in their order."""
         return self._source.is_identity(values)

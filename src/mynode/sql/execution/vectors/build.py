@@ -374,9 +374,10 @@ def _hash_join(
     wanted: Set[PlanColumn],
 ) -> tuple[HashJoin, set[PlanColumn]]:
     """The join, and the columns that it needs from its sides."""
-    kept = {*wanted, *columns_of([] if condition is None else [condition])}
+    tested = columns_of([] if condition is None else [condition])
+    kept = {*wanted, *tested}
     left, right = (
-        Side([evaluator(pair[side]) for pair in keys], _ids(kept.intersection(columns)))
+        Side([evaluator(pair[side]) for pair in keys], _ids(kept & set(columns)), _ids(tested & set(columns)))
         for side, columns in enumerate((node.left.columns, right_columns))
     )
     test = None if condition is None else tester(condition)

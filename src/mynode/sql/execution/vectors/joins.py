@@ -53,10 +53,11 @@ _SAMPLED_RANGES: Final = 32
 
 
 class Side(Frozen):
-    """One input of a join: its keys, and the ids of the columns that the condition or the result needs."""
+    """One input of a join: its keys, the ids of all columns that it needs, and those in the condition."""
 
     keys: Sequence[Evaluate]
     columns: Set[int]
+    tested: Set[int]
 
     def keyed(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The rows with these columns, and with their keys as further columns."""
@@ -258,7 +259,7 @@ class HashJoin:
     ) -> tuple[Ordinals, Ordinals]:
         if self._test is None:
             return left, right
-        pairs = batch.take(left).beside(rows.take(right).vectors(self._right.columns), self._left.columns)
+        pairs = batch.take(left).beside(rows.take(right).vectors(self._right.tested), self._left.tested)
         mask = self._test(pairs, context)
         return left[mask], right[mask]
 
