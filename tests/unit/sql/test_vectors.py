@@ -134,6 +134,11 @@ IN_ANOTHER_ORDER = (
     "SELECT flag, b, string_agg(s, flag ORDER BY at DESC, u), array_agg(id ORDER BY f), avg(k) FROM t GROUP BY 1, 2",
     "SELECT odd, u, array_agg(id ORDER BY 100 / k) FILTER (WHERE k <> 0), json_agg(k) FROM t GROUP BY 1, 2",
     "SELECT list, array_agg(DISTINCT k), string_agg(DISTINCT s, ','), count(DISTINCT free) FROM t GROUP BY 1",
+    "SELECT free, s, array_agg(DISTINCT k), string_agg(DISTINCT flag, ','), count(DISTINCT u), sum(f), min(price)"
+    " FROM t, generate_series(1, 3) GROUP BY 1, 2",
+    "SELECT array_agg(DISTINCT k % 5 ORDER BY k % 5 DESC), count(*), avg(odd) FROM t, generate_series(1, 3)",
+    "SELECT array_agg(DISTINCT k), count(*), max(s) FROM t WHERE k + 0 > 99",
+    "SELECT b, array_agg(DISTINCT free::text), array_agg(DISTINCT 1), count(*) FROM t GROUP BY b",
     "SELECT b, array_agg(k) FILTER (WHERE id > 280), string_agg(s, '') FILTER (WHERE k IS NOT NULL) FROM t GROUP BY 1",
     "SELECT s, mode() WITHIN GROUP (ORDER BY k), percentile_disc(0.3) WITHIN GROUP (ORDER BY day) FROM t GROUP BY 1",
     "SELECT k, percentile_cont(ARRAY[k / 40.0, 1]) WITHIN GROUP (ORDER BY price) FROM t WHERE k > 0 GROUP BY 1",

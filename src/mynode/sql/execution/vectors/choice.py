@@ -463,6 +463,11 @@ def sorts_groups(node: plan.Aggregation) -> bool:
     return is_large and not node.more_keys and not any(each.deferred for each in node.input.columns)
 
 
+def has_small_state(call: AggregateCall) -> bool:
+    """Whether `hashed_groups` can compute it, in little memory for each group."""
+    return call.aggregate in _AGGREGATES and not (call.order or call.aggregate.keeps_values)
+
+
 def _keeps_most(condition: Expression | None) -> bool:
     """Judged by its form, because an estimate would make even a short query's plan depend on its parameters."""
     return condition is None or (isinstance(condition, Not) and isinstance(condition.operand, IsNull))

@@ -7,6 +7,9 @@ only one group is open at a time:
     v  4 3 1 2      ─►      2 3 | 1 4                 ─►                    23  14
 
 Aggregates with different orders each get a sort of their own. All sorts give the groups in the order of the keys.
+
+After several joins, `array_agg(DISTINCT …)` gets each value many times. If no aggregate needs these repeats in order,
+hashing removes them before the sort, and also computes the aggregates with small states.
 """
 
 from __future__ import annotations
@@ -15,7 +18,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import replace
 from itertools import count, pairwise
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 
@@ -24,15 +27,16 @@ from mynode.sql import plan
 from mynode.sql.execution.context import ExecutionContext, Memory
 from mynode.sql.execution.grouping import keep_for_one_group, not_seen
 from mynode.sql.execution.spool import Spool
-from mynode.sql.execution.vectors.choice import ignores_order
+from mynode.sql.execution.vectors.choice import has_small_state, ignores_order
 from mynode.sql.execution.vectors.columns import Batch, Objects, Ordinals, Vector, have_nulls, joined, portions
 from mynode.sql.execution.vectors.expressions import Computed, may_be_long
-from mynode.sql.execution.vectors.hashed_groups import argument_values
+from mynode.sql.execution.vectors.hashed_groups import HashedAggregation, argument_values
 from mynode.sql.execution.vectors.keys import differ
-from mynode.sql.execution.vectors.passes import in_passes
+from mynode.sql.execution.vectors.passes import Pass, in_passes
 from mynode.sql.execution.vectors.sorting import Sort
 from mynode.sql.execution.vectors.spilling import FIRST_KEY
 from mynode.sql.functions.arrays import BOXING
+from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -43,7 +47,10 @@ from mynode.sql.plan.expressions import (
     columns_of,
     only_if,
 )
-from mynode.values.types import Value
+from mynode.values.compare import has_equal_forms
+from mynode.values.types import Value, is_comparable
+
+_REPEATS: Final = 3
 
 
 class SortedAggregation:
@@ -55,13 +62,43 @@ class SortedAggregation:
         self._used = [column.id for column in columns_of(node.aggregates)]
         usual = next((_order_of(call) for call in node.aggregates if call.order), ())
         by_order: dict[tuple[SortKey, ...], dict[int, AggregateCall]] = {}
+        hashed: dict[PlanColumn, AggregateCall] = {}
+        hashes = all(has_small_state(call) or _has_repeats(call, node) for call in node.aggregates)
         for column, call in zip(results, node.aggregates, strict=True):
-            by_order.setdefault(usual if ignores_order(call) else _order_of(call), {})[column.id] = call
-        self._passes = [_Pass(keys, order, calls).run for order, calls in by_order.items()]
+            if hashes and has_small_state(call):
+                hashed[column] = call
+            else:
+                by_order.setdefault(usual if ignores_order(call) else _order_of(call), {})[column.id] = call
+        self._passes: list[Pass] = [_hashed(keys, hashed)] if hashed else []
+        self._passes += [_Pass(keys, order, calls, drops_repeats=hashes).run for order, calls in by_order.items()]
 
     def run(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The groups of these rows."""
         return in_passes(self._passes, self._keys.beside(batches, self._used, context), context)
+
+
+def _has_repeats(call: AggregateCall, node: plan.Aggregation) -> bool:
+    """Whether it needs only the first of equal rows, and most rows seem to be no such first one."""
+    used = columns_of([call])
+    if not (call.distinct and used) or not all(
+        is_comparable(each.type) and not has_equal_forms(each.type) for each in used
+    ):
+        return False
+    different = replace(node, keys=(*node.keys, *map(ColumnValue, used)))
+    return _REPEATS * estimated_rows(different) <= estimated_rows(node.input)
+
+
+def _hashed(keys: Sequence[PlanColumn], calls: Mapping[PlanColumn, AggregateCall]) -> Pass:
+    by_id = {column.id: call for column, call in calls.items()}
+    groups = HashedAggregation({column.id: ColumnValue(column) for column in keys}, by_id).run
+    if not keys:
+        return groups
+    sort = Sort(_ascending(keys), [*keys, *calls], {*keys, *calls})
+    return lambda batches, context: sort.batches(groups(batches, context), context)
+
+
+def _ascending(keys: Sequence[PlanColumn]) -> tuple[SortKey, ...]:
+    return tuple(SortKey(ColumnValue(column), descending=False, nulls_first=False) for column in keys)
 
 
 def _order_of(call: AggregateCall) -> tuple[SortKey, ...]:
@@ -78,10 +115,20 @@ def _order_of(call: AggregateCall) -> tuple[SortKey, ...]:
 class _Pass:
     """The aggregates that see the rows in one order. `calls` has them by the ids of their results."""
 
-    def __init__(self, keys: Sequence[PlanColumn], order: Sequence[SortKey], calls: Mapping[int, AggregateCall]):
+    def __init__(
+        self,
+        keys: Sequence[PlanColumn],
+        order: Sequence[SortKey],
+        calls: Mapping[int, AggregateCall],
+        *,
+        drops_repeats: bool,
+    ) -> None:
         self._keys, self._calls = [column.id for column in keys], calls
         used = {*keys, *columns_of([*calls.values(), *(key.value for key in order)])}
-        order = (*(SortKey(ColumnValue(column), descending=False, nulls_first=False) for column in keys), *order)
+        order = (*_ascending(keys), *order)
+        self._different = (
+            HashedAggregation({each.id: ColumnValue(each) for each in used}, {}) if drops_repeats else None
+        )
         self._sort = Sort(order, list(used), used) if order else None
         given = [(id_, value) for id_, call in calls.items() for value in _arguments(call)]
         numbered = dict(zip(count(FIRST_KEY, -1), given))
@@ -94,6 +141,7 @@ class _Pass:
 
     def run(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The keys and results of the groups."""
+        batches = batches if self._different is None else self._different.run(batches, context)
         ordered = batches if self._sort is None else self._sort.batches(batches, context)
         open_key = None if self._keys else Batch(1, {})
         with ExitStack() as stack:
