@@ -7,8 +7,9 @@ dict, once for each of their vector's `values`. Keys with several values are num
 from __future__ import annotations
 
 import sys
+from collections import defaultdict
 from collections.abc import Sequence
-from itertools import repeat
+from itertools import count, repeat
 from typing import Any, Final
 from uuid import UUID
 
@@ -40,6 +41,8 @@ _GOLDEN: Final = np.int64(0x9E3779B97F4A7C15 - 2**64)
 def _hashable(values: list[Any]) -> list[Any]:
     if (type_ := type(next((value for value in values if value is not None), None))) in NESTED:
         return list(map(canonical, values))
+    if type_ is str:
+        return values
     if type_ is UUID:
         return [value and value.int for value in values]
     return [value if value == value else canonical(value) for value in values]
@@ -135,9 +138,8 @@ def _codes(vector: Vector, room: int) -> tuple[Array, int]:
     if isinstance(vector, Numbers) and vector.is_long:  # Sorting them would take long, without a pause.
         vector = Objects(np.arange(len(vector)), vector.data).with_nulls(vector.are_null())
     if not isinstance(vector, Numbers):
-        known: dict[Any, int] = {}
-        found = vector.mapped(lambda values: [known.setdefault(key, len(known)) for key in _hashable(values)], np.int64)
-        return found, len(known)
+        known: defaultdict[Any, int] = defaultdict(count().__next__)
+        return vector.mapped(lambda values: map(known.__getitem__, _hashable(values)), np.int64), len(known)
     is_float = vector.kind is Kind.FLOAT
     low, high = (0, room) if is_float else (int(vector.data.min()), int(vector.data.max()))
     codes, size = _ranked(vector.data) if high - low >= room else (vector.wide - low, high - low + 1)
