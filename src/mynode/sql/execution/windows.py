@@ -203,7 +203,7 @@ def _aggregated(held: Rows, step: WindowStep, aggregate: Aggregate) -> Iterator[
             computed = arguments(batch, context)
             cells.add(_cells(aggregate, computed), estimated_bytes(computed) // 2)
         if frame.starts_first:
-            yield from _running(aggregate, cells.readable(), held.starts, frame_ends(frame, held))
+            yield from _running(aggregate, iter(cells), held.starts, frame_ends(frame, held))
         else:
             yield from _moving(aggregate, cells.readable(), older, frames(frame, held))
 
@@ -230,19 +230,25 @@ def _moving(aggregate: Aggregate, cells: Sequence[Any], older: Spool[Any], frame
         yield result
 
 
-def _running(aggregate: Aggregate, cells: Sequence[Any], starts: Sequence[int], ends: Iterator[int]) -> Iterator[Value]:
+def _running(aggregate: Aggregate, cells: Iterator[Any], starts: Sequence[int], ends: Iterator[int]) -> Iterator[Value]:
     """The results for frames that all start at the first row of their partition, from the ends of these frames."""
-    of_nothing = aggregate.finish(aggregate.initial)
+    step, finish, of_nothing = aggregate.step, aggregate.finish, aggregate.finish(aggregate.initial)
+    done = 0
     for start, stop in pairwise(starts):
+        if done < start:  # The frames of the last partition have left out its last rows.
+            next(islice(cells, start - done - 1, None))
         state: Any = aggregate.initial
         result, done = of_nothing, start
         for end in islice(ends, stop - start):
-            if end > done:
-                if end > done + 1:
-                    state = _added(aggregate, state, cells, done, end)
-                elif cells[done] is not None:
-                    state = aggregate.step(state, cells[done:end])
-                result, done = aggregate.finish(state), end
+            if end == done + 1:
+                if (cell := next(cells)) is not None:
+                    state = step(state, [cell])
+                result, done = finish(state), end
+            elif end > done:
+                for at in range(done, end, _AT_ONCE):
+                    pause_if_due()
+                    state = step(state, [each for each in islice(cells, min(_AT_ONCE, end - at)) if each is not None])
+                result, done = finish(state), end
             yield result
 
 
