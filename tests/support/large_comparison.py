@@ -159,6 +159,26 @@ class Queries:
         key, groups = self.choice(((f"{self.value('t')}, ", " GROUP BY 1"),) * 3 + (("", ""),))
         return f"SELECT {key}{calls} FROM {self.source('t')}{groups}"
 
+    def of_reports(self):
+        """Joins that repeat rows, below aggregates with DISTINCT."""
+        paired = (
+            "t.w LIKE '%' || left(u.w, 2) || '%'",
+            "u.w ILIKE upper(left(t.w, 1)) || '%'",
+            "u.b = ANY (string_to_array(t.b || ',k' || t.a, ','))",
+            "u.a = ANY (t.x) AND length(t.b) < u.e",
+        )
+        join, source = self.choice(("JOIN", "LEFT JOIN")), f"(SELECT * FROM {self.source('t')})"
+        if self.random.random() < 0.3:
+            step = f"SELECT t.* FROM {self.choice('fg')} t JOIN r ON t.id = r.id * 2 + r.a"
+            source = f"(WITH RECURSIVE r AS ({source} UNION {self.choice(('ALL', ''))} {step}) TABLE r)"
+        condition = self.choice((*paired, "u.a = t.a", "u.e = t.e", "u.b = t.b"))
+        other = f"(SELECT * FROM {self.source('u')} ORDER BY id LIMIT 30) u"
+        texts = (f"string_agg(DISTINCT {name}, ',')" for name in ("u.b", "t.b", "left(u.w, 1)"))
+        counts = (f"count(DISTINCT {self.value(alias)}) FILTER (WHERE t.y > 3)" for alias in "tu")
+        calls = (*texts, *counts, *map(self.aggregate, "ttuu"), "array_agg(DISTINCT u.a)::text", "sum(t.d)")
+        listed = ", ".join(self.random.sample(calls, 3))
+        return f"SELECT {self.value('t')}, {listed} FROM {source} t {join} {other} ON {condition} GROUP BY 1"
+
     def of_long_scans(self):
         rare = self.choice(("y = 3", "id % 997 = 1", "c + INTERVAL '1 h' > '2026-05-08Z'", "d * e > 3500"))
         rest = self.choice(("LIMIT 40", "DESC LIMIT 40", "FOR UPDATE"))
@@ -169,7 +189,7 @@ class Queries:
             name = self.choice("abe")
             inner = self.of_indexes(f" AND t.{name} {self.choice('=>')} h.{name}")
             return f"SELECT k, q.* FROM h LEFT JOIN LATERAL ({inner}) q ON true WHERE k < 3"
-        others = (self.of_windows, self.of_sets, self.of_collections, self.of_long_scans)
+        others = (self.of_windows, self.of_sets, self.of_collections, self.of_reports, self.of_long_scans)
         return self.choice((self.of_indexes, self.of_joins) * 2 + others)()
 
 
