@@ -179,6 +179,25 @@ class Queries:
         listed = ", ".join(self.random.sample(calls, 3))
         return f"SELECT {self.value('t')}, {listed} FROM {source} t {join} {other} ON {condition} GROUP BY 1"
 
+    def of_repeated_groups(self):
+        """A WITH query with groups, from which each of its rows picks others."""
+        key, other = self.value("t"), self.choice(("t.a", "t.b", "t.a + 1"))
+        groups = self.choice((
+            f"SELECT {key}, {other}, {self.aggregate('t')} FROM {self.source('t')} GROUP BY 1, 2",
+            f"SELECT DISTINCT {key}, {other}, t.e / 100 FROM {self.source('t')}",
+            f"SELECT {key}, h.a, sum(d) FROM h, {self.source('t')} AND h.b = t.b GROUP BY 1, 2",
+        ))  # fmt: skip
+        tests = self.random.sample(
+            ("k < s.k", "k = s.k", "o = s.o", "o > s.o", "(k >= s.k OR o IS NULL)", "v > s.v"), 2
+        )
+        picked, first = f"FROM r WHERE {' AND '.join(tests[: self.random.randint(1, 2)])}", "ORDER BY 1, 2 LIMIT 20"
+        start, rows = f"WITH r (k, o, v) AS ({groups}) SELECT s.*", "(TABLE r ORDER BY 1, 2, 3 LIMIT 20) s"
+        return self.choice((
+            f"{start}, (SELECT count(*) {picked}) FROM {rows}",
+            f"{start}, q.* FROM {rows} LEFT JOIN LATERAL (SELECT k, v {picked} {first}) q ON true",
+            f"{start} FROM {rows} WHERE k IS NULL OR NOT EXISTS (SELECT {picked})",
+        ))  # fmt: skip
+
     def of_long_scans(self):
         rare = self.choice(("y = 3", "id % 997 = 1", "c + INTERVAL '1 h' > '2026-05-08Z'", "d * e > 3500"))
         rest = self.choice(("LIMIT 40", "DESC LIMIT 40", "FOR UPDATE"))
@@ -189,7 +208,8 @@ class Queries:
             name = self.choice("abe")
             inner = self.of_indexes(f" AND t.{name} {self.choice('=>')} h.{name}")
             return f"SELECT k, q.* FROM h LEFT JOIN LATERAL ({inner}) q ON true WHERE k < 3"
-        others = (self.of_windows, self.of_sets, self.of_collections, self.of_reports, self.of_long_scans)
+        others = (self.of_windows, self.of_sets, self.of_collections, self.of_long_scans)
+        others += (self.of_reports, self.of_repeated_groups)
         return self.choice((self.of_indexes, self.of_joins) * 2 + others)()
 
 

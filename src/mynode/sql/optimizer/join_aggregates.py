@@ -71,6 +71,7 @@ from mynode.values.types import INTEGER, NUMERIC, Category
 _CHEAPER: Final = 0.9
 """A join that looks up each group costs nearly the same as the sub-query, but later rules can do less with it."""
 _ARITHMETIC: Final = ("+", "-", "*", "/", "%", "abs", CAST_SYMBOL)
+_PERIODS: Final = ("date_trunc", "date_part", "extract", "date")
 
 
 def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
@@ -160,7 +161,7 @@ def _instead_of_index(rows: plan.QueryNode, totals: plan.Project, usual: plan.Qu
     scans = [each for each in nodes(totals) if isinstance(each, plan.Scan)]
     if not all(map(has_statistics, scans)) or estimated_rows(rows) <= FEW_LOOKUPS:
         return None
-    whole = _without_lookups(totals.input)
+    whole = without_lookups(totals.input)
     if not fails_for_no_row(whole):
         return None
     joined = _joined(rows, replace(totals, input=whole))
@@ -172,11 +173,12 @@ def _instead_of_index(rows: plan.QueryNode, totals: plan.Project, usual: plan.Qu
     return joined if cost < _CHEAPER * final_cost(usual) else None
 
 
-def _without_lookups(node: plan.QueryNode) -> plan.QueryNode:
+def without_lookups(node: plan.QueryNode) -> plan.QueryNode:
+    """The plan with filters in place of the keys that come from an outer row."""
     scan = below_filter(node)
     if isinstance(scan, plan.Scan):
         return without_index(node) if outer_columns(scan) else node
-    return change_inputs(node, _without_lookups)
+    return change_inputs(node, without_lookups)
 
 
 def fails_for_no_row(query: plan.QueryNode) -> bool:
@@ -202,8 +204,15 @@ def _cannot_fail(call: Call) -> bool:
     function = call.function
     is_exact = function.name in ("+", "-", "*") and call.type.base is NUMERIC
     return function.routine is None and (
-        function.name in COMPARISONS or is_exact or is_widening(call) or is_steady(call)
+        function.name in COMPARISONS or is_exact or is_widening(call) or is_steady(call) or _is_period(call)
     )
+
+
+def _is_period(call: Call) -> bool:
+    """Whether it finds the day, the month or the like of a time."""
+    is_cast = call.function.name.startswith(CAST_SYMBOL) and call.type.category is Category.TIME
+    are_times = (each.type.category is Category.TIME or is_steady(each) for each in call.arguments)
+    return (is_cast or call.function.name in _PERIODS) and all(are_times)
 
 
 def _joined(left: plan.QueryNode, totals: plan.Project) -> plan.Project | None:

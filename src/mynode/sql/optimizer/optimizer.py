@@ -32,7 +32,6 @@ from mynode.sql.optimizer.push_down_filters import push_down_filters
 from mynode.sql.optimizer.push_down_limits import push_down_limits
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
 from mynode.sql.optimizer.push_down_subqueries import push_down_subqueries
-from mynode.sql.optimizer.reduce_groups import reduce_groups
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
 from mynode.sql.optimizer.share_results import share_results
@@ -47,12 +46,27 @@ from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import below_filter, nodes
+from mynode.sql.plan.parts import below_filter, inputs, nodes
 
 
 def _is_at_subquery(node: plan.QueryNode) -> bool:
     below = below_filter(node.input) if isinstance(node, plan.Aggregation) else node
     return isinstance(below, plan.Apply) or (isinstance(below, plan.LookupJoin) and has_one_row(below.right))
+
+
+def _groups_for_each_row(node: plan.QueryNode) -> bool:
+    parts = nodes(inputs(node)[1]) if isinstance(node, plan.Apply | plan.LookupJoin) else ()
+    return any(isinstance(each, plan.Distinct) or (isinstance(each, plan.Aggregation) and each.keys) for each in parts)
+
+
+def _joins_costly_rows(node: plan.QueryNode) -> bool:
+    return isinstance(node, plan.Join) and (_is_costly(node.left) or _is_costly(node.right))
+
+
+def _is_costly(node: plan.QueryNode) -> bool:
+    while isinstance(node, plan.Project | plan.Filter):
+        node = node.input
+    return isinstance(node, plan.Aggregation | plan.Apply)
 
 
 def _is_page_of_subqueries(node: plan.QueryNode) -> bool:
@@ -102,8 +116,9 @@ RULES: Final[tuple[Rule, ...]] = (
     use_inverted_index,  # after use_index, whose choice it can replace
     late_rule("first_round", lambda node: isinstance(node, plan.Recursion)),  # after use_index, for its estimate
     late_rule("bet_on_page", _is_page_of_subqueries),
+    late_rule("group_once", _groups_for_each_row),  # after use_index, whose look-ups it must beat
     late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
-    reduce_groups,  # after join_aggregates, whose groups it can reduce
+    late_rule("reduce_groups", _joins_costly_rows),  # after join_aggregates, whose groups it can reduce
     join_in_order,
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has

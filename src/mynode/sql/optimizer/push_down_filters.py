@@ -78,7 +78,7 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
     moving: list[Expression] = []
     staying: list[Expression] = []
     for part in conditions:
-        (staying if is_volatile(part) or (merges_equals and _tells_equals_apart(part)) else moving).append(part)
+        (staying if is_volatile(part) or (merges_equals and tells_equals_apart(part)) else moving).append(part)
     match node:
         case plan.Filter():
             return _filtered(node.input, (*conjuncts(node.condition), *conditions))
@@ -114,7 +114,8 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
     return _filter_above(node, conditions)
 
 
-def _tells_equals_apart(condition: Expression) -> bool:
+def tells_equals_apart(condition: Expression) -> bool:
+    """Whether it may hold for only some of the equal values that form a group."""
     computed = (part for part in compared(condition) if not isinstance(part, ColumnValue))
     return any(has_equal_forms(column.type) for column in columns_of(computed))
 

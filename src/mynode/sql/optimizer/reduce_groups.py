@@ -37,19 +37,13 @@ def reduce_groups(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Join) or node.condition is None or node.kind is plan.JoinKind.FULL:
         return node
     left, right = node.left, node.right
-    for condition in conjuncts(node.condition) if _is_costly(left) or _is_costly(right) else ():
+    for condition in conjuncts(node.condition):
         pair = equated_sides(condition, frozenset(left.columns), frozenset(right.columns))
         if pair is not None and isinstance(condition, Call):
             right = _at_costly(right, pair[1], partial(_reduced, condition, pair[0], node.left))
             if node.kind in (plan.JoinKind.INNER, plan.JoinKind.SEMI):
                 left = _at_costly(left, pair[0], partial(_reduced, condition, pair[1], node.right))
     return node if left is node.left and right is node.right else replace(node, left=left, right=right)
-
-
-def _is_costly(node: plan.QueryNode) -> bool:
-    while isinstance(node, plan.Project | plan.Filter):
-        node = node.input
-    return isinstance(node, _Costly)
 
 
 def _at_costly(
