@@ -114,7 +114,7 @@ TEMPORARY_FILE_BYTES: Final = 32 * 1024 * MIB
 KEPT_DIGESTS: Final = 1_000
 KEPT_DIGESTS_BYTES: Final = 32 * MIB
 """How many results of a correlated sub-query an execution caches, by the values of the outer row, and their approximate
-size."""
+size. It caches more results while all its operators together hold less than this."""
 MAX_REPEATED_PARTS: Final = 500_000
 """Values and operators that a statement gains by nested repetitions of operands."""
 MAX_WITH_USES: Final = 1_000

@@ -113,3 +113,16 @@ def test_joined_arithmetic_fails_only_for_the_groups_that_are_used(database: Sql
         database.execute(f"UPDATE t SET c = {key} WHERE id = 0")
         with pytest.raises(error):
             database.rows(query)
+
+
+@pytest.mark.parametrize(("room", "runs"), [(2**25, 3_000), (10_000, 6_000)])
+def test_results_for_many_outer_values_are_kept_while_there_is_room(monkeypatch, room, runs):
+    monkeypatch.setattr("mynode.sql.execution.subqueries.KEPT_DIGESTS_BYTES", room)
+    query = "SELECT (SELECT max(n) FROM generate_series(g, g) n) FROM (SELECT n % 3000 FROM generate_series(1, 6000) n)"
+    lines = [line for (line,) in SqlDatabase().rows(f"EXPLAIN (ANALYZE, COSTS OFF) {query} q (g)")]
+    assert any(line.endswith(f"loops={runs})") for line in lines)
+
+
+def test_a_value_of_the_outer_row_is_computed_for_each_run_and_only_if_a_row_needs_it():
+    inner = "SELECT count(*) FROM generate_series(1, 600) n WHERE n < g * 200 AND n % length(repeat('x', 6 / g)) = 0"
+    assert SqlDatabase().rows(f"SELECT ({inner}) FROM generate_series(0, 3) g") == [(0,), (33,), (133,), (299,)]

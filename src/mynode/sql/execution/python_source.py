@@ -166,6 +166,8 @@ class PythonSource:
         """The parameters that make a loop slow if they are long."""
         self._long_comparisons = 0
         self._known_values: dict[int, str] = {}
+        self._per_batch: list[str] = []
+        """The local names that keep a value from one row to the next."""
 
     def is_identity(self, values: Sequence[Expression]) -> bool:
         """Whether the values are exactly the columns of the rows, in their order."""
@@ -294,6 +296,14 @@ class PythonSource:
             code = source.value(call)
             compute = source.function(f"def f(c):\n p = c.parameters\n return {code.text}")
             return _Code(self._once(compute, lambda c: c.recall(compute, compute(c))), code.nullable)
+        code = self._computed_call(call)
+        may_keep = self._recalls and self._rows and "c.outer[" in code.text and len(self._per_batch) < _FEW_ITEMS
+        if may_keep and is_same_for_all_rows(call, in_condition=False, for_outer_row=True):
+            self._per_batch.append(name := self.temporary())
+            return _Code(f"({name} if {name} is not no_branch else ({name} := {code.text}))", code.nullable)
+        return code
+
+    def _computed_call(self, call: Call) -> _Code:
         if not call.function.strict:
             arguments = [self.value(argument).text for argument in call.arguments]
             if call.function.inline is None and arguments:
@@ -540,6 +550,8 @@ class PythonSource:
         """
         if len(source) > MAX_COMPILED_CHARS:
             raise StatementTooComplexError("an expression of the statement is too large")
+        if unset := [each for each in self._per_batch if f"({each} if" in source]:
+            source = source.replace("\n", f"\n {' = '.join(unset)} = no_branch\n", 1)
         pause_if_due()
         code = marshal.loads(_kept_code(source)) if len(source) <= _SHORT_CHARS else _code(source)
         own = {used: self._globals[used] for used in _names_in(code) if used in self._globals}

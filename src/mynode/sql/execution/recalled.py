@@ -10,6 +10,8 @@
 For a condition, an index could have computed the value once, too. Elsewhere each call of a routine runs, because
 programs get away with calling a generator of ids STABLE. A result is computed when the first row needs it, so an error
 comes where it would have come. All are forgotten after a notice, `set_config` or a call of a VOLATILE routine.
+
+A built-in function of an outer row, such as `a.day - 7` in a sub-query, is computed once for each batch.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ from typing import Final
 from mynode.base.limits import KIB
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Implementation
-from mynode.sql.plan.expressions import Call, Case, Coalesce, Constant, IsNull, ParameterValue, walk
+from mynode.sql.plan.expressions import Call, Case, Coalesce, Constant, IsNull, OuterValue, ParameterValue, walk
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import BOOLEAN, INTEGERS, TEXT, UUID, VARCHAR, Category, Row, Value
 
@@ -38,8 +40,8 @@ def can_be_recalled(call: Call) -> bool:
     return is_stable and all(argument.type in _EXACT for argument in call.arguments)
 
 
-def is_same_for_all_rows(call: Call, *, in_condition: bool) -> bool:
-    """Whether the call has one result in an execution, and that is worth keeping."""
+def is_same_for_all_rows(call: Call, *, in_condition: bool, for_outer_row: bool = False) -> bool:
+    """Whether the call has one result in an execution, or `for_outer_row`, and that is worth keeping."""
     if call.function.inline is not None:
         return False
     if not (call.arguments or call.function.is_query or call.type.category is Category.TIME):
@@ -50,6 +52,9 @@ def is_same_for_all_rows(call: Call, *, in_condition: bool) -> bool:
             function = part.function
             may_change = function.volatile or function.name.startswith("pg_")  # such as pg_sequence_last_value
             if function.routine or may_change or (function.name == "current_setting" and not in_condition):
+                return False
+        elif isinstance(part, OuterValue):
+            if not for_outer_row:
                 return False
         elif not isinstance(part, Constant | ParameterValue | Coalesce | Case | IsNull):
             return False

@@ -274,16 +274,20 @@ class _Digests:
         return self._by_key.get(key, _MISSING)
 
     def put(self, key: Hashable, digest: object, size_bytes: int) -> None:
-        if len(self._by_key) >= KEPT_DIGESTS or self._held_bytes > KEPT_DIGESTS_BYTES:
+        are_many = len(self._by_key) >= KEPT_DIGESTS
+        if (self._memory.held_bytes if are_many else self._held_bytes) > KEPT_DIGESTS_BYTES:
             self._by_key.clear()
             self._memory.release(self._held_bytes)
             self._held_bytes = 0
+        elif are_many:
+            size_bytes += _ENTRY_BYTES + (estimated_bytes([key]) if type(key) is tuple else 0)
         self._memory.take(size_bytes)
         self._held_bytes += size_bytes
         self._by_key[key] = digest
 
 
 _MISSING: Final = object()
+_ENTRY_BYTES: Final = 400
 
 
 def with_subquery(
