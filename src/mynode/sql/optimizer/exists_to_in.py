@@ -19,6 +19,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer import uncorrelate
+from mynode.sql.optimizer.bets import knowledge_in
 from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_aggregates import fails_for_no_row
@@ -38,7 +39,9 @@ _MOST_RUNS: Final = 50
 def exists_to_in(node: plan.QueryNode) -> plan.QueryNode:
     if isinstance(node, plan.Aggregation):  # It needs all rows.
         return change_inputs(node, _for_all_rows)
-    return _as_set(node, _MOST_RUNS) or node
+    knowledge = knowledge_in(node)
+    is_for_all = isinstance(node, plan.Apply) and knowledge is not None and node.column.id in knowledge.for_all_rows
+    return _as_set(node, inf if is_for_all else _MOST_RUNS) or node
 
 
 def _for_all_rows(node: plan.QueryNode) -> plan.QueryNode:

@@ -46,7 +46,7 @@ from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import below_filter, inputs, nodes
+from mynode.sql.plan.parts import below_filter, inputs, nodes, nodes_read_whole
 
 
 def _is_at_subquery(node: plan.QueryNode) -> bool:
@@ -54,9 +54,16 @@ def _is_at_subquery(node: plan.QueryNode) -> bool:
     return isinstance(below, plan.Apply) or (isinstance(below, plan.LookupJoin) and has_one_row(below.right))
 
 
-def _groups_for_each_row(node: plan.QueryNode) -> bool:
+def _repeats_much(node: plan.QueryNode) -> bool:
     parts = nodes(inputs(node)[1]) if isinstance(node, plan.Apply | plan.LookupJoin) else ()
-    return any(isinstance(each, plan.Distinct) or (isinstance(each, plan.Aggregation) and each.keys) for each in parts)
+    return any(map(_reads_much, parts))
+
+
+def _reads_much(node: plan.QueryNode) -> bool:
+    match node:
+        case plan.Distinct() | plan.Aggregation(keys=(_, *_)) | plan.Scan(access=plan.KeyRange(prefix=())):
+            return True
+    return False
 
 
 def _joins_costly_rows(node: plan.QueryNode) -> bool:
@@ -116,7 +123,7 @@ RULES: Final[tuple[Rule, ...]] = (
     use_inverted_index,  # after use_index, whose choice it can replace
     late_rule("first_round", lambda node: isinstance(node, plan.Recursion)),  # after use_index, for its estimate
     late_rule("bet_on_page", _is_page_of_subqueries),
-    late_rule("group_once", _groups_for_each_row),  # after use_index, whose look-ups it must beat
+    late_rule("read_once", _repeats_much),  # after use_index, whose look-ups it must beat
     late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
     late_rule("reduce_groups", _joins_costly_rows),  # after join_aggregates, whose groups it can reduce
     join_in_order,
@@ -169,8 +176,10 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
         return rewrite_query(top if without is init_plans else init_plans(top), *wanted(*RULES), with_guards)
 
     def optimized(top: plan.QueryNode) -> plan.QueryNode:
-        has_with = any(isinstance(each, plan.With) for each in nodes(top))
-        top = with_queries.in_parts(top, after_rules) if has_with else after_rules(top)
+        kinds = set(map(type, nodes(top)))
+        if plan.Apply in kinds and kinds.isdisjoint((plan.Limit, plan.TiedLimit)):
+            knowledge.for_all_rows = {each.column.id for each in nodes_read_whole(top) if isinstance(each, plan.Apply)}
+        top = with_queries.in_parts(top, after_rules) if plan.With in kinds else after_rules(top)
         top = top if without is prune_columns else prune_columns(top)
         scans = list(filter(_fetches_all, nodes(top)))
         return sort_after_all.sort_after_all(top, scans) if scans else top
