@@ -16,7 +16,7 @@ from functools import cache
 from operator import contains
 from typing import Any, Final, TypeAlias
 
-from mynode.base.limits import MIB
+from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
@@ -152,9 +152,11 @@ class _Loop:
 
     def found(self, rows: list[Row], partners: list[Row], context: ExecutionContext) -> Iterator[list[_Found]]:
         """The first rows, each with its partners that pass. It stops at an error, or at once if it cannot save work."""
+        saves_work = self._left.values or self._right.values or self._kind is not plan.JoinKind.INNER
+        if not saves_work and len(partners) < ROWS_PER_BATCH:
+            return
         keys: Sequence[object] = self._keys_of(rows, context)
         keys = keys if self._has_plain_keys else list(map(exact, keys))
-        saves_work = self._left.values or self._right.values or self._kind is not plan.JoinKind.INNER
         if not saves_work and 2 * len(set(with_pauses(keys))) > len(keys):
             return
         if not (portions := self._portions(partners, context)):

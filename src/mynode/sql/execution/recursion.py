@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from itertools import chain
 
+from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
@@ -21,17 +23,25 @@ class FoundRows:
     next round, so the cache does not keep them alive.
     """
 
-    rows: Sequence[Row]
+    rows: list[Row] = field(default_factory=list)
+    more: Spool[Row] | None = None
+    """Those after the first batches. A spool would take longer than a short round does."""
 
     def __iter__(self) -> Iterator[Row]:
-        return iter(self.rows)
+        return iter(self.rows) if self.more is None else chain(self.rows, self.more)
+
+    def clear(self) -> None:
+        """Free the rows."""
+        empty(self.rows)
+        if self.more is not None:
+            self.more.close()
 
 
 def recursive(first: Batches, following: Batches, last: int, key_of: RowsFunction | None) -> Batches:
     """The rows of `first`, then the rows of `following`, which is repeated until it returns none.
 
-    Only the last round's rows are kept, in a spool (with a key, also all distinct rows). So an endless recursion does
-    not need endless memory. It ends when the caller stops reading, or at the statement's deadline.
+    Only the last round's rows are kept (with a key, all distinct rows). So an endless recursion does not need endless
+    memory. It ends when the caller stops reading, or at the statement's deadline.
 
     Args:
         last: the id of the outer column with which `following` reads the last rows.
@@ -40,24 +50,36 @@ def recursive(first: Batches, following: Batches, last: int, key_of: RowsFunctio
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         seen: set[Row] = set()
-        source, known, found = first, Spool[Row](context.memory), Spool[Row](context.memory)
-        with context.memory.holder() as hold, known, found:
+        source, held, counted = first, 0, 0
+        known, found = FoundRows(), FoundRows()
+        with context.memory.holder() as hold:
             try:
                 while True:
                     pause_if_due()
-                    context.outer[last] = given = (FoundRows(known.readable()),)
+                    context.outer[last] = (known,)
                     for batch in source(context):
                         new = batch if key_of is None else first_rows(batch, key_of(batch, context), seen)
                         if key_of is not None:
                             hold(new)
-                        found.add(new)
+                        if len(found.rows) < ROWS_PER_BATCH:
+                            counted += context.memory.keep(new)
+                            found.rows += new
+                        else:
+                            found.more = Spool(context.memory) if found.more is None else found.more
+                            found.more.add(new)
                         yield new
-                        context.outer[last] = given  # The consumer may have run this recursion again in the meantime.
-                    if not found:
+                        # The consumer may have run this recursion again in the meantime.
+                        context.outer[last] = (known,)
+                    context.memory.release(held)
+                    held, counted = counted, 0
+                    if not found.rows:
                         return
-                    known.close()
-                    source, known, found = following, found, known
+                    known.clear()
+                    source, known, found = following, found, FoundRows()
             finally:
+                context.memory.release(held + counted)
+                known.clear()
+                found.clear()
                 empty(seen)
 
     return run
