@@ -40,9 +40,12 @@ CONDITIONS = (
     "id < n - 35 AND 10 / abs(id - 200) >= 0",
     "10 / abs(id - 200) > n",
     "id % 5 > n",
+    "n % 2 > id",
+    "name IS NULL OR NOT tags LIKE '%' || name || '%'",
 )
 QUERIES = (
     "SELECT id, n FROM post JOIN tag ON {}",
+    "SELECT id, n FROM (SELECT * FROM tag, generate_series(1, 8) OFFSET 0) tag JOIN post ON {}",
     "SELECT * FROM post LEFT JOIN tag ON {}",
     "SELECT tag.*, id FROM tag LEFT JOIN post ON {}",
     "SELECT id, g, n FROM post CROSS JOIN generate_series(1, 2) g LEFT JOIN tag ON {}",
@@ -71,7 +74,7 @@ def test_the_answer_is_the_same(loaded, monkeypatch, condition):
 
 
 def test_rows_that_do_not_fit_into_memory_take_the_plain_loop(loaded, monkeypatch):
-    sql = QUERIES[1].format(CONDITIONS[0])
+    sql = QUERIES[2].format(CONDITIONS[0])
     expected = answer(twin(loaded), sql)
     with spilling(1_000):
         assert answer(twin(loaded), sql) == expected
@@ -84,5 +87,5 @@ def test_a_pattern_is_tried_only_on_texts_that_contain_its_run_and_once_for_each
         return sum(patterns._longest_run.cache_info()[:2])
 
     before = calls()
-    assert len(twin(loaded).rows(QUERIES[3].format(CONDITIONS[0]))) == 600
+    assert len(twin(loaded).rows(QUERIES[4].format(CONDITIONS[0]))) == 600
     assert 0 < calls() - before < 350

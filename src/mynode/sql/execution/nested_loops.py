@@ -6,6 +6,7 @@
 - A search without a call, for the pattern's longest run or in a set of an array's elements, rejects most pairs.
 - Left rows with the same values, as an earlier join repeats them, share their partners.
 
+The first two apply only to the first part of an AND, which can spare the others most pairs.
 This computes some values that the plain loop would not need. So after an error, that loop takes over and decides.
 """
 
@@ -32,15 +33,18 @@ from mynode.sql.plan.expressions import (
     CaseValue,
     ColumnValue,
     Expression,
+    Not,
+    Or,
     OuterValue,
     PlanColumn,
     PreviousValue,
+    children,
     columns_in,
     conjuncts,
     is_built_in,
     is_volatile,
-    substitute,
     walk,
+    with_children,
 )
 from mynode.values.arrays import elements
 from mynode.values.compare import exact
@@ -55,6 +59,8 @@ _MOST_BYTES: Final = 16 * MIB
 _ROW_BYTES: Final = 64
 _MOST_SHARED: Final = 2**16
 """So many partners are remembered for later rows."""
+_FOR_EACH_SEARCH: Final = 64
+"""A semi join may need only its first partners. So it computes the values of no more than these for each left row."""
 _MOST_PARTS: Final = 400
 _PLAIN_TYPES: Final = frozenset((*INTEGERS, TEXT, VARCHAR, BOOLEAN, DATE, UUID))
 """Python's equality tells their values apart, and no others."""
@@ -127,13 +133,20 @@ class _Loop:
     def __init__(self, node: plan.Join, condition: Expression) -> None:
         self._kind = node.kind
         self._left, self._right = left, right = _Side(node.left.columns), _Side(node.right.columns)
-        parts = tuple(each for part in conjuncts(condition) for each in (*self._searches(part), part))
-        test = substitute(And(parts), lambda part: left.column_for(part) or right.column_for(part))
+        first, *guarded = conjuncts(condition)
+        test = And((*map(self._with_columns, (*self._searches(first), first)), *guarded))
         columns = ((*side.own, *side.values.values()) for side in (left, right))
         self._passing = Compiler(*columns).partners(test)
         used = [column for column in left.own if column in columns_in(condition)]
         self._keys_of = Compiler(left.own).rows(None, list(map(ColumnValue, used)))
         self._has_plain_keys = all(column.type.base in _PLAIN_TYPES for column in used)
+
+    def _with_columns(self, value: Expression) -> Expression:
+        """With columns for the values of one side, except in parts that few pairs may need."""
+        column = self._left.column_for(value) or self._right.column_for(value)
+        if column is not None or not isinstance(value, Call | Not | Or):
+            return column or value
+        return with_children(value, list(map(self._with_columns, children(value))))
 
     def _searches(self, test: Expression) -> Iterator[Expression]:
         """A quick condition that is TRUE if the test is, where this compares the two sides."""
@@ -154,6 +167,8 @@ class _Loop:
         """The first rows, each with its partners that pass. It stops at an error, or at once if it cannot save work."""
         saves_work = self._left.values or self._right.values or self._kind is not plan.JoinKind.INNER
         if not saves_work and len(partners) < ROWS_PER_BATCH:
+            return
+        if self._kind in plan.ONE_SIDED and self._right.values and len(partners) > _FOR_EACH_SEARCH * len(rows):
             return
         keys: Sequence[object] = self._keys_of(rows, context)
         keys = keys if self._has_plain_keys else list(map(exact, keys))
