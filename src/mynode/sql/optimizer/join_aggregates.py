@@ -71,7 +71,6 @@ from mynode.values.types import INTEGER, NUMERIC, Category
 _CHEAPER: Final = 0.9
 """A join that looks up each group costs nearly the same as the sub-query, but later rules can do less with it."""
 _ARITHMETIC: Final = ("+", "-", "*", "/", "%", "abs", CAST_SYMBOL)
-_PERIODS: Final = ("date_trunc", "date_part", "extract", "date")
 
 
 def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
@@ -204,15 +203,8 @@ def _cannot_fail(call: Call) -> bool:
     function = call.function
     is_exact = function.name in ("+", "-", "*") and call.type.base is NUMERIC
     return function.routine is None and (
-        function.name in COMPARISONS or is_exact or is_widening(call) or is_steady(call) or _is_period(call)
+        function.name in COMPARISONS or is_exact or is_widening(call) or is_steady(call)
     )
-
-
-def _is_period(call: Call) -> bool:
-    """Whether it finds the day, the month or the like of a time."""
-    is_cast = call.function.name.startswith(CAST_SYMBOL) and call.type.category is Category.TIME
-    are_times = (each.type.category is Category.TIME or is_steady(each) for each in call.arguments)
-    return (is_cast or call.function.name in _PERIODS) and all(are_times)
 
 
 def _joined(left: plan.QueryNode, totals: plan.Project) -> plan.Project | None:

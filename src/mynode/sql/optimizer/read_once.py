@@ -28,11 +28,12 @@ from mynode.sql.optimizer.costs import PAIRED, UNEVEN
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_aggregates import fails_for_no_row, without_lookups
 from mynode.sql.optimizer.push_down_filters import tells_equals_apart
-from mynode.sql.optimizer.rewriting import change_inputs, rewrite_query
+from mynode.sql.optimizer.rewriting import change_expressions, change_inputs, column_for, rewrite_query
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.uncorrelate import uncorrelated
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.plan.expressions import (
+    Call,
     ColumnValue,
     Constant,
     Expression,
@@ -49,6 +50,8 @@ from mynode.values.types import BIGINT
 _GROUPS: Final = (plan.Aggregation, plan.Distinct)
 _CHEAPER: Final = 0.5
 """A close call is not worth the memory."""
+_MOST_PER_RUN: Final = 10
+"""Outer rows that are a smaller part of the inner ones may well be the top few, whose ranges are short."""
 
 
 def read_once(node: plan.QueryNode) -> plan.QueryNode:
@@ -69,9 +72,11 @@ def _for_runs(subquery: plan.QueryNode, outer_rows: plan.QueryNode, *, may_stop:
     may_stop = may_stop or any(map(_needs_few, nodes(subquery)))
     whole = {each.table.id for each in _scans(outer_rows) if isinstance(each.access, plan.FullScan)}
 
-    def is_cheaper(once: plan.Filter, node: plan.QueryNode, *, stops: bool) -> bool:
+    def is_cheaper(once: plan.Filter, node: plan.QueryNode, *, has_index: bool) -> bool:
         runs, first = estimated_rows(outer_rows), node.input if isinstance(node, _GROUPS) else node
-        each = final_cost(plan.Limit(first, Constant(UNEVEN, BIGINT), None) if stops else node)
+        if has_index and estimated_rows(once.input) > _MOST_PER_RUN * runs:
+            return False
+        each = final_cost(plan.Limit(first, Constant(UNEVEN, BIGINT), None) if may_stop and has_index else node)
         tested = 0 if looked_up(once.condition)[0] else estimated_rows(once.input)
         return final_cost(once.input) + runs * tested * PAIRED < _CHEAPER * runs * each
 
@@ -82,7 +87,7 @@ def _for_runs(subquery: plan.QueryNode, outer_rows: plan.QueryNode, *, may_stop:
         may_change = all(_is_open(each) and each.table.id in whole for each in indexed)
         if may_change and isinstance(node, (*_GROUPS, plan.Filter, plan.Join) if indexed else _GROUPS):
             once = _once(node)
-            if once is not None and is_cheaper(once, node, stops=may_stop and bool(indexed)):
+            if once is not None and is_cheaper(once, node, has_index=bool(indexed)):
                 return once
         return change_inputs(node, changed)
 
@@ -123,9 +128,17 @@ def _once(node: plan.QueryNode) -> plan.Filter | None:
         is_of_keys = columns_in(condition).issubset(node.columns[: len(keys)])
         if not is_of_keys or any(map(tells_equals_apart, conjuncts(condition))):
             return None
-    if outer_columns(rows) or not fails_for_no_row(rows) or set(rows.columns) != set(node.columns):
+    if outer_columns(rows) or set(rows.columns) != set(node.columns) or _can_fail(rows, found[1][0]):
         return None
     return plan.Filter(plan.Shared(rewrite_query(rows, use_index), None), condition)
+
+
+def _can_fail(rows: plan.QueryNode, first_test: Expression) -> bool:
+    """Whether it computes a risky value for more rows than before. The first test has got its operands for all."""
+    operands = first_test.arguments if isinstance(first_test, Call) else ()
+    known: dict[Expression, Expression] = {each: ColumnValue(column_for(each)) for each in operands}
+    rest = rewrite_query(rows, lambda node: change_expressions(node, lambda value: substitute(value, known.get)))
+    return not fails_for_no_row(rest)
 
 
 def _above(node: plan.QueryNode, condition: Expression) -> Expression:
