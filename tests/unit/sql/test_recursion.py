@@ -11,8 +11,10 @@ from mynode.base.errors import QueryMemoryError
 from mynode.base.pausing import Pause, counted_turns, paced
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.engine import ExecutionContext
+from mynode.sql.execution.vectors import build
 from tests.support.spilling import spilling
 from tests.support.sql_database import SqlDatabase
+from tests.support.vectors import vectors_everywhere
 
 ENDLESS = "WITH RECURSIVE t (n) AS (SELECT 1 UNION{} SELECT n + 1 FROM t) SELECT n FROM t WHERE n < 0"
 
@@ -77,3 +79,26 @@ def test_a_round_can_be_larger_than_the_memory(monkeypatch: pytest.MonkeyPatch) 
         rows = SqlDatabase().rows(f"WITH RECURSIVE t (n) AS (SELECT 1 UNION ALL {step}) SELECT count(*), max(n) FROM t")
     assert rows == [(1 + 30 + 900 + 27_000, 53_999)]
     assert not disk.open_files
+
+
+def test_a_large_first_term_counts_unless_a_page_needs_few_of_its_rows():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE post (id INT PRIMARY KEY, parent INT)")
+    database.execute("INSERT INTO post SELECT n, n - 2000 FROM generate_series(1, 3000) AS n")
+    database.execute("ANALYZE")
+    rows = "SELECT id FROM post WHERE parent < 1 UNION ALL SELECT p.id FROM t JOIN post p ON parent = t.id"
+    sql = f"WITH RECURSIVE t AS ({rows}) SELECT parent FROM t JOIN post USING (id)"
+    assert database.rows(f"EXPLAIN (COSTS OFF) {sql}")[0] == ("Hash Join",)
+    assert "Nested Loop" in database.rows(f"EXPLAIN (COSTS OFF) {sql} LIMIT 3")[2][0]
+
+
+def test_a_large_round_changes_its_look_ups_to_vectors(monkeypatch):
+    database, calls, joining = SqlDatabase(), [], build.joining_rows
+    database.execute("CREATE TABLE post (id INT PRIMARY KEY, parent INT)")
+    database.execute("INSERT INTO post SELECT n, n / 30 FROM generate_series(1, 3000) AS n")
+    database.execute("CREATE INDEX ON post (parent)")
+    monkeypatch.setattr(build, "joining_rows", lambda *given: calls.append(given) or joining(*given))
+    rows = "SELECT 0, 0 UNION ALL SELECT p.id, depth + 1 FROM t JOIN post p ON parent = t.id"
+    with vectors_everywhere():
+        found = database.rows(f"WITH RECURSIVE t (id, depth) AS ({rows}) SELECT depth, count(*) FROM t GROUP BY 1")
+    assert (found, len(calls)) == ([(0, 1), (1, 29), (2, 870), (3, 2101)], 1)

@@ -49,6 +49,7 @@ from mynode.sql.plan.expressions import (
     substitute,
 )
 from mynode.sql.plan.parts import address_of, below_filter
+from mynode.sql.plan.parts import nodes as all_nodes
 from mynode.values.types import BOOLEAN
 
 PAGE_ROWS: Final = 100
@@ -122,12 +123,19 @@ def estimated_rows(node: plan.QueryNode) -> float:
         case plan.SetOperation():
             return estimated_rows(node.left) + estimated_rows(node.right)
         case plan.Recursion():
-            return estimated_rows(node.left) + _TURNS * estimated_rows(node.right)
+            return _first_round(node) + _TURNS * estimated_rows(node.right)
         case plan.LookupJoin() if node.kind in plan.ONE_SIDED:
             return estimated_rows(node.left) * _MATCHED
         case plan.LookupJoin():
             return estimated_rows(node.left) * max(1, estimated_rows(node.right))
     assert_never(node)
+
+
+def _first_round(node: plan.Recursion) -> float:
+    """Its rows count only with statistics, and not below a LIMIT, where the joins above should keep their look-ups."""
+    scans = [each for each in all_nodes(node.left) if isinstance(each, plan.Scan)]
+    is_known = (each.knowledge and node.last.id in each.knowledge.read_whole and has_statistics(each) for each in scans)
+    return estimated_rows(node.left) if all(is_known) else 0
 
 
 def rows_with_value(column: PlanColumn) -> float:

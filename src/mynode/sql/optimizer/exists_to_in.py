@@ -14,7 +14,6 @@ value must not be nullable. The set has values that nobody asks for, so no condi
 from __future__ import annotations
 
 from dataclasses import replace
-from math import inf
 from typing import Final
 
 from mynode.sql import plan
@@ -34,24 +33,28 @@ from mynode.values.types import BIGINT
 
 _MOST_RUNS: Final = 50
 """Unless all rows are needed, a LIMIT may end the query early. So the set may cost only this many runs."""
+_SURE_SHARE: Final = 0.2
+"""A query that returns its rows often has far fewer than estimated, unlike one that counts them."""
 
 
 def exists_to_in(node: plan.QueryNode) -> plan.QueryNode:
     if isinstance(node, plan.Aggregation):  # It needs all rows.
         return change_inputs(node, _for_all_rows)
     knowledge = knowledge_in(node)
-    is_for_all = isinstance(node, plan.Apply) and knowledge is not None and node.column.id in knowledge.for_all_rows
-    return _as_set(node, inf if is_for_all else _MOST_RUNS) or node
+    if isinstance(node, plan.Apply) and knowledge is not None and node.column.id in knowledge.read_whole:
+        return _as_set(node, _SURE_SHARE) or node
+    return _as_set(node, 0) or node
 
 
 def _for_all_rows(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Filter | plan.Apply):
         return node
     node = node if (below := _for_all_rows(node.input)) is node.input else replace(node, input=below)
-    return _as_set(node, inf) or node
+    return _as_set(node, 1) or node
 
 
-def _as_set(node: plan.QueryNode, most_runs: float) -> plan.Apply | None:
+def _as_set(node: plan.QueryNode, share: float) -> plan.Apply | None:
+    """`share` is that of the estimated runs which the set may cost, if these are more than `_MOST_RUNS`."""
     if not isinstance(node, plan.Apply) or not isinstance(node.question, plan.AnyRow):
         return None
     outer, source = frozenset(node.input.columns), only_existence(node.subquery)
@@ -68,7 +71,8 @@ def _as_set(node: plan.QueryNode, most_runs: float) -> plan.Apply | None:
         return None
     if not fails_for_no_row(rows):
         return None
-    if (runs := min(estimated_rows(rewrite_query(node.input, use_index)) / 2, most_runs)) <= 1:
+    estimated = estimated_rows(rewrite_query(node.input, use_index)) / 2
+    if (runs := min(estimated, max(_MOST_RUNS, share * estimated))) <= 1:
         return None
     operand, value = sides
     known = push_down_filters(plan.Filter(rows, Not(IsNull(value)))) if is_nullable(value) else rows

@@ -121,7 +121,6 @@ RULES: Final[tuple[Rule, ...]] = (
     use_index,
     unite_indexes,  # where no single index helps
     use_inverted_index,  # after use_index, whose choice it can replace
-    late_rule("first_round", lambda node: isinstance(node, plan.Recursion)),  # after use_index, for its estimate
     late_rule("bet_on_page", _is_page_of_subqueries),
     late_rule("read_once", _repeats_much),  # after use_index, whose look-ups it must beat
     late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
@@ -178,7 +177,9 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
     def optimized(top: plan.QueryNode) -> plan.QueryNode:
         kinds = set(map(type, nodes(top)))
         if plan.Apply in kinds and kinds.isdisjoint((plan.Limit, plan.TiedLimit)):
-            knowledge.for_all_rows = {each.column.id for each in nodes_read_whole(top) if isinstance(each, plan.Apply)}
+            knowledge.read_whole |= {each.column.id for each in nodes_read_whole(top) if isinstance(each, plan.Apply)}
+        if plan.Recursion in kinds:
+            knowledge.read_whole |= {each.last.id for each in nodes_read_whole(top) if isinstance(each, plan.Recursion)}
         top = with_queries.in_parts(top, after_rules) if plan.With in kinds else after_rules(top)
         top = top if without is prune_columns else prune_columns(top)
         scans = list(filter(_fetches_all, nodes(top)))

@@ -303,12 +303,12 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
         case plan.ValueRows():
             counted = f"{len(node.rows)} row{'' if len(node.rows) == 1 else 's'}"
             return _Shown("Result" if node.rows == ((),) else f"Values: {counted}")
-        case plan.FunctionRows() if plan.returns_last_rows(node):
-            return _Shown(f"WorkTable Scan on {node.columns[0].source}")
         case plan.FunctionRows(count=int(count)):
             return _Shown(f"Values: {count} rows")
         case plan.FunctionRows(functions=(function, *_)) if function.name == plan.RETURNED_ROWS:
             return _Shown(f"CTE Scan on {node.columns[0].source}")
+        case plan.FunctionRows() if plan.returns_last_rows(node):
+            return _Shown(f"WorkTable Scan on {node.columns[0].source}")
         case plan.FunctionRows():
             return _Shown(f"Function Scan on {describe_list(tuple(map(Call, node.functions, node.arguments)))}")
         case plan.CatalogRows(key=(column, value)):

@@ -7,7 +7,7 @@ and is never checked.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
@@ -95,12 +95,12 @@ class Knowledge:
         computed: a cache for shares that take long to compute.
         may_bet: whether the plan may hope for an early end, or for few rows; see `optimizer.bets`.
         can_restart: whether the statement has no effects, so that it can start again after a lost bet.
-        for_all_rows: the ids of the results of sub-queries whose queries are read to the end.
+        read_whole: the `Apply`s and `Recursion`s of which all rows are needed, by the ids of their own columns.
         leaves: counts the partitions that hold the rows of a table; 1 for an ordinary table.
     """
 
     __slots__ = (
-        "asked", "assumed", "can_restart", "computed", "for_all_rows", "is_used", "leaves", "may_bet", "rows",
+        "asked", "assumed", "can_restart", "computed", "is_used", "leaves", "may_bet", "read_whole", "rows",
         "statistics",
     )  # fmt: skip
 
@@ -112,7 +112,7 @@ class Knowledge:
         self.is_used = False
         self.may_bet = True
         self.can_restart = False
-        self.for_all_rows: Collection[int] = ()
+        self.read_whole: frozenset[int] = frozenset()
         self.computed: dict[object, float | None] = {}
         self.leaves: Callable[[Table], int] = lambda _: 1
 

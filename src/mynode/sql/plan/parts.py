@@ -135,7 +135,7 @@ def are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, boo
     match node:
         case plan.Limit(limit=None):
             return is_read_whole, False
-        case plan.Limit() | plan.TiedLimit() | plan.Recursion():
+        case plan.Limit() | plan.TiedLimit():
             return False, False
         case plan.Sort() | plan.Aggregation():
             return True, True

@@ -210,8 +210,7 @@ class FunctionRows(Frozen):
         is_numbered: whether the last column is the number of the row, from 1 (WITH ORDINALITY).
         runs_once: it is a volatile call in FROM that uses no outer row. As in PostgreSQL, a sub-query that is repeated
             gets the rows of the first call again (`optimizer.keep_results`).
-        count: the number of rows, if they are those of a long VALUES (`planning.plain_rows`). For the last rows of a
-            `Recursion`, it is an estimate.
+        count: the number of rows, if they are those of a long VALUES (`planning.plain_rows`).
     """
 
     functions: tuple[Function, ...]

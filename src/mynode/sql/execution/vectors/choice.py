@@ -345,7 +345,7 @@ def if_many_rows(node: plan.Aggregation, by_vectors: Callable[[], Joining]) -> I
 
 def _most_lookups(node: plan.LookupJoin) -> float:
     lookup = lookup_of(node)
-    if lookup is None or outer_columns(node) or is_volatile_plan(node):
+    if lookup is None or outer_columns(node.right).difference(node.left.columns) or is_volatile_plan(node):
         return inf
     if lookup.scan.table_rows <= LARGE_ROWS:
         return LARGE_ROWS
