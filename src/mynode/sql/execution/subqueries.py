@@ -279,8 +279,8 @@ class _Digests:
             self._by_key.clear()
             self._memory.release(self._held_bytes)
             self._held_bytes = 0
-        elif are_many:
-            size_bytes += _ENTRY_BYTES + (estimated_bytes([key]) if type(key) is tuple else 0)
+        elif are_many and not len(self._by_key) % _SAMPLED:
+            size_bytes += _SAMPLED * (_ENTRY_BYTES + (estimated_bytes([key]) if type(key) is tuple else 0))
         self._memory.take(size_bytes)
         self._held_bytes += size_bytes
         self._by_key[key] = digest
@@ -288,6 +288,8 @@ class _Digests:
 
 _MISSING: Final = object()
 _ENTRY_BYTES: Final = 400
+_SAMPLED: Final = 16
+"""Measuring each key would take a third as long as a short sub-query."""
 
 
 def with_subquery(
