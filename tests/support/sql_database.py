@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from random import Random
@@ -47,6 +48,14 @@ class SqlDatabase:
         self.last = Transaction(self.view)
         self._random = Random(seed)
         self._last_numbers: dict[int, int] = {}
+
+    @staticmethod
+    def after(statements: Iterable[str]) -> SqlDatabase:
+        """A new database in which these statements have run."""
+        database = SqlDatabase()
+        for sql in statements:
+            database.execute(sql)
+        return database
 
     def copy(self) -> SqlDatabase:
         """The same data, with the default options and without the plans. Both share the cached rows of their leaves."""

@@ -89,10 +89,7 @@ OWN_WRITES = "UPDATE t SET parent = 25000, code = 'code2600', mood = 'furious' W
 
 @cache
 def loaded():
-    database = SqlDatabase()
-    for sql in SETUP:
-        database.execute(sql)
-    return database
+    return SqlDatabase.after(SETUP)
 
 
 @pytest.fixture

@@ -57,10 +57,7 @@ QUERIES = (
 
 @pytest.fixture(scope="module")
 def loaded():
-    database = SqlDatabase()
-    for sql in SETUP:
-        database.execute(sql)
-    return database
+    return SqlDatabase.after(SETUP)
 
 
 @pytest.mark.parametrize("condition", CONDITIONS)

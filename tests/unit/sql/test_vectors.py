@@ -166,10 +166,7 @@ LOOKUPS = (
 
 @pytest.fixture(scope="module")
 def loaded():
-    database = SqlDatabase()
-    for sql in SETUP:
-        database.execute(sql)
-    return database
+    return SqlDatabase.after(SETUP)
 
 
 @pytest.fixture(autouse=True)

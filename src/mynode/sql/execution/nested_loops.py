@@ -24,6 +24,8 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext, in_batches
 from mynode.sql.execution.joins import MANY_PAIRED_ROWS, Match, Probed
+from mynode.sql.execution.recalled import EXACT_TYPES
+from mynode.sql.execution.runtime import members
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.patterns import ilike, like, required_run
 from mynode.sql.optimizer.rewriting import column_for
@@ -50,7 +52,7 @@ from mynode.values.arrays import elements
 from mynode.values.compare import exact
 from mynode.values.portions import lower
 from mynode.values.sizes import value_bytes
-from mynode.values.types import BOOLEAN, DATE, INTEGERS, RECORD, TEXT, UUID, VARCHAR, Row
+from mynode.values.types import BOOLEAN, DATE, RECORD, TEXT, Row
 
 _Found: TypeAlias = tuple[Row, list[Row] | None]
 
@@ -62,12 +64,11 @@ _MOST_SHARED: Final = 2**16
 _FOR_EACH_SEARCH: Final = 64
 """A semi join may need only its first partners. So it computes the values of no more than these for each left row."""
 _MOST_PARTS: Final = 400
-_PLAIN_TYPES: Final = frozenset((*INTEGERS, TEXT, VARCHAR, BOOLEAN, DATE, UUID))
-"""Python's equality tells their values apart, and no others."""
+_PLAIN_TYPES: Final = EXACT_TYPES | {DATE}
 
 
 def _members(array: Any) -> Any:
-    return frozenset(elements(array))
+    return members(elements(array), with_nan=False)
 
 
 _LOWER: Final = Function("lower", (TEXT,), TEXT, lower)

@@ -26,7 +26,7 @@ from mynode.sql.plan.expressions import Call, Case, Coalesce, Constant, IsNull, 
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import BOOLEAN, INTEGERS, TEXT, UUID, VARCHAR, Category, Row, Value
 
-_EXACT: Final = frozenset((BOOLEAN, *INTEGERS, TEXT, VARCHAR, UUID))
+EXACT_TYPES: Final = frozenset((BOOLEAN, *INTEGERS, TEXT, VARCHAR, UUID))
 """Types whose equal values are the same in every respect."""
 _MOST_RESULTS: Final = 256
 _LONG_BYTES: Final = 4 * KIB
@@ -37,7 +37,7 @@ def can_be_recalled(call: Call) -> bool:
     """Whether equal arguments have the same result, and that is worth keeping."""
     function = call.function
     is_stable = function.routine is not None and function.takes_context and not function.volatile
-    return is_stable and all(argument.type in _EXACT for argument in call.arguments)
+    return is_stable and all(argument.type in EXACT_TYPES for argument in call.arguments)
 
 
 def is_same_for_all_rows(call: Call, *, in_condition: bool, for_outer_row: bool = False) -> bool:

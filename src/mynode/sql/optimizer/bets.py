@@ -21,7 +21,7 @@ from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.rewriting import change_inputs, with_first_input
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import inputs, nodes, outer_columns
+from mynode.sql.plan.parts import inputs, nodes, outer_columns, table_scans
 
 _PATIENCE: Final = 2
 """The stake is so many times the cost of the other plan. That cost assumes rows in the cache, and is often too low."""
@@ -107,7 +107,7 @@ def bet_on_runs(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin 
 
 def knowledge_in(node: plan.QueryNode) -> Knowledge | None:
     """That of the plan to which the node belongs; None if it scans no table."""
-    return next((each.knowledge for each in nodes(node) if isinstance(each, plan.Scan)), None)
+    return next((each.knowledge for each in table_scans(node)), None)
 
 
 def is_hedged(ordered: plan.QueryNode) -> bool:

@@ -45,7 +45,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
 )
-from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns, table_scans
 
 FEW_LOOKUPS: Final = 200
 """If the left side has at most this many rows, look-ups are used whatever their estimated cost."""
@@ -87,7 +87,7 @@ def _is_inner_join(node: plan.QueryNode) -> bool:
 
 def _are_few(lookups: plan.LookupJoin) -> bool:
     """Whether there are few look-ups, and they are not known to read most of their table anyway."""
-    scans = [each for each in nodes(lookups.right) if isinstance(each, plan.Scan)]
+    scans = list(table_scans(lookups.right))
     most = min([FEW_LOOKUPS, *(scan.table_rows / 4 for scan in scans if has_statistics(scan))])
     rows = estimated_rows(lookups.left)
     return rows <= most and (rows - 1) * max(map(seeks, scans), default=1) <= _FEW_SEEKS
@@ -166,7 +166,7 @@ def _table_lookup(
         return None
     filtered = plan.Filter(replace(node, path=None, access=plan.FullScan(), settled=(), search=None), condition)
     lookup = use_inverted_index(unite_indexes(use_index(filtered)))
-    scans = [below for below in nodes(lookup) if isinstance(below, plan.Scan)]
+    scans = list(table_scans(lookup))
     if all(is_by_key(scan, left) for scan in scans):
         return lookup
     if has_keys:

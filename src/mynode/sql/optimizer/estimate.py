@@ -48,8 +48,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     substitute,
 )
-from mynode.sql.plan.parts import address_of, below_filter
-from mynode.sql.plan.parts import nodes as all_nodes
+from mynode.sql.plan.parts import address_of, below_filter, table_scans
 from mynode.values.types import BOOLEAN
 
 PAGE_ROWS: Final = 100
@@ -133,7 +132,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
 
 def _first_round(node: plan.Recursion) -> float:
     """Its rows count only with statistics, and not below a LIMIT, where the joins above should keep their look-ups."""
-    scans = [each for each in all_nodes(node.left) if isinstance(each, plan.Scan)]
+    scans = table_scans(node.left)
     is_known = (each.knowledge and node.last.id in each.knowledge.read_whole and has_statistics(each) for each in scans)
     return estimated_rows(node.left) if all(is_known) else 0
 

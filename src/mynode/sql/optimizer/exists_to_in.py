@@ -28,7 +28,7 @@ from mynode.sql.optimizer.rewriting import change_inputs, column_for, rewrite_qu
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, IsNull, Not, is_nullable
-from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import is_volatile_plan, outer_columns, table_scans
 from mynode.values.types import BIGINT
 
 _MOST_RUNS: Final = 50
@@ -40,8 +40,7 @@ _SURE_SHARE: Final = 0.2
 def exists_to_in(node: plan.QueryNode) -> plan.QueryNode:
     if isinstance(node, plan.Aggregation):  # It needs all rows.
         return change_inputs(node, _for_all_rows)
-    knowledge = knowledge_in(node)
-    if isinstance(node, plan.Apply) and knowledge is not None and node.column.id in knowledge.read_whole:
+    if isinstance(node, plan.Apply) and (knowledge := knowledge_in(node)) and node.column.id in knowledge.read_whole:
         return _as_set(node, _SURE_SHARE) or node
     return _as_set(node, 0) or node
 
@@ -66,7 +65,7 @@ def _as_set(node: plan.QueryNode, share: float) -> plan.Apply | None:
     sides = equated_sides(equal, outer, frozenset(rows.columns))
     if sides is None or not isinstance(sides[0], ColumnValue) or is_nullable(sides[0]):
         return None
-    scans = (each for each in nodes(rows) if isinstance(each, plan.Scan))
+    scans = table_scans(rows)
     if outer_columns(rows) or is_volatile_plan(node.subquery) or not all(map(has_statistics, scans)):
         return None
     if not fails_for_no_row(rows):

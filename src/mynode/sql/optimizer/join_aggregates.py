@@ -65,7 +65,7 @@ from mynode.sql.plan.expressions import (
     is_steady,
     only_if,
 )
-from mynode.sql.plan.parts import below_filter, calls_volatile, expressions, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, calls_volatile, expressions, nodes, outer_columns, table_scans
 from mynode.values.types import INTEGER, NUMERIC, Category
 
 _CHEAPER: Final = 0.9
@@ -86,7 +86,7 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
             return node
     if totals is None or estimated_rows(rows) <= 1 or has_stake(rows) or calls_volatile(subquery):
         return node
-    is_large = any(each.table_rows > plan.UNKNOWN_ROWS for each in nodes(totals) if isinstance(each, plan.Scan))
+    is_large = any(each.table_rows > plan.UNKNOWN_ROWS for each in table_scans(totals))
     if is_large or estimated_rows(rows) > FEW_LOOKUPS:
         totals = _with_late_errors(totals)
     if not _are_safe([each for each in nodes(totals.input) if not isinstance(each, plan.Filter | plan.Join)]):
@@ -157,8 +157,7 @@ def _instead_of_index(rows: plan.QueryNode, totals: plan.Project, usual: plan.Qu
 
     It computes groups that nobody asked for, so nothing in the sub-query may fail for some values.
     """
-    scans = [each for each in nodes(totals) if isinstance(each, plan.Scan)]
-    if not all(map(has_statistics, scans)) or estimated_rows(rows) <= FEW_LOOKUPS:
+    if not all(map(has_statistics, table_scans(totals))) or estimated_rows(rows) <= FEW_LOOKUPS:
         return None
     whole = without_lookups(totals.input)
     if not fails_for_no_row(whole):

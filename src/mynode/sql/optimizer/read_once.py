@@ -18,7 +18,7 @@ range with one end in a table that the outer query reads whole. Such a range has
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -44,7 +44,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     substitute,
 )
-from mynode.sql.plan.parts import calls_volatile, looked_up, nodes, outer_columns
+from mynode.sql.plan.parts import calls_volatile, looked_up, nodes, outer_columns, table_scans
 from mynode.values.types import BIGINT
 
 _GROUPS: Final = (plan.Aggregation, plan.Distinct)
@@ -70,7 +70,7 @@ def _for_runs(subquery: plan.QueryNode, outer_rows: plan.QueryNode, *, may_stop:
     if has_stake(outer_rows) or calls_volatile(subquery):
         return subquery
     may_stop = may_stop or any(map(_needs_few, nodes(subquery)))
-    whole = {each.table.id for each in _scans(outer_rows) if isinstance(each.access, plan.FullScan)}
+    whole = {each.table.id for each in table_scans(outer_rows) if isinstance(each.access, plan.FullScan)}
 
     def is_cheaper(once: plan.Filter, node: plan.QueryNode, *, has_index: bool) -> bool:
         runs, first = estimated_rows(outer_rows), node.input if isinstance(node, _GROUPS) else node
@@ -83,7 +83,7 @@ def _for_runs(subquery: plan.QueryNode, outer_rows: plan.QueryNode, *, may_stop:
     def changed(node: plan.QueryNode) -> plan.QueryNode:
         if not outer_columns(node):
             return node
-        indexed = [each for each in _scans(node) if outer_columns(each)]
+        indexed = [each for each in table_scans(node) if outer_columns(each)]
         may_change = all(_is_open(each) and each.table.id in whole for each in indexed)
         if may_change and isinstance(node, (*_GROUPS, plan.Filter, plan.Join) if indexed else _GROUPS):
             once = _once(node)
@@ -92,10 +92,6 @@ def _for_runs(subquery: plan.QueryNode, outer_rows: plan.QueryNode, *, may_stop:
         return change_inputs(node, changed)
 
     return changed(subquery)
-
-
-def _scans(node: plan.QueryNode) -> Iterator[plan.Scan]:
-    return (each for each in nodes(node) if isinstance(each, plan.Scan))
 
 
 def _is_open(scan: plan.Scan) -> bool:

@@ -32,7 +32,7 @@ from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.optimizer.use_index import first_columns
 from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, substitute
-from mynode.sql.plan.parts import below_filter, computed_keys, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, computed_keys, is_volatile_plan, nodes, outer_columns, table_scans
 
 _FEW: Final = 0.1
 """The right side counts as small if it has at most this share of the left side's rows, or of the join's cost."""
@@ -96,7 +96,7 @@ def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
         return False
     copied = filter(None, (origin(key, (node.left,)) for key in keys))
     keys = keys | {ColumnValue(scan.table_columns[ordinal]) for scan, ordinal in copied}
-    scans = (below for below in nodes(node.left) if isinstance(below, plan.Scan))
+    scans = table_scans(node.left)
     return any(not keys.isdisjoint((*map(ColumnValue, first_columns(scan)), *computed_keys(scan))) for scan in scans)
 
 

@@ -16,7 +16,7 @@ from mynode.sql.optimizer.costs import READ, RUN, cost_of
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import Rule, new_key, rewrite_query, tops_of
 from mynode.sql.plan.expressions import ColumnValue, conjuncts
-from mynode.sql.plan.parts import inputs, looked_up, nodes, with_scans
+from mynode.sql.plan.parts import inputs, looked_up, nodes, table_scans, with_scans
 
 _LEAST_SAVED: Final = 500 * RUN
 """Copies win a close call: the rows that their conditions reject early can cause no errors and fewer conflicts."""
@@ -88,5 +88,5 @@ def _is_quadratic(node: plan.QueryNode) -> bool:
 
 
 def _most_scanned(query: plan.QueryNode) -> float:
-    own = (estimated_rows(node) for node in nodes(query) if isinstance(node, plan.Scan))
+    own = map(estimated_rows, table_scans(query))
     return max((*own, *(node.scanned for node in with_scans(query))), default=0)

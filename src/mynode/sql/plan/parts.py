@@ -115,6 +115,11 @@ def nodes(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
         waiting.extend(inputs(node))
 
 
+def table_scans(node: plan.QueryNode) -> Iterator[plan.Scan]:
+    """The scans among the `nodes`."""
+    return (each for each in nodes(node) if isinstance(each, plan.Scan))
+
+
 def with_scans(node: plan.QueryNode) -> list[plan.WithScan]:
     """The uses of WITH queries that are planned only once."""
     return [each for each in nodes(node) if isinstance(each, plan.WithScan)]

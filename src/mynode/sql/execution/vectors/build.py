@@ -64,7 +64,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     conjuncts,
 )
-from mynode.sql.plan.parts import expressions, nodes, outer_columns
+from mynode.sql.plan.parts import expressions, outer_columns, table_scans
 from mynode.values.types import Row
 
 _FEW: Final = 0.25
@@ -185,7 +185,7 @@ def joining_rows(node: plan.LookupJoin, builder: RowBuilder) -> Joining:
 
 def _used(node: plan.QueryNode) -> set[PlanColumn]:
     """The node's columns, without those of scans that the plan does not use."""
-    scans = [each for each in nodes(node) if isinstance(each, plan.Scan)]
+    scans = table_scans(node)
     return set(node.columns) - {scan.table_columns[ordinal] for scan in scans for ordinal in scan.unused}
 
 
