@@ -18,7 +18,7 @@ state that it knows.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextvars import Context
 from dataclasses import replace
 from datetime import tzinfo
@@ -73,7 +73,7 @@ from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import check_may_be_replica, current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
-from mynode.sql.execution.context import Memory, in_batches
+from mynode.sql.execution.context import Memory
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
@@ -303,20 +303,19 @@ class SessionData:
         """See `SessionSettings.current_keys`."""
         return self.cursors.find(name).current_keys()
 
-    def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: list[Row]) -> None:
+    def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]]) -> None:
         """Take over a cursor that a function has opened. An earlier run of the statement may have left the same one."""
         if self.block is None:
             return
         if name in self.cursors:
             self.cursors.close(name)
-        memory = Memory()
-        memory.keep(rows)
 
         def run() -> Generator[list[Row], None, Completion]:
-            yield from in_batches(rows)
-            return Completion("SELECT", len(rows))
+            yield from rows
+            return Completion("SELECT", -1)
 
-        cursor = Cursor(run(), tuple(starmap(ColumnInfo.of, columns)), memory)
+        cursor = Cursor(run(), tuple(starmap(ColumnInfo.of, columns)), Memory())
+        cursor.keep_all()
         self.cursors.add(name, cursor, savepoints=self.block.savepoints)
 
     def discard_temporary(self) -> None:

@@ -88,6 +88,10 @@ def test_values_come_back_exactly(copies):
         assert spool[-1][2].error.message == "two rows"
 
 
+def shown(rows):
+    return repr([[(each.names, each.values) if type(each) is Record else each for each in row] for row in rows])
+
+
 COLUMNS = (
     st.decimals(allow_nan=False) | st.just(NAN),
     st.dates(),
@@ -99,6 +103,8 @@ COLUMNS = (
     st.sampled_from([Jsonb("[]"), Jsonb("0")]),
     st.lists(st.dates(), max_size=1).map(tuple),
     st.tuples(st.decimals(allow_nan=False), st.integers()),
+    st.builds(Record, st.sampled_from([("a",), ("b",)]), st.tuples(st.dates())),
+    st.just(Record((), ())),
 )
 
 
@@ -107,7 +113,7 @@ def test_a_block_that_is_cut_into_columns_has_the_same_rows(columns, has_nulls, 
     row = st.tuples(*(each | st.none() if has_nulls else each for each in columns))
     rows = data.draw(st.lists(row, min_size=1, max_size=4)) * 16
     found = spool_blocks.decoded(spool_blocks.encoded(rows))
-    assert (found, repr(found)) == (rows, repr(rows))
+    assert (found, shown(found)) == (rows, shown(rows))
 
 
 def test_freed_space_is_used_again():

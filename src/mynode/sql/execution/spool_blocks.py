@@ -1,8 +1,8 @@
 """The blocks of a spool.
 
 They are pickled, because operators also hold values that no table can store, and need them back exactly. Only this
-process can reach the file, and every block has a checksum. pickle takes microseconds for a NUMERIC, a time, a UUID or a
-document. So rows with such values are cut into columns, which are converted in one call each.
+process can reach the file, and every block has a checksum. pickle takes microseconds for a NUMERIC, a time, a UUID, a
+document or a row value. So rows with such values are cut into columns, which are converted in one call each.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import pickle
 from collections.abc import Sequence
 from datetime import UTC, date, datetime
 from decimal import Decimal
+from itertools import repeat
 from operator import attrgetter
 from types import NoneType
 from typing import Any, Final
@@ -38,7 +39,7 @@ _zone_of: Final = attrgetter("tzinfo")
 
 
 class _Column(Frozen):
-    """Values of one class, and NULLs. For tuples, `data` has their columns."""
+    """Values of one class, and NULLs. For tuples, `data` has their columns; for row values, also their names."""
 
     kind: type
     data: Any
@@ -58,13 +59,15 @@ def decoded(block: bytes) -> list[Any]:
 
 
 def _has_slow(item: object) -> bool:
-    return any(map(_has_slow, item)) if type(item) is tuple else type(item) in _SLOW
+    return any(map(_has_slow, item)) if type(item) is tuple else type(item) in _SLOW or type(item) is Record
 
 
 def _column(values: Sequence[Any]) -> _Column | Sequence[Any]:
     kinds = set(map(type, values))
     if kinds == {tuple} and len(set(map(len, values))) == 1 and _has_slow(values[0]):
         return _Column(tuple, list(map(_column, zip(*values, strict=True))))
+    if kinds == {Record} and len({each.names for each in values}) == 1:
+        return _Column(Record, (values[0].names, _column([each.values for each in values])))
     kind, *others = kinds - {NoneType} or kinds
     if others or kind not in _SLOW:
         return values
@@ -78,4 +81,6 @@ def _values(column: _Column | Sequence[Any]) -> Sequence[Any]:
         return column
     if (kind := column.kind) is tuple:
         return list(zip(*map(_values, column.data), strict=True))
+    if kind is Record:
+        return list(map(Record, repeat(column.data[0]), _values(column.data[1])))
     return _DECODERS[kind].decode(column.data) if kind in _DECODERS else [each and kind(each) for each in column.data]

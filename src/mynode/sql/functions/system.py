@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
 from random import Random
@@ -82,7 +82,7 @@ class SessionSettings(Protocol):
     def current_keys(self, name: str) -> Row | None:
         """The keys of the rows on which a cursor stands; None if it is on none. Raises `InvalidCursorNameError`."""
 
-    def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: list[Row]) -> None:
+    def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]]) -> None:
         """Let the client fetch these rows until its transaction ends. It replaces a cursor with the same name."""
 
     def begin_temporary(self, random: Random) -> None:

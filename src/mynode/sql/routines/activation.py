@@ -58,7 +58,7 @@ class Activation:
         altering: the tables whose definition a running statement changes.
         allowed: the routines whose privileges were checked, each with the role.
         effects: counts notices, calls of VOLATILE routines, their writes, and changes of settings.
-        memory: counts the rows that routines hold.
+        memory: counts the rows that routines hold, and has their temporary file.
         resumed: the procedure that the next CALL continues; see `segments`.
     """
 
@@ -126,7 +126,7 @@ class Running:
 
     Attributes:
         after_statement: the AFTER statement triggers that wait for its end.
-        begun: the transition tables of each table and event whose BEFORE statement triggers have fired.
+        begun: each table and event whose BEFORE statement triggers have fired, with its transition tables, if any.
     """
 
     __slots__ = ("_after_rows", "_firings", "activation", "after_statement", "begun")
@@ -157,7 +157,9 @@ class Running:
             self.after_statement.popleft()()
 
     def close(self) -> None:
-        """Forget the triggers, which refer to the statement's context."""
+        """Forget the triggers, which refer to the statement's context, and free their transition tables."""
+        for tables in filter(None, self.begun.values()):
+            tables.close()
         self._firings.clear()
         self.after_statement.clear()
 
@@ -217,6 +219,7 @@ def with_routines(
         for name, cursor in activation.cursors.items() if is_outermost else ():
             if cursor.is_for_caller and context.settings is not None:
                 cursor.hand_over(name, context.settings)
+            cursor.close()
         yield from batches
         notices = activation.notices() if is_outermost else ()
         return replace(completion, notices=completion.notices + notices) if notices else completion

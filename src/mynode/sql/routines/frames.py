@@ -21,7 +21,6 @@ from msgspec.structs import replace
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     AmbiguousColumnError,
     CardinalityError,
@@ -47,6 +46,7 @@ from mynode.sql.binding.session_context import session_context
 from mynode.sql.engine import ParsedStatement, PreparedStatement, nested, parsed_from
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext, Memory
+from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.system import HAS_SET
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.plan.expressions import Expression
@@ -182,14 +182,15 @@ class Result(Frozen):
     """What a statement returned. `names` is empty unless it is a statement that returns rows.
 
     Attributes:
-        keys: for each row, the column of `ast.Query.with_keys`; empty for other statements.
+        rows: at least the first two, unless they went into a spool.
+        has_keys: the rows have a last value beyond `names`; see `ast.Query.with_keys`.
     """
 
     names: Sequence[str]
     types: Sequence[SqlType]
     rows: list[Row]
     completion: Completion
-    keys: Sequence[Value] = ()
+    has_keys: bool = False
 
 
 class _Simple(Frozen):
@@ -340,16 +341,16 @@ class Frame:
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
-    def execute(self, sql: Sql, *, most: int | None = None, keeps: bool = True) -> Result:
+    def execute(self, sql: Sql, *, most: int | None = None, into: Spool[Row] | None = None) -> Result:
         """Run a statement with the variables as parameters.
 
         Args:
             most: a query may stop after this many rows.
-            keeps: false if the rows are not needed.
+            into: takes all rows.
         """
-        return self._execute(sql, tuple(self.values), self.types, self.tables, most, keeps)
+        return self._execute(sql, tuple(self.values), self.types, self.tables, most, into)
 
-    def execute_text(self, text: str, arguments: Sequence[tuple[Value, SqlType]], *, keeps: bool = True) -> Result:
+    def execute_text(self, text: str, arguments: Sequence[tuple[Value, SqlType]], into: Spool[Row] | None) -> Result:
         """Run a statement that was put together at run time. It sees the arguments, but no variables.
 
         Without arguments, texts that differ only in their literals share a plan, as those of clients do.
@@ -362,7 +363,7 @@ class Frame:
                 plans.put((text, len(arguments)), len(text), sql)
         given = [*arguments, *((self.values[slot], self.types[slot]) for slot in self.tables.values())]
         tables = {name: slot for slot, name in enumerate(self.tables, len(arguments))}
-        return self._execute(sql, tuple([each for each, _ in given]), [each for _, each in given], tables, None, keeps)
+        return self._execute(sql, tuple([each for each, _ in given]), [each for _, each in given], tables, None, into)
 
     def _has_general_form(self, sql: Sql) -> bool:
         """Lets the engine parse the statement, and tells whether it has seen similar ones."""
@@ -375,7 +376,13 @@ class Frame:
         return sql.parsed.general is not None
 
     def _execute(
-        self, sql: Sql, values: Row, types: Sequence[SqlType], tables: Mapping[str, int], most: int | None, keeps: bool
+        self,
+        sql: Sql,
+        values: Row,
+        types: Sequence[SqlType],
+        tables: Mapping[str, int],
+        most: int | None,
+        into: Spool[Row] | None,
     ) -> Result:
         transaction, self.context.kept = self.context.transaction, {}  # The statement can outdate what was kept.
         postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
@@ -385,7 +392,10 @@ class Frame:
             if not is_data:
                 self.context.must_stay_undoable()
             if parsed.control is not None:
-                return Result(*settings.run_control(parsed.control, self.context, sql.command))
+                result = Result(*settings.run_control(parsed.control, self.context, sql.command))
+                if into is not None:
+                    into.add(result.rows)
+                return result
             if not is_data:
                 settings.prepare_for(parsed, self.context)
             is_lasting = is_data and types is self.types
@@ -403,8 +413,9 @@ class Frame:
             try:
                 while most is None or len(rows) < most or not isinstance(parsed.ast, ast.Query):
                     batch = next(execution)
-                    if keeps:
-                        memory.keep(batch)
+                    if into is not None:
+                        into.add(batch)
+                    elif len(rows) < 2:
                         rows += batch
                 execution.close()
                 completion = Completion("SELECT", len(rows))
@@ -420,8 +431,7 @@ class Frame:
                 self.context.forget_results()
             names, column_types = [column.name for column in prepared.columns], prepared.column_types
             if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
-                shown, keys = [row[:-1] for row in with_pauses(rows)], [row[-1] for row in rows]
-                return Result(names[:-1], column_types[:-1], shown, completion, keys)
+                return Result(names[:-1], column_types[:-1], rows, completion, has_keys=True)
             return Result(names, column_types, rows, completion)
         except IndexTooBigError as error:  # The session would complete the index outside of the transaction.
             raise ProgramLimitExceededError(error.message, hint="Create the index outside of a routine.") from None

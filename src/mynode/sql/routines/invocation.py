@@ -6,11 +6,12 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import lru_cache
+from itertools import chain
 from typing import Final
 
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_CALL_DEPTH
-from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidFunctionDefinitionError, UndefinedObjectError
 from mynode.relation.keys import routine_record_key
 from mynode.relation.roles import EXECUTE, FIRST_IDENTITY, identity, role_with
@@ -18,6 +19,7 @@ from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.privileges import current_role, denied, has_privilege
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.spool import Spool
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Activation, running_in, too_deep
 from mynode.sql.routines.data_types import TRIGGER, DataType, WrittenType, written_type
@@ -62,37 +64,44 @@ class Instance:
 
     def call(self, context: ExecutionContext, *arguments: Value) -> Value:
         """The routine's value for the values of its inputs."""
-        return self.invoke(context, arguments)[0]
-
-    def rows(self, context: ExecutionContext, *arguments: Value) -> list[Value]:
-        """The values of a routine that returns a set."""
         return self.invoke(context, arguments)
+
+    def rows(self, context: ExecutionContext, *arguments: Value) -> Iterator[Value]:
+        """The values of a routine that returns a set. It runs to its end before the first is returned."""
+        results: Spool[Row] = Spool(running_in(context).activation.memory)
+        with results:
+            self.invoke(context, arguments, results=results)
+            yield from chain.from_iterable(results.readable())
 
     def resume(self, context: ExecutionContext, rest: Rest) -> Value:
         """Continue a procedure after its COMMIT or ROLLBACK."""
-        return self.invoke(context, rest)[0]
+        return self.invoke(context, rest)
 
     def invoke(
         self,
         context: ExecutionContext,
         arguments: Row | Rest,
         tables: Mapping[str, tuple[Value, SqlType]] | None = None,
-    ) -> list[Value]:
-        """Run the routine. A trigger passes its variables as `arguments`, and its transition tables."""
+        results: Spool[Row] | None = None,
+    ) -> Value:
+        """Run the routine. A trigger passes its variables as `arguments`, and its transition tables.
+
+        A routine that returns a set adds a row to `results` for each of its values.
+        """
         pause_if_due()
         routine, running = self.routine, running_in(context)
         activation = running.activation
         if (routine.id, identity().role) not in activation.allowed:
             self._check_allowed(context, activation)
         frame = Frame(context, running, self, is_volatile=routine.volatility == "v")
-        depth, held_bytes, effects = len(activation.frames), activation.memory.held_bytes, activation.effects
+        depth, effects = len(activation.frames), activation.effects
         if depth >= MAX_CALL_DEPTH:
             raise too_deep()
         activation.frames.append(frame)
         activation.effects += frame.may_write
         try:
             if not (routine.is_definer or routine.settings or depth == _SHALLOW):
-                return self._run(frame, arguments, tables)
+                return self._run(frame, arguments, tables, results)
             if depth == _SHALLOW or settings.need_session(routine.settings):
                 context.must_stay_undoable()
             with ExitStack() as stack:
@@ -102,7 +111,7 @@ class Instance:
                     stack.enter_context(settings.as_owner(_owner_of(routine, context)))
                 if routine.settings:
                     stack.enter_context(settings.applied(routine.settings, context))
-                return self._run(frame, arguments, tables)
+                return self._run(frame, arguments, tables, results)
         except Suspension as suspension:
             if routine.is_definer or routine.settings or routine.language == "sql":
                 raise cannot_end("a routine in SQL, or with SECURITY DEFINER or SET") from None
@@ -117,8 +126,6 @@ class Instance:
             activation.frames.pop()
             if activation.effects != effects:
                 context.drop_recalled()
-            if routine.returns_set:
-                activation.memory.held_bytes = held_bytes
 
     def _check_allowed(self, context: ExecutionContext, activation: Activation) -> None:
         """Check EXECUTE, which a trigger needed when it was created. A concurrent change of the routine conflicts."""
@@ -140,14 +147,18 @@ class Instance:
         )
 
     def _run(
-        self, frame: Frame, arguments: Row | Rest, tables: Mapping[str, tuple[Value, SqlType]] | None
-    ) -> list[Value]:
+        self,
+        frame: Frame,
+        arguments: Row | Rest,
+        tables: Mapping[str, tuple[Value, SqlType]] | None,
+        results: Spool[Row] | None,
+    ) -> Value:
         if (body := self._body) is None:
             parsed = body_of(self.routine)
             body = Layout(parsed, self.routine, self.parameters) if isinstance(parsed, Program) else parsed
             body = self._body = self._body or body  # Calls share plans only if they share the body, and parsing pauses.
         if isinstance(body, Layout):
-            interpreter = Interpreter(frame, body, self.routine, self.result)
+            interpreter = Interpreter(frame, body, self.routine, self.result, results)
             return interpreter.resume(arguments) if isinstance(arguments, Rest) else interpreter.run(arguments, tables)
         assert not isinstance(arguments, Rest)
         inputs = self.inputs
@@ -161,20 +172,25 @@ class Instance:
             if frame.is_simple(body[0]):
                 found = frame.evaluate(body[0])
                 self.is_whole(found[1:])
-                return [self.result.convert(*found, frame.context)]
+                return self.result.convert(*found, frame.context)
         for number, sql in enumerate(body, 1):
             frame.doing = f" statement {number}"
             if number < len(body) or is_void:
-                frame.execute(sql, keeps=False)
+                frame.execute(sql)
         if is_void:
-            return [] if self.routine.returns_set else [None]
+            return None
         if not body:
             raise self._mismatch(_NO_ROWS)
-        result = frame.execute(body[-1], most=None if self.routine.returns_set else 1)
-        convert = self._converter(result, frame.context)
-        if self.routine.returns_set:
-            return list(map(convert, with_pauses(result.rows)))
-        return [convert(result.rows[0]) if result.rows else None]
+        if results is None:
+            result = frame.execute(body[-1], most=1)
+            convert = self._converter(result, frame.context)
+            return convert(result.rows[0]) if result.rows else None
+        spool: Spool[Row] = Spool(frame.activation.memory)
+        with spool:
+            convert = self._converter(frame.execute(body[-1], into=spool), frame.context)
+            for rows in spool.batches():
+                results.add([(convert(row),) for row in rows])
+        return None
 
     # --- the results of functions in SQL ------------------------------------------------------------------------------
 

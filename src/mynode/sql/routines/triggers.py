@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
-from typing import Final
+from typing import Final, cast
 
 from mynode.base.sql_errors import DatatypeMismatchError, UndefinedFunctionError
 from mynode.relation.catalog import Catalog
@@ -21,7 +21,8 @@ from mynode.sql.binding.names import use_types
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.objects import FIRST_ID, objects_of
 from mynode.sql.execution.compiler import Compiler, RowsFunction
-from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Memory
+from mynode.sql.execution.spool import Spool
 from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import DataType, plans_of, rows_of
@@ -30,6 +31,7 @@ from mynode.sql.routines.invocation import Instance
 from mynode.values.arrays import Vector
 from mynode.values.packing import pack
 from mynode.values.records import Record
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import INTEGER, NAME, OID, TEXT, TEXT_ARRAY, Row, SqlType, Value, array_of
 
 _OTHER_VARIABLES: Final = [
@@ -85,12 +87,12 @@ class _Ready:
         tables: dict[str, tuple[Value, SqlType]] = {}
         if changed is not None and (trigger.old_table or trigger.new_table):
             type_ = array_of(self._row.type) or TEXT_ARRAY
-            pairs = zip((trigger.old_table, trigger.new_table), changed.tables(), strict=True)
-            tables = {name: (table, type_) for name, table in pairs if name is not None}
+            pairs = zip((trigger.old_table, trigger.new_table), (changed.old, changed.new), strict=True)
+            tables = {name: (cast("Row", table), type_) for name, table in pairs if name is not None}
         activation = running_in(context).activation
         activation.trigger_depth += 1
         try:
-            (result,) = self._function.invoke(context, rows + about + self._facts, tables)
+            result = self._function.invoke(context, rows + about + self._facts, tables)
         finally:
             activation.trigger_depth -= 1
         if result is not None and not isinstance(result, Record):
@@ -99,19 +101,17 @@ class _Ready:
 
 
 class _Changed:
-    """The rows of the transition tables."""
+    """The rows of the transition tables. A spool can stand in for an array, because only `unnest` reads it."""
 
-    __slots__ = ("_tables", "new", "old")
+    __slots__ = ("new", "old")
 
-    def __init__(self) -> None:
-        self.old: list[Record] = []
-        self.new: list[Record] = []
-        self._tables: tuple[Row, Row] = (), ()
+    def __init__(self, memory: Memory) -> None:
+        self.old: Spool[Record] = Spool(memory)
+        self.new: Spool[Record] = Spool(memory)
 
-    def tables(self) -> tuple[Row, Row]:
-        if (len(self.old), len(self.new)) != tuple(map(len, self._tables)):
-            self._tables = tuple(self.old), tuple(self.new)
-        return self._tables
+    def close(self) -> None:
+        self.old.close()
+        self.new.close()
 
 
 class Firing:
@@ -133,10 +133,11 @@ class Firing:
         after = [each for each in ready if each.trigger.for_each_row and each.trigger.timing == "AFTER"]
         self._after = [(each, running.queue_for(partial(self._fire_after, each))) for each in after]
         is_first = (table.key, event) not in running.begun
-        changed = running.begun.setdefault((table.key, event), _Changed())
+        self._changed: _Changed | None = running.begun.setdefault((table.key, event), None)
         has_tables = any(each.trigger.old_table or each.trigger.new_table for each in ready)
-        self._changed: _Changed | None = changed if has_tables else None
-        self._names = tuple(column.name for column in table.columns) if has_tables else ()
+        if has_tables and self._changed is None:
+            self._changed = running.begun[table.key, event] = _Changed(context.memory)
+        self._names = () if self._changed is None else tuple(column.name for column in table.columns)
         last = []
         for each in ready if is_first else ():
             if not each.trigger.for_each_row and each.applies(None, None, context):
@@ -161,17 +162,17 @@ class Firing:
         context, changed = self._context, self._changed
         if not self._after and changed is None:
             return
-        deferral, rows = context.deferral, [row for row in (old, new) if row is not None]
+        deferral = context.deferral
         if changed is not None:
-            context.memory.keep(rows)
-            changed.old += [] if old is None else [Record(self._names, old)]
-            changed.new += [] if new is None else [Record(self._names, new)]
+            for table, row in (changed.old, old), (changed.new, new):
+                if row is not None:
+                    table.add((Record(self._names, row),), estimated_bytes((row,)))
         for each, queue in self._after:
             if not each.applies(old, new, context):
                 continue
             if deferral is not None and deferral.is_deferred(each.trigger):
                 context.must_stay_undoable()
-                context.memory.keep(rows)
+                context.memory.keep([row for row in (old, new) if row is not None])
                 deferral.postpone((each.trigger, partial(each.fire, self._event, old, new, changed)))
             else:
                 queue(old or (), new or ())

@@ -1,29 +1,44 @@
-"""The cursors of PL/pgSQL. A cursor holds all rows of its query, and lasts until the client's statement ends.
+"""The cursors of PL/pgSQL. A cursor keeps all rows in a spool, and lasts until the client's statement ends.
 
 A routine with a `refcursor` in its signature opens cursors for its caller, so the session takes over those still open.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from mynode.base.limits import ROWS_PER_BATCH
+from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.routines.frames import Result
 from mynode.values.types import Row
 
 
 class Cursor:
-    """The rows of a query and a position: 0 is before the first row, and one more than their number after the last."""
+    """The rows of a query and a position: 0 is before the first row, and one more than their number after the last.
 
-    __slots__ = ("_position", "is_for_caller", "result", "size_bytes")
+    Attributes:
+        rows: they end with their keys if the result `has_keys`.
+        is_in_loop: a FOR loop reads the rows, and frees them when it ends.
+    """
 
-    def __init__(self, result: Result, size_bytes: int, *, is_for_caller: bool = False) -> None:
-        self.is_for_caller = is_for_caller
+    __slots__ = ("_position", "_spool", "is_for_caller", "is_in_loop", "result", "rows")
+
+    def __init__(self, result: Result, spool: Spool[Row]) -> None:
+        self.is_for_caller = self.is_in_loop = False
         self.result = result
-        self.size_bytes = size_bytes
+        self.rows = spool.readable()
+        self._spool = spool
         self._position = 0
+
+    def close(self) -> None:
+        """Free the rows, unless a loop still reads them. Raises nothing."""
+        if not self.is_in_loop:
+            self._spool.close()
 
     def move(self, direction: str, count: int | None) -> int:
         """Move by or to `count`, or to an end if it is None. Returns the number of rows that FETCH would return."""
-        total, start = len(self.result.rows), self._position
+        total, start = len(self.rows), self._position
         if count is None:
             count = total + 1
         if direction == "absolute":
@@ -38,17 +53,25 @@ class Cursor:
     def hand_over(self, name: str, session: SessionSettings) -> None:
         """Give the session the rows that were not fetched yet."""
         result = self.result
-        session.adopt_cursor(name, list(zip(result.names, result.types, strict=True)), result.rows[self._position :])
+        session.adopt_cursor(name, list(zip(result.names, result.types, strict=True)), self._remaining())
+
+    def _remaining(self) -> Iterator[list[Row]]:
+        while rows := self._spool.portion(self._position, ROWS_PER_BATCH):
+            self._position += len(rows)
+            yield [row[:-1] for row in rows] if self.result.has_keys else rows
 
     @property
     def current_keys(self) -> Row | None:
         """The keys of the row at the position, for WHERE CURRENT OF; None if there is no such row."""
         if self.row is None:
             return None
-        keys = self.result.keys[self._position - 1] if self.result.keys else ()
+        keys = self.rows[self._position - 1][-1] if self.result.has_keys else ()
         return keys if isinstance(keys, tuple) else ()
 
     @property
     def row(self) -> Row | None:
         """The row at the position."""
-        return self.result.rows[self._position - 1] if 0 < self._position <= len(self.result.rows) else None
+        if not 0 < self._position <= len(self.rows):
+            return None
+        row = self.rows[self._position - 1]
+        return row[:-1] if self.result.has_keys else row

@@ -29,6 +29,7 @@ from mynode.base.sql_errors import (
     UndefinedObjectError,
 )
 from mynode.relation.routines import Routine
+from mynode.sql.execution.spool import Spool
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.routines import settings
 from mynode.sql.routines.data_types import REFCURSOR, TRIGGER, DataType, field_types
@@ -52,25 +53,32 @@ _SETS_FOUND: Final = ("SELECT", "INSERT", "UPDATE", "DELETE", "MERGE")
 
 
 class Interpreter:
-    """One call of a PL/pgSQL routine."""
+    """One call of a PL/pgSQL routine.
+
+    Args:
+        results: takes a row for each value of a routine that returns a set.
+    """
 
     __slots__ = (
         "_frame", "_handled", "_program", "_result", "_results",
-        "_routine", "_row_count", "_variables",
+        "_routine", "_row_count", "_value", "_variables",
     )  # fmt: skip
 
-    def __init__(self, frame: Frame, layout: Layout, routine: Routine, result: DataType) -> None:
+    def __init__(
+        self, frame: Frame, layout: Layout, routine: Routine, result: DataType, results: Spool[Row] | None
+    ) -> None:
         self._frame = frame
         self._program = layout.program
         self._routine = routine
         self._result = result
         self._variables = Variables(frame, layout)
-        self._results: list[Value] = []
+        self._results = results
+        self._value: Value = None
         self._row_count = 0
         self._handled: MyNodeError | None = None
 
-    def run(self, arguments: Row, tables: Mapping[str, tuple[Value, SqlType]] | None) -> list[Value]:
-        """The routine's value as the only item, or all values if it returns a set."""
+    def run(self, arguments: Row, tables: Mapping[str, tuple[Value, SqlType]] | None) -> Value:
+        """The routine's value; None if it returns a set."""
         frame = self._frame
         self._variables.begin(arguments)
         if tables:
@@ -79,25 +87,25 @@ class Interpreter:
             frame.types += [type_ for _, type_ in tables.values()]
         return self._to_end((self._program.block,))
 
-    def resume(self, rest: Rest) -> list[Value]:
+    def resume(self, rest: Rest) -> Value:
         """Like `run`, for the rest of a procedure after its COMMIT or ROLLBACK."""
         self._variables.restore(rest)
         return self._to_end(rest.statements)
 
-    def _to_end(self, statements: nodes.Statements) -> list[Value]:
+    def _to_end(self, statements: nodes.Statements) -> Value:
         frame, routine = self._frame, self._routine
         try:
-            self._statements(statements)
+            jump = self._statements(statements)
         except Suspension as suspension:
             suspension.rest, suspension.statements = self._variables.saved(suspension.statements), ()
             raise
         frame.line, frame.doing = 0, ""
-        if routine.returns_set or self._results:
-            return self._results
+        if routine.returns_set or (isinstance(jump, nodes.Return) and jump.value is not None):
+            return self._value
         if routine.outputs:
-            return [self._outputs()]
+            return self._outputs()
         if self._result.type is VOID:
-            return [""]
+            return ""
         kind = "trigger procedure" if routine.result == TRIGGER else "function"
         raise RoutineError("2F005", f"control reached end of {kind} without RETURN")
 
@@ -326,26 +334,31 @@ class Interpreter:
         return self._repeat(node, numbers, lambda variables, number: variables.set(node.slot, number))
 
     def _for_rows(self, node: nodes.ForRows) -> _Jump:
-        memory = self._frame.activation.memory
+        cursors = self._frame.activation.cursors
         if isinstance(node.query, nodes.Open):
-            name = self._open(node.query)
-            cursor = self._cursor(node.query.cursor)
+            cursor = cursors[name := self._open(node.query)]
         else:
-            result = self._rows_of(node.query)
-            name, cursor = None, Cursor(result, memory.keep(result.rows))
-        names, types = cursor.result.names, cursor.result.types
+            name, cursor = None, Cursor(*self._rows_of(node.query))
+        names, types, has_keys = cursor.result.names, cursor.result.types, cursor.result.has_keys
 
         def assign(variables: Variables, row: Row | None) -> None:
-            cursor.move("forward", 1)
-            variables.assign_row(node.targets, row, names, types)
+            if name is not None:
+                cursor.move("forward", 1)
+            variables.assign_row(node.targets, row[:-1] if has_keys and row else row, names, types)
 
+        cursor.is_in_loop, goes_on = True, False
         try:
-            if not cursor.result.rows:
+            if not cursor.rows:
                 assign(self._variables, None)
-            return self._repeat(node, cursor.result.rows, assign)
+            return self._repeat(node, cursor.rows, assign)
+        except Suspension:
+            goes_on = True  # Any later segment can run again, so the rows last until nothing refers to them.
+            raise
         finally:
-            if name is None or self._frame.activation.cursors.pop(name, None) is not None:
-                memory.release(cursor.size_bytes)
+            if name in cursors:
+                cursors.pop(name).close()
+            cursor.is_in_loop = goes_on
+            cursor.close()
 
     def _for_each(self, node: nodes.ForEach) -> _Jump:
         array, type_ = self._frame.evaluate(node.array)
@@ -406,41 +419,45 @@ class Interpreter:
 
     def _return(self, node: nodes.Return) -> _Jump:
         if node.value is not None:
-            self._results.append(self._returned(node.value))
+            self._value = self._returned(node.value)
         return node
 
     def _return_next(self, node: nodes.ReturnNext) -> None:
         value = self._outputs() if node.value is None else self._returned(node.value)
-        self._frame.activation.memory.keep([(value,)])
-        self._results.append(value)
+        self._add_results([value])
 
     def _return_query(self, node: nodes.ReturnQuery) -> None:
-        result, wanted, context = self._rows_of(node.query), self._result, self._frame.context
-        rows, types = with_pauses(result.rows), result.types
-        self._frame.activation.memory.keep(result.rows)
-        if wanted.type is RECORD:
-            self._results += [Record(tuple(result.names), row) for row in rows]
-        else:
-            self._check_structure(types, "structure of query does not match function result type")
-            self._results += [
-                wanted.row(row, types, context) if wanted.fields else wanted.convert(row[0], types[0], context)
-                for row in rows
-            ]
-        self._row_count = len(result.rows)
-        self._set_found(bool(result.rows))
+        (result, spool), wanted, context = self._rows_of(node.query), self._result, self._frame.context
+        names, types = tuple(result.names), result.types
+        with spool:
+            if wanted.type is not RECORD:
+                self._check_structure(types, "structure of query does not match function result type")
+            for rows in spool.batches():
+                if wanted.type is RECORD:
+                    self._add_results([Record(names, row) for row in rows])
+                elif wanted.fields:
+                    self._add_results([wanted.row(row, types, context) for row in rows])
+                else:
+                    self._add_results([wanted.convert(row[0], types[0], context) for row in rows])
+            self._row_count = len(spool)
+        self._set_found(self._row_count > 0)
+
+    def _add_results(self, values: list[Value]) -> None:
+        assert self._results is not None
+        self._results.add(list(zip(values)))
 
     # --- SQL ----------------------------------------------------------------------------------------------------------
 
-    def _execute(self, query: nodes.Query, *, most: int | None = None, keeps: bool = True) -> Result:
+    def _execute(self, query: nodes.Query, *, most: int | None = None, into: Spool[Row] | None = None) -> Result:
         try:
-            return self._executed(query, most, keeps)
+            return self._executed(query, most, into)
         except Suspension:
             raise cannot_end("EXECUTE or a nested DO") from None
 
-    def _executed(self, query: nodes.Query, most: int | None, keeps: bool) -> Result:
+    def _executed(self, query: nodes.Query, most: int | None, into: Spool[Row] | None) -> Result:
         frame = self._frame
         if isinstance(query, Sql):
-            return frame.execute(query, most=most, keeps=keeps)
+            return frame.execute(query, most=most, into=into)
         frame.doing = "EXECUTE"
         text = self._text(query.text)
         if text is None:
@@ -448,17 +465,25 @@ class Interpreter:
         arguments = [frame.evaluate(argument) for argument in query.arguments]
         result = Result((), (), [], Completion("", 0))
         for statement in split_statements(text):
-            result = frame.execute_text(statement, arguments, keeps=keeps)
+            if into is not None:
+                into.close()  # Only the last statement counts.
+            result = frame.execute_text(statement, arguments, into)
         return result
 
-    def _rows_of(self, query: nodes.Query) -> Result:
-        result = self._execute(query)
+    def _rows_of(self, query: nodes.Query) -> tuple[Result, Spool[Row]]:
+        """Runs a query to its end. The caller must close the spool."""
+        spool: Spool[Row] = Spool(self._frame.activation.memory, loads=1)
+        try:
+            result = self._execute(query, into=spool)
+        except BaseException:
+            spool.close()
+            raise
         if not result.names and not result.completion.tag.startswith("SELECT"):
             raise RoutineError("42P11", f"cannot open {result.completion.tag.partition(' ')[0]} query as cursor")
-        return result
+        return result, spool
 
     def _perform(self, node: nodes.Perform) -> None:
-        self._row_count = self._frame.execute(node.query, keeps=False).completion.rows_affected
+        self._row_count = self._frame.execute(node.query).completion.rows_affected
         self._set_found(self._row_count > 0)
 
     def _run(self, node: nodes.Run) -> None:
@@ -466,7 +491,7 @@ class Interpreter:
         tree = node.query.parsed.ast if isinstance(node.query, Sql) else None
         is_query = isinstance(tree.statement if isinstance(tree, ast.WithChanges) else tree, ast.Query)
         most = (2 if node.is_strict else 1) if node.targets else None
-        result = self._execute(node.query, most=most, keeps=bool(node.targets))
+        result = self._execute(node.query, most=most)
         self._row_count = min(len(result.rows), 1) if is_query else max(result.completion.rows_affected, 0)
         if is_static and result.completion.tag.startswith(_SETS_FOUND):
             self._set_found(self._row_count > 0)
@@ -519,9 +544,8 @@ class Interpreter:
             name = next(each for each in names if each not in cursors and not (session and session.has_cursor(each)))
         for slot, argument in node.arguments:
             self._variables.assign(nodes.Target(slot), *frame.evaluate(argument))
-        result = self._rows_of(node.query)
-        is_for_caller = REFCURSOR in (self._routine.result, *(each.type for each in self._routine.parameters))
-        cursors[name] = Cursor(result, frame.activation.memory.keep(result.rows), is_for_caller=is_for_caller)
+        cursor = cursors[name] = Cursor(*self._rows_of(node.query))
+        cursor.is_for_caller = REFCURSOR in (self._routine.result, *(each.type for each in self._routine.parameters))
         frame.values[node.cursor] = name
         return name
 
@@ -546,9 +570,8 @@ class Interpreter:
             self._variables.assign_row(node.targets, cursor.row, cursor.result.names, cursor.result.types)
 
     def _close(self, node: nodes.Close) -> None:
-        activation = self._frame.activation
-        activation.memory.release(self._cursor(node.cursor).size_bytes)
-        del activation.cursors[str(self._frame.values[node.cursor])]
+        self._cursor(node.cursor).close()
+        del self._frame.activation.cursors[str(self._frame.values[node.cursor])]
 
 
 def _handler_for(error: MyNodeError, handlers: Sequence[nodes.Handler]) -> nodes.Handler | None:
