@@ -33,6 +33,7 @@
 | TSVECTOR …  | str, see `late`           | tsvector, tsquery, hstore            |                                     |
 | REGCONFIG … | str, an object's name     | regconfig, regdictionary             |                                     |
 | CITEXT      | Citext                    | citext                               |                                     |
+| REFCURSOR   | str, a cursor's name      | refcursor                            |                                     |
 | CHAR_BYTE   | str of one character      | "char"                               | only in double quotes               |
 | REGCLASS …  | ObjectId                  | regclass, regtype, regproc …         |                                     |
 | INT4RANGE … | ranges.Range, Multirange  | int4range, int4multirange …          |                                     |
@@ -259,6 +260,7 @@ TEXT: Final = SqlType("text", 25, 1009, -1, Category.STRING, preferred=True)
 VARCHAR: Final = SqlType("character varying", 1043, 1015, -1, Category.STRING)
 BPCHAR: Final = SqlType("bpchar", 1042, 1014, -1, Category.STRING)
 NAME: Final = SqlType("name", 19, 1003, 64, Category.STRING)
+REFCURSOR: Final = SqlType("refcursor", 1790, 2201, -1, Category.STRING)
 CHAR_BYTE: Final = SqlType('"char"', 18, 1002, 1, Category.STRING)
 BYTEA: Final = SqlType("bytea", 17, 1001)
 DATE: Final = SqlType("date", 1082, 1182, 4, Category.TIME)
@@ -308,7 +310,7 @@ VOID: Final = SqlType("void", 2278, 0, 4)
 """The result of a function that returns nothing. Its value is the empty text."""
 _MOST_ENTRIES: Final = 4_096
 _KEPT_RECORDS: Final = 1_024
-SAME_AS_TEXT: Final = (VARCHAR, NAME, CHAR_BYTE)
+SAME_AS_TEXT: Final = (VARCHAR, NAME, CHAR_BYTE, REFCURSOR)
 """Types without operators and functions of their own.
 
 They borrow TEXT's, or BPCHAR's if the other operand is a BPCHAR.
@@ -327,7 +329,7 @@ FIRST_STORED_TYPES: Final = (
     INET,
 )  # fmt: skip
 """The types that nodes of every format know."""
-STORED_TYPES: Final = (*FIRST_STORED_TYPES, CIDR, MACADDR, BIT, VARBIT, TID)
+STORED_TYPES: Final = (*FIRST_STORED_TYPES, CIDR, MACADDR, BIT, VARBIT, TID, REFCURSOR)
 """The types that columns can have, without modifiers; they can have arrays of these, too."""
 SEARCH_NAMES: Final = (REGCONFIG, REGDICTIONARY)
 """The types whose values are names of text search objects."""
@@ -445,6 +447,7 @@ _NAMES: Final = {
     BIT: ("BIT", '"BIT"'),
     VARBIT: ("VARBIT", "BIT VARYING"),
     TID: ("TID",),
+    REFCURSOR: ("REFCURSOR",),
     JSON: ("JSON",),
     JSONB: ("JSONB",),
     JSONPATH: ("JSONPATH",),

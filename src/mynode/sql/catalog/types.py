@@ -63,6 +63,7 @@ timestamptz 1184 v d p timestamptz_in 1150 timestamptz_out 1151 timestamptz_recv
 timetz 1266 r d p timetz_in 1350 timetz_out 1351 timetz_recv 2472 timetz_send 2473
 interval 1186 r d p interval_in 1160 interval_out 1161 interval_recv 2478 interval_send 2479
 numeric 1700 r i m numeric_in 1701 numeric_out 1702 numeric_recv 2460 numeric_send 2461
+refcursor 1790 r i x textin 46 textout 47 textrecv 2414 textsend 2415
 regprocedure 2202 v i p regprocedurein 2212 regprocedureout 2213 regprocedurerecv 2446 regproceduresend 2447
 regoper 2203 v i p regoperin 2214 regoperout 2215 regoperrecv 2448 regopersend 2449
 regoperator 2204 v i p regoperatorin 2216 regoperatorout 2217 regoperatorrecv 2450 regoperatorsend 2451

@@ -49,7 +49,7 @@ from mynode.sql.planning.targets import Target
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_each_value
 from mynode.values.casts import CastLevel
-from mynode.values.types import INTERVAL, OID, TEXT
+from mynode.values.types import INTERVAL, OID, REFCURSOR, TEXT
 
 
 class _ChangedRows(Frozen):
@@ -472,7 +472,7 @@ class ChangePlanner:
             raise FeatureNotSupportedError("WHERE CURRENT OF on a view is not implemented", position=cursor.position)
         variables, calls = self._parameters.variables, TypedCalls(self._parameters)
         variable = variables and variables(ast.ColumnReference(None, cursor.name, cursor.position), False)
-        name = variable if variable and variable.type is TEXT else Constant(cursor.name, TEXT)
+        name = variable if variable and variable.type in (REFCURSOR, TEXT) else Constant(cursor.name, TEXT)
         return is_current(scan, name, calls, self._tables)
 
     # --- RETURNING ----------------------------------------------------------------------------------------------------

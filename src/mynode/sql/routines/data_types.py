@@ -70,7 +70,6 @@ from mynode.values.types import (
 )
 
 TRIGGER: Final = 2279
-REFCURSOR: Final = 1790
 ANY_ELEMENT: Final = 2283
 ANY_ELEMENTS: Final = {ANY_ELEMENT: "anyelement", 2776: "anynonarray", 3500: "anyenum"}
 ANY_COMPATIBLES: Final = {5077: "anycompatible", 5079: "anycompatiblenonarray"}
@@ -82,7 +81,6 @@ PSEUDO_TYPES: Final = {
     VOID.oid: "void",
     RECORD.oid: "record",
     TRIGGER: "trigger",
-    REFCURSOR: "refcursor",
 }
 """The names of the types that no column can have, by their oids."""
 _PSEUDO_OIDS: Final = {name: oid for oid, name in PSEUDO_TYPES.items()}
@@ -366,7 +364,7 @@ def _referenced(reference: TypeReference, catalog: Catalog) -> DataType:
         rows = rows_of(relation)
         return DataType(array_of(rows.type) or unreachable("rows have arrays")) if reference[1] else rows
     if reference in PSEUDO_TYPES:
-        return DataType({VOID.oid: VOID, REFCURSOR: TEXT}.get(reference, RECORD))
+        return DataType(VOID if reference == VOID.oid else RECORD)
     if (built_in := type_of_oid(reference)) is not None:
         return DataType(built_in)
     found = user_type(reference, catalog)

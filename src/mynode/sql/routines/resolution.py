@@ -28,11 +28,12 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, is_temporary, real_schema, search_path
 from mynode.relation.routines import Parameter, Routine, TypeReference
 from mynode.sql.binding.binder import Binder
-from mynode.sql.binding.coercion import as_regtype, matching_type
+from mynode.sql.binding.coercion import as_regtype, coerce, matching_type
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
+from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.binding.typed_calls import TypedCalls
@@ -48,7 +49,6 @@ from mynode.sql.routines.data_types import (
     ANY_RANGES,
     POLYMORPHIC,
     PSEUDO_TYPES,
-    REFCURSOR,
     TRIGGER,
     DataType,
     referenced_type,
@@ -61,6 +61,7 @@ from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.casts import CastLevel
 from mynode.values.records import Record
 from mynode.values.types import (
+    NAME,
     RECORD,
     TEXT,
     TEXT_ARRAY,
@@ -76,6 +77,8 @@ from mynode.values.types import (
 )
 
 _SYNTAX: Final = frozenset({"coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof"})
+_GIVE_NAMES: Final = ("current_user", "current_role", "session_user", "current_database", "current_catalog")
+"""Their results stay texts elsewhere, as in d7b95e6: in a CASE or UNION, a `name` would cut the other values."""
 _COMPATIBLE: Final = (*ANY_COMPATIBLES, 5078)
 
 
@@ -126,12 +129,18 @@ class Choice(Frozen):
 
 
 def bound_arguments(node: ast.FunctionCall, binder: Binder, catalog: Catalog, kind: str) -> list[Expression]:
-    """The arguments of a call. One of `pg_typeof` is a `regtype` if a routine takes that."""
+    """The arguments of a call, with the types that they have in PostgreSQL if a routine takes these."""
     arguments = [binder.bind(argument) for argument in node.arguments]
-    if (typed := list(map(as_regtype, arguments))) != arguments:
+    if (typed := list(map(_as_in_postgresql, arguments))) != arguments:
         with suppress(UndefinedFunctionError):
             return typed if chosen(node, [each.type for each in typed], catalog, kind) else arguments
     return arguments
+
+
+def _as_in_postgresql(argument: Expression) -> Expression:
+    if isinstance(argument, Call) and argument.function.name in _GIVE_NAMES and argument.function.routine is None:
+        return coerce(argument, NAME, CastLevel.IMPLICIT, ParameterTypes({}), 0) or argument
+    return as_regtype(argument)
 
 
 def bind_call(node: ast.FunctionCall, binder: Binder, calls: TypedCalls, *, in_from: bool) -> Call:
@@ -228,9 +237,7 @@ def _add_candidate(candidates: dict[Function, Choice], choice: Choice) -> None:
 
 def _vagueness(choice: Choice) -> tuple[int, bool]:
     types = zip(choice.routine.parameters, choice.types, strict=True)
-    return sum(
-        each.type in (*POLYMORPHIC, REFCURSOR) or type_.domain is not None for each, type_ in types
-    ), choice.gathers
+    return sum(each.type in POLYMORPHIC or type_.domain is not None for each, type_ in types), choice.gathers
 
 
 def _call_text(node: ast.FunctionCall, given: Sequence[SqlType]) -> str:

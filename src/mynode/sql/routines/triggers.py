@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
-from typing import Final, cast
+from typing import Any, Final
 
 from mynode.base.sql_errors import DatatypeMismatchError, UndefinedFunctionError
 from mynode.relation.catalog import Catalog
@@ -32,7 +32,7 @@ from mynode.values.arrays import Vector
 from mynode.values.packing import pack
 from mynode.values.records import Record
 from mynode.values.sizes import estimated_bytes
-from mynode.values.types import INTEGER, NAME, OID, TEXT, TEXT_ARRAY, Row, SqlType, Value, array_of
+from mynode.values.types import INTEGER, NAME, OID, TEXT, TEXT_ARRAY, Row, SqlType, array_of
 
 _OTHER_VARIABLES: Final = [
     DataType(each) for each in (NAME, TEXT, TEXT, TEXT, OID, NAME, NAME, NAME, INTEGER, TEXT_ARRAY)
@@ -84,11 +84,11 @@ class _Ready:
         trigger, names = self.trigger, self._row.names
         rows = None if new is None else Record(names, new), None if old is None else Record(names, old)
         about = trigger.name, trigger.timing, "ROW" if trigger.for_each_row else "STATEMENT", event
-        tables: dict[str, tuple[Value, SqlType]] = {}
+        tables: dict[str, tuple[Any, SqlType]] = {}
         if changed is not None and (trigger.old_table or trigger.new_table):
             type_ = array_of(self._row.type) or TEXT_ARRAY
             pairs = zip((trigger.old_table, trigger.new_table), (changed.old, changed.new), strict=True)
-            tables = {name: (cast("Row", table), type_) for name, table in pairs if name is not None}
+            tables = {name: (table, type_) for name, table in pairs if name is not None}
         activation = running_in(context).activation
         activation.trigger_depth += 1
         try:

@@ -32,7 +32,7 @@ from mynode.relation.routines import Routine
 from mynode.sql.execution.spool import Spool
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.routines import settings
-from mynode.sql.routines.data_types import REFCURSOR, TRIGGER, DataType, field_types
+from mynode.sql.routines.data_types import TRIGGER, DataType, field_types
 from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.frames import Frame, Result, Sql
 from mynode.sql.routines.plpgsql import nodes
@@ -46,7 +46,7 @@ from mynode.values.arrays import dimensions
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.portions import joined
 from mynode.values.records import Record
-from mynode.values.types import BIGINT, BOOLEAN, RECORD, TEXT, VOID, Row, SqlType, Value
+from mynode.values.types import BIGINT, BOOLEAN, RECORD, REFCURSOR, TEXT, VOID, Row, SqlType, Value
 
 _Jump: TypeAlias = nodes.Exit | nodes.Return | None
 _SETS_FOUND: Final = ("SELECT", "INSERT", "UPDATE", "DELETE", "MERGE")
@@ -534,7 +534,7 @@ class Interpreter:
     def _open(self, node: nodes.Open) -> str:
         frame, cursors = self._frame, self._frame.activation.cursors
         name = frame.values[node.cursor]
-        if frame.types[node.cursor] is not TEXT:
+        if frame.types[node.cursor] not in (REFCURSOR, TEXT):
             variable = self._program.variables[node.cursor].name
             raise DatatypeMismatchError(f'variable "{variable}" must be of type cursor or refcursor')
         if name in cursors:
@@ -545,7 +545,10 @@ class Interpreter:
         for slot, argument in node.arguments:
             self._variables.assign(nodes.Target(slot), *frame.evaluate(argument))
         cursor = cursors[name] = Cursor(*self._rows_of(node.query))
-        cursor.is_for_caller = REFCURSOR in (self._routine.result, *(each.type for each in self._routine.parameters))
+        cursor.is_for_caller = REFCURSOR.oid in (
+            self._routine.result,
+            *(each.type for each in self._routine.parameters),
+        )
         frame.values[node.cursor] = name
         return name
 
