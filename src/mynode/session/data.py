@@ -295,6 +295,10 @@ class SessionData:
         """See `AdvisoryLocks.unlock_all`."""
         self.advisory.unlock_all()
 
+    def prepared_text(self, name: str) -> str:
+        """The PREPARE with this name. Raises `InvalidStatementNameError`."""
+        return self.state.text_of(name)
+
     def has_cursor(self, name: str) -> bool:
         """Whether the session has a cursor with this name."""
         return name in self.cursors

@@ -374,7 +374,7 @@ class Runner:
         return replace(request, parameters=called.parameters, parameter_types=called.parameter_types)
 
     def _prepare(self, call: ast.Execute) -> ParsedStatement:
-        return self._engine.parse(self.data.state.text_of(call.name))
+        return self._engine.parse(self.data.prepared_text(call.name))
 
     def _context(self, transaction: Transaction, parameters: Row, now: datetime) -> ExecutionContext:
         if self.data.advisory.is_used:

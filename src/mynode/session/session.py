@@ -236,13 +236,13 @@ class Session:
             if (timeout_ms := data.timeout_ms) is not None:
                 yield Limit(timeout_ms)
             parsed = self._engine.parse(request.sql)
-            if data.temporary is None and _creates_temporary(parsed.ast):
-                data.begin_temporary(self._random)
-                use_search_path(data.search_path)
             if data.tracing is not None:
                 data.tracing.mark(Point.PARSED)
             if isinstance(parsed.control, ast.Execute) and request.declared is None:
                 request, parsed = yield from self._runner.called(request, parsed.control, self._explicit.locked)
+            if data.temporary is None and _creates_temporary(parsed.ast):
+                data.begin_temporary(self._random)
+                use_search_path(data.search_path)
             if request.declared is None:
                 yield from self._run(request, parsed)
             else:

@@ -36,7 +36,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import PLAN_CACHE_ENTRIES
 from mynode.base.pausing import pause_if_due
 from mynode.base.recently_used import RecentlyUsed
-from mynode.base.sql_errors import SqlError
+from mynode.base.sql_errors import SqlError, WrongObjectTypeError
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -313,9 +313,12 @@ class SqlEngine:
             self._plan(statement, self.catalog(source), declared_types(prepare), source)
 
     def called(self, prepare: ParsedStatement, call: ast.Execute) -> ParsedStatement:
-        """The statement that this EXECUTE runs, or that EXPLAIN EXECUTE explains."""
+        """The statement with the prepared one in place of this EXECUTE. Raises `WrongObjectTypeError`."""
         explain = "" if call.explained is None else f"EXPLAIN {call.explained} "
-        return self.parse(explain + _prepare_of(prepare).text)
+        tree, (before, after) = _prepare_of(prepare), call.creation or ("", "")
+        if call.creation and not isinstance(tree.statement, ast.Query):
+            raise WrongObjectTypeError("prepared statement is not a SELECT")
+        return self.parse(explain + before + tree.text + after)
 
     def declared_by(self, prepare: ParsedStatement, source: ReadView | Transaction) -> tuple[str, ...]:
         """The types that this PREPARE declares, as a client would name them. A NULL or an empty array needs them."""

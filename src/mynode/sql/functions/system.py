@@ -76,6 +76,9 @@ class SessionSettings(Protocol):
     def unlock_all(self) -> None:
         """Release the advisory locks of the session level."""
 
+    def prepared_text(self, name: str) -> str:
+        """The PREPARE with this name. Raises `InvalidStatementNameError`."""
+
     def has_cursor(self, name: str) -> bool:
         """Whether the session has a cursor with this name."""
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace as changed
-from functools import cached_property
+from functools import cached_property, partial
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, TypeGuard, TypeVar
 
@@ -47,7 +47,7 @@ from mynode.sql.engine import ParsedStatement, PreparedStatement, nested, parsed
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext, Memory
 from mynode.sql.execution.spool import Spool
-from mynode.sql.functions.system import HAS_SET
+from mynode.sql.functions.system import HAS_SET, settings_of
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.result import Completion
@@ -387,6 +387,9 @@ class Frame:
         transaction, self.context.kept = self.context.transaction, {}  # The statement can outdate what was kept.
         postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
         try:
+            called = None
+            if isinstance(call := sql.parsed.control, ast.Execute):
+                sql, values, called = self._called(call, values)
             parsed = sql.parsed
             is_data = isinstance(parsed.ast, _ON_DATA)
             if not is_data:
@@ -399,7 +402,10 @@ class Frame:
             if not is_data:
                 settings.prepare_for(parsed, self.context)
             is_lasting = is_data and types is self.types
-            prepared = self._known_plan(sql, most) if is_lasting else self._allowed_plan(sql, types, tables, most)
+            if called is not None:
+                prepared = called()
+            else:
+                prepared = self._known_plan(sql, most) if is_lasting else self._allowed_plan(sql, types, tables, most)
             self._check_may_run(sql, prepared)
             if self.context.attempt == "query" and not prepared.may_only_read:
                 self.context.must_stay_undoable()
@@ -442,6 +448,19 @@ class Frame:
             raise
         finally:
             transaction.postponed = postponed
+
+    def _called(self, call: ast.Execute, values: Row) -> tuple[Sql, Row, Callable[[], PreparedStatement]]:
+        """The prepared statement of the session that EXECUTE runs, its arguments, and what plans it."""
+        self.context.must_stay_undoable()
+        engine = self.context.engine or unreachable("a routine runs in an engine")
+        prepare = engine.parse(settings_of(self.context).prepared_text(call.name))
+        has_parameters = any(isinstance(each, ast.Parameter) for each in ast.walk(call.arguments))
+        context = replace(self.context, parameters=values if has_parameters else (), kept={})
+        arguments, declared = engine.arguments(prepare, call, context)
+        parsed = engine.called(prepare, call)
+        sql = Sql(parsed.text, {}, len(arguments))
+        sql.parsed = parsed
+        return sql, arguments, partial(engine.prepare, parsed, self.context.transaction, arguments, declared)
 
     def _check_may_run(self, sql: Sql, prepared: PreparedStatement) -> None:
         if sql.parsed.locks_rows and isinstance(sql.parsed.ast, ast.Query):

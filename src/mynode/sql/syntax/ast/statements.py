@@ -145,16 +145,18 @@ class Prepare(Located):
 
 
 class Execute(Located):
-    """`[EXPLAIN [options]] EXECUTE name [(arguments)]`.
+    """`[EXPLAIN [options]] [CREATE TABLE ... AS] EXECUTE name [(arguments)]`.
 
     Attributes:
         explained: the options of EXPLAIN; None without EXPLAIN.
+        creation: the texts of CREATE TABLE AS before and after its query.
     """
 
     name: str
     arguments: tuple[Expression, ...]
     position: int
     explained: ExplainOptions | None = None
+    creation: tuple[str, str] | None = None
 
 
 class Deallocate(Located):

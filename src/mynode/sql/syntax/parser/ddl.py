@@ -14,7 +14,7 @@ from mynode.sql.syntax.parser.refused import refuse
 # --- CREATE ---------------------------------------------------------------------------------------------------------
 
 
-def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.CreateRole:
+def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.CreateRole | ast.Execute:
     """`CREATE [TEMPORARY] {TABLE | [UNIQUE] INDEX | [OR REPLACE] VIEW | SCHEMA | SEQUENCE | DATABASE | ROLE} ...`."""
     position = cursor.advance().position
     if cursor.token.value == "database":
@@ -56,7 +56,7 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     raise cursor.error()
 
 
-def _parse_create_temporary(cursor: Cursor, position: int) -> ast.SchemaChange:
+def _parse_create_temporary(cursor: Cursor, position: int) -> ast.SchemaChange | ast.Execute:
     """`[GLOBAL | LOCAL] {TEMPORARY | TEMP} {TABLE | VIEW | SEQUENCE} ...` after CREATE."""
     if cursor.token.value in ("global", "local"):
         cursor.advance()

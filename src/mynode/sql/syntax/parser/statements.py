@@ -17,6 +17,7 @@ from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.locking import parse_lock
 from mynode.sql.syntax.parser.names import parse_type
 from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten
+from mynode.sql.syntax.parser.prepared import parse_execute
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_with_changes
 from mynode.sql.syntax.parser.refused import refuse
 from mynode.sql.syntax.parser.settings import parse_cancel, parse_modes, parse_reset, parse_set, parse_show
@@ -119,13 +120,13 @@ def _parse_explain(cursor: Cursor) -> ast.Explain | ast.ExplainTrace | ast.Execu
     position = cursor.advance().position
     is_query = cursor.symbol == "(" and cursor.following.symbol in QUERY_STARTS
     options = ast.ExplainOptions() if is_query else explain_options.parse_explain_options(cursor)
-    if cursor.symbol == "EXECUTE":
-        return replace(_parse_execute(cursor), explained=options)
     parse = _EXPLAINABLE.get(_first_word(cursor))
     if parse is None:
         raise cursor.error(*(word for word in _SHOWN if word in _EXPLAINABLE), "EXECUTE")
     start = cursor.token.position
     statement = parse(cursor)
+    if isinstance(statement, ast.Execute):
+        return replace(statement, explained=options)
     if isinstance(
         statement,
         ast.AlterSystem | ast.CreateDatabase | ast.DropDatabase | ast.Maintain | ast.Reindex | ast.AccessChange,
@@ -201,19 +202,6 @@ def _parse_prepare(cursor: Cursor) -> ast.Prepare:
     return ast.Prepare(name, tuple(types), statement, cursor.text_since(start), position)
 
 
-def _parse_execute(cursor: Cursor) -> ast.Execute:
-    """`EXECUTE name [(argument, ...)]`."""
-    position = cursor.advance().position
-    name = cursor.name("a statement name").value
-    arguments: list[ast.Expression] = []
-    if cursor.accept("("):
-        arguments.append(parse_expression(cursor))
-        while cursor.accept(","):
-            arguments.append(parse_expression(cursor))
-        cursor.expect(")")
-    return ast.Execute(name, tuple(arguments), position)
-
-
 def _parse_deallocate(cursor: Cursor) -> ast.Deallocate:
     """`DEALLOCATE [PREPARE] name | ALL`."""
     position = cursor.advance().position
@@ -237,7 +225,8 @@ _DATA_STATEMENTS: Final[dict[str, Callable[[Cursor], ast.DataStatement]]] = {
     **_CHANGES,
 }
 _Explained: TypeAlias = (
-    ast.DataStatement
+    ast.Execute
+    | ast.DataStatement
     | ast.SchemaChange
     | ast.AlterSystem
     | ast.DatabaseControl
@@ -247,6 +236,7 @@ _Explained: TypeAlias = (
 )
 _EXPLAINABLE: Final[dict[str, Callable[[Cursor], _Explained]]] = {
     **_DATA_STATEMENTS,
+    "EXECUTE": parse_execute,
     "CREATE": parse_create,
     "ALTER": _parse_alter,
     "DROP": parse_drop,
@@ -255,7 +245,6 @@ _EXPLAINABLE: Final[dict[str, Callable[[Cursor], _Explained]]] = {
 _STATEMENTS: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     **_EXPLAINABLE,
     "PREPARE": _parse_prepare,
-    "EXECUTE": _parse_execute,
     "DEALLOCATE": _parse_deallocate,
     "SET": parse_set,
     "RESET": parse_reset,

@@ -19,6 +19,7 @@ from mynode.sql.syntax.parser.names import (
     parse_type,
     skip_storage_parameters,
 )
+from mynode.sql.syntax.parser.prepared import parse_execute
 from mynode.sql.syntax.parser.refused import refuse
 
 CONSTRAINT_STARTS: Final = frozenset({"CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN"})
@@ -49,7 +50,7 @@ def in_temporary_schema(name: ast.TableName) -> ast.TableName:
 
 def parse_create_table(
     cursor: Cursor, position: int, *, is_temporary: bool = False
-) -> ast.CreateTable | ast.CreateTableAs:
+) -> ast.CreateTable | ast.CreateTableAs | ast.Execute:
     """`[IF NOT EXISTS] table (element, ...)`, or `... table [(columns)] AS query`, after CREATE TABLE."""
     if_not_exists = cursor.accept_words("IF", "NOT", "EXISTS")
     table = parse_table(cursor)
@@ -142,20 +143,23 @@ def _parse_on_commit(cursor: Cursor, table: ast.TableName) -> ast.OnCommit | Non
 
 def _parse_filled_table(
     cursor: Cursor, table: ast.TableName, if_not_exists: bool, columns: tuple[ast.Identifier, ...], position: int
-) -> ast.CreateTableAs:
-    """`[WITH (parameters)] [ON COMMIT ...] AS query [WITH [NO] DATA]`."""
+) -> ast.CreateTableAs | ast.Execute:
+    """`[WITH (parameters)] [ON COMMIT ...] AS {query | EXECUTE ...} [WITH [NO] DATA]`."""
     if cursor.symbol == "WITH":
         cursor.advance()
         skip_storage_parameters(cursor)
     on_commit = _parse_on_commit(cursor, table)
     cursor.expect("AS")
-    query = cursor.query_parser(cursor)
+    head = cursor.text_since(position)
+    query = parse_execute(cursor) if cursor.symbol == "EXECUTE" else cursor.query_parser(cursor)
     with_data = True
     if cursor.accept("WITH"):
         with_data = not cursor.accept("NO")
         if cursor.token.value != "data":
             raise cursor.error("DATA")
         cursor.advance()
+    if isinstance(query, ast.Execute):
+        return replace(query, creation=(head + " ", "" if with_data else " WITH NO DATA"))
     return ast.CreateTableAs(table, if_not_exists, columns, query, with_data, position, on_commit)
 
 
