@@ -10,7 +10,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Set
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from itertools import compress, count, repeat
-from operator import is_
+from operator import attrgetter, is_
 from typing import Any, Final, TypeAlias, TypeVar
 
 import msgpack
@@ -165,14 +165,11 @@ class Catalog:
         return found
 
     def overloads(self, schema: str, name: str) -> list[Routine]:
-        """The functions, procedures and aggregates with this name."""
-        by_name: dict[tuple[str, str], list[Routine]] | None = self.derived.get(Routine)
+        """The functions, procedures and aggregates with this name, sorted by id."""
+        by_name: Mapping[tuple[str, str], tuple[Routine, ...]] | None = self.derived.get(Routine)
         if by_name is None:
-            by_name = self.derived[Routine] = {}
-            for each in self.routines.values():
-                if each.is_called:
-                    by_name.setdefault((each.schema, each.name), []).append(each)
-        return by_name.get((schema, name), [])
+            by_name = self.derived[Routine] = self.memory.by_term(self.routines, _call_names)
+        return sorted(by_name.get((schema, name), ()), key=attrgetter("id"))
 
     @property
     def database_name(self) -> str:
@@ -326,6 +323,10 @@ def _generation(view: ReadView, database: DatabaseId) -> CatalogVersion:
 def _features(table: Table) -> Iterable[str]:
     has = table.triggers, table.partitioning, table.query or table.policies, table.has_row_security
     return compress(("triggers", "partitions", "queries", "row security"), has)
+
+
+def _call_names(routine: Routine) -> Iterable[tuple[str, str]]:
+    return [(routine.schema, routine.name)] if routine.is_called else []
 
 
 def _index_keys(table: Table) -> Iterable[RelationKey]:

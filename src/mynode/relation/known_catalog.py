@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from typing import Final
+from dataclasses import replace
+from typing import Any, Final
 
 from mynode.base.ids import Version
-from mynode.base.limits import KEPT_CATALOGS, KEPT_RELATIONS
+from mynode.base.limits import KEPT_CATALOGS, KEPT_RELATIONS, PLAN_CACHE_ENTRIES
+from mynode.base.recently_used import RecentlyUsed
 from mynode.mvcc.keyspace import CATALOG, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -55,11 +57,28 @@ class KnownCatalogs:
 
     def _used(self, state: object, source: ReadView | Transaction) -> Catalog:
         found = next((each for known, each in reversed(self._recent) if known == state), None)
-        found = found or Catalog.load(source, self.catalog.database, like=self.catalog)
+        found = found or self._loaded(source)
         recent = self._recent = [*(each for each in self._recent if each[1] is not found), (state, found)]
         if len(recent) > _KEPT:
             self._forget(recent.pop(1 if recent[0][1] is self.catalog else 0)[1])
         return found
+
+    def _loaded(self, source: ReadView | Transaction) -> Catalog:
+        new, known = Catalog.load(source, self.catalog.database, like=self.catalog), self.all()[::-1]
+        if new.basis != self.catalog.basis:  # A transaction that has left that basis can stay on its own.
+            basis = next((each.basis for each in known if each.beside_relations == new.beside_relations), new.basis)
+            new = replace(new, basis=basis)
+        if before := next((each for each in known if each.basis == new.basis), None):
+            new.derived[lasting_plans] = lasting_plans(before)
+        return new
+
+
+def lasting_plans(catalog: Catalog) -> RecentlyUsed[object, Any]:
+    """What has been planned for routines, in any catalog with this basis. Check its `Reliance` before use."""
+    plans: RecentlyUsed[object, Any] | None = catalog.derived.get(lasting_plans)
+    if plans is None:
+        plans = catalog.derived[lasting_plans] = RecentlyUsed(PLAN_CACHE_ENTRIES)
+    return plans
 
 
 def are_too_many(kept: Collection[KnownCatalogs]) -> bool:

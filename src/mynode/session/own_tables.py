@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 
 from mynode.session.cursors import Cursors
 from mynode.sql.catalog.types import format_type
-from mynode.sql.execution.prepared import declared_types
+from mynode.sql.execution import prepared_calls
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
 from mynode.values.types import ObjectId, Row
@@ -26,7 +26,7 @@ def prepared_rows(
     rows: list[Row] = [(name, text, _types(oids), False) for name, text, oids in of_driver]
     for name, text in of_sql.items():
         if isinstance(tree := parse(text), ast.Prepare):
-            rows.append((name, text, _types(type_.oid for type_ in declared_types(tree).values()), True))
+            rows.append((name, text, _types(type_.oid for type_ in prepared_calls.declared_types(tree).values()), True))
     return "name statement parameter_types from_sql", rows
 
 

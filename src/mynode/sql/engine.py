@@ -61,9 +61,9 @@ from mynode.sql.binding.parameters import (
 )
 from mynode.sql.binding.session_context import SessionContext, session_context
 from mynode.sql.catalog.objects import CatalogObjects
+from mynode.sql.execution import prepared_calls
 from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
-from mynode.sql.execution.prepared import called_with, declared_types
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.optimizer.rewriting import Rule
 from mynode.sql.parsed import ParsedStatement as ParsedStatement
@@ -310,7 +310,7 @@ class SqlEngine:
         statement = ParsedStatement(parsed.text, prepare.statement, is_read_only=False, control=None)
         use_types(self.catalog(source))
         with _errors_depend_on_catalog(source):
-            self._plan(statement, self.catalog(source), declared_types(prepare), source)
+            self._plan(statement, self.catalog(source), prepared_calls.declared_types(prepare), source)
 
     def called(self, prepare: ParsedStatement, call: ast.Execute) -> ParsedStatement:
         """The statement with the prepared one in place of this EXECUTE. Raises `WrongObjectTypeError`."""
@@ -323,7 +323,7 @@ class SqlEngine:
     def declared_by(self, prepare: ParsedStatement, source: ReadView | Transaction) -> tuple[str, ...]:
         """The types that this PREPARE declares, as a client would name them. A NULL or an empty array needs them."""
         use_types(self.catalog(source))
-        return type_names(declared_types(_prepare_of(prepare)).values())
+        return type_names(prepared_calls.declared_types(_prepare_of(prepare)).values())
 
     def arguments(
         self, prepare: ParsedStatement, call: ast.Execute, context: ExecutionContext
@@ -331,7 +331,7 @@ class SqlEngine:
         """The values that this EXECUTE gives to the parameters, and their declared types. Raises an `SqlError`."""
         tree, source = _prepare_of(prepare), context.transaction
         use_types(self.catalog(source))
-        declared = declared_types(tree)
+        declared = prepared_calls.declared_types(tree)
         statement = self._parse_exactly(self.parse(tree.text))
         try:
             with _errors_depend_on_catalog(source):
@@ -341,7 +341,7 @@ class SqlEngine:
             raise
         unused = (declared[number] for number in range(len(used) + 1, len(declared) + 1))
         context.engine = self
-        compute = called_with(call, [*used, *unused], python_types(context.parameters))
+        compute = prepared_calls.called_with(call, [*used, *unused], python_types(context.parameters))
         return compute(context)[: len(used)], type_names(declared.values())[: len(used)]
 
     def check_deferred(self, context: ExecutionContext, deferral: Deferral) -> tuple[Notice, ...]:
@@ -386,7 +386,7 @@ class SqlEngine:
 
         def is_dead(key: _PlannedKey | _PreparedKey, made: Planned | PreparedStatement) -> bool:
             basis = key[0][3]
-            return basis not in bases or (basis, made.reliance.version) in gone
+            return basis not in bases or (not made.reliance.lasts and (basis, made.reliance.version) in gone)
 
         self._planned.remove(is_dead)
         self._prepared.remove(is_dead)

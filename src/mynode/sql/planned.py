@@ -235,7 +235,7 @@ def plan_statement(
         is_read_only=parsed.is_read_only and may_only_read and not calls_writer,
         may_only_read=may_only_read,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
-        reliance=reliance_of(parsed.text, parsed.ast, tables, searched, uses_routines=uses_routines),
+        reliance=reliance_of(text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
     )

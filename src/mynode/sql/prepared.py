@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from mynode.base.invariant import invariant, unreachable
 from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import SqlError
 from mynode.mvcc.keyspace import DatabaseId
 from mynode.relation.counters import Numbers
 from mynode.relation.keys import ACCESS_CHANGED, table_record_key
@@ -21,9 +22,9 @@ from mynode.sql.binding.parameters import (
     are_texts,
     from_texts,
 )
+from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.execution import copied
-from mynode.sql.execution.context import Execution, ExecutionContext, Export
-from mynode.sql.execution.prepared import discreetly
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export
 from mynode.sql.planned import Planned
 from mynode.sql.syntax.similar import General
 from mynode.values.types import Row, python_types
@@ -151,7 +152,7 @@ class PreparedStatement:
             notes.intents = {**notes.intents, **self._intents} if notes.intents else self._intents
         context.engine = self._engine
         context.parameters = self._convert(context.parameters)
-        return self._execute(context) if identity() is FIRST_IDENTITY else discreetly(self._execute, context)
+        return self._execute(context) if identity() is FIRST_IDENTITY else _discreetly(self._execute, context)
 
     def export(self, context: ExecutionContext) -> Export | None:
         """After `run` with this context: an execution to use instead, if it can return the rows as records."""
@@ -177,7 +178,7 @@ class PreparedStatement:
             return None if converted is None else bulk.insert(bulk.compute(converted, context))(context)
         if context.deferral is not None and context.deferral.is_copying and (execute := self._copy_all()):
             converted = context.kept[copied.COPIED] = self._convert_all(rows, declared, prepared)
-            return None if converted is None else discreetly(execute, context)
+            return None if converted is None else _discreetly(execute, context)
         return None
 
     def _convert_all(
@@ -232,3 +233,12 @@ class PreparedStatement:
             rows += bulk.compute((converted,), context)
         context.numbers = numbers
         return bulk.insert(rows)(context)
+
+
+def _discreetly(execute: Execute, context: ExecutionContext) -> Execution:
+    """An execution whose errors quote no rows that the current role may not read."""
+    try:
+        return (yield from execute(context))
+    except SqlError as error:
+        hide_unreadable_rows(error, context.catalog())
+        raise

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from random import Random
+
 import pytest
 
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidSchemaNameError, UndefinedTableError
 from mynode.sql import engine
+from mynode.sql.binding.reliance import Reliance
+from mynode.sql.routines import compiled
+from tests.support.examples import IS_SOAK
 from tests.support.sql_sessions import SessionDatabase
 
 QUERY = "SELECT * FROM t"
@@ -103,3 +108,119 @@ def test_a_plan_of_a_transaction_ends_with_its_changes(sessions) -> None:
     assert run(mine, f"BEGIN; ALTER TABLE t ADD b integer DEFAULT 2; {QUERY}") == [(1, 2)]
     assert other.execute(QUERY) == [(1,)]
     assert run(mine, f"{QUERY}; ROLLBACK; {QUERY}") == [(1,)]
+
+
+COUNTED = """CREATE FUNCTION counted(n integer) RETURNS bigint LANGUAGE plpgsql
+    AS $$ BEGIN RETURN n * 2 + (SELECT count(*) FROM t); END $$"""
+
+
+@pytest.mark.parametrize("start", ["SELECT", "CREATE TEMPORARY TABLE own ()", "BEGIN; CREATE SCHEMA s"])
+@pytest.mark.parametrize("change", ["CREATE TEMPORARY TABLE u (); DROP TABLE u", "CREATE TABLE u (a serial)"])
+def test_the_plans_of_a_routine_survive(sessions, start, change, monkeypatch) -> None:
+    mine, other = sessions
+    other.execute(COUNTED)
+    run(mine, f"{start}; SELECT counted(1)")
+    run(other if start == "SELECT" else mine, change.replace("TEMPORARY", "" if "BEGIN" in start else "TEMPORARY"))
+    monkeypatch.delattr(engine, "plan_statement")
+    monkeypatch.delattr(compiled, "bound_expression")
+    assert mine.execute("SELECT counted(1)") == [(3,)]
+
+
+def test_a_plan_follows_a_temporary_function_that_it_does_not_name(sessions) -> None:
+    mine, _ = sessions
+    define = "CREATE OR REPLACE FUNCTION pg_temp.f() RETURNS integer LANGUAGE sql RETURN"
+    assert run(mine, f"{define} 1; CREATE TEMPORARY VIEW v AS SELECT pg_temp.f(); TABLE v") == [(1,)]
+    assert run(mine, f"{define} 2; TABLE v") == [(2,)]
+
+
+ROUTINES = (
+    "CREATE SCHEMA s",
+    "CREATE TABLE t AS SELECT 1 AS a",
+    "CREATE TABLE r (a integer DEFAULT 1)",
+    "CREATE TABLE log (seen text)",
+    "CREATE SEQUENCE q",
+    "CREATE FUNCTION g() RETURNS text LANGUAGE sql AS 'SELECT 1::text'",
+    "CREATE FUNCTION blank() RETURNS r LANGUAGE plpgsql AS 'DECLARE x r; BEGIN x.a = 7.5; RETURN x; END'",
+    "CREATE FUNCTION inlined() RETURNS SETOF text STABLE LANGUAGE sql AS 'SELECT t::text FROM t'",
+    """CREATE FUNCTION noted() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN INSERT INTO log VALUES (new::text || (SELECT min(t::text) FROM t)); RETURN new; END'""",
+)
+BODIES = (
+    "RETURN (SELECT string_agg(t::text, ',') FROM t)",
+    "SELECT * INTO x FROM t; RETURN x",
+    "RETURN to_json(json_populate_record(NULL::t, '{}'))",
+    "RETURN blank()",
+    "RETURN (blank()).a",
+    "RETURN g()",
+    "RETURN (SELECT min(line) FROM inlined() line)",
+    "RETURN nextval('q')",
+    "RETURN enum_last(NULL::e)",
+    "INSERT INTO r DEFAULT VALUES; RETURN (SELECT count(*) || max(seen) FROM log)",
+    "EXECUTE 'TABLE t' INTO x; RETURN x",
+    "CREATE TEMPORARY TABLE work AS TABLE t; SELECT * INTO x FROM work; DROP TABLE work; RETURN x",
+)
+USES = (
+    *(f"SELECT f{number}()" for number in range(len(BODIES))),
+    "SELECT * FROM blank()",
+    "SELECT * FROM inlined()",
+    "SELECT g(), enum_last(NULL::e)::text",
+    "INSERT INTO r DEFAULT VALUES RETURNING *",
+)
+CHANGES = (
+    "CREATE TEMPORARY TABLE t AS SELECT 'temporary' AS b",
+    "CREATE TABLE s.t AS SELECT 2.5 AS c",
+    "CREATE TABLE t AS SELECT #",
+    "CREATE VIEW t AS SELECT # AS v",
+    "DROP TABLE t",
+    "DROP VIEW t",
+    "ALTER TABLE t ADD c# integer DEFAULT #",
+    "ALTER TABLE t RENAME TO t#",
+    "ALTER TABLE r ADD c# integer DEFAULT #",
+    "ALTER TABLE r ALTER a TYPE numeric",
+    "ALTER TABLE r ALTER a TYPE integer",
+    "CREATE TRIGGER noted BEFORE INSERT ON r FOR EACH ROW EXECUTE FUNCTION noted()",
+    "DROP TRIGGER noted ON r",
+    "CREATE TEMPORARY TABLE log (seen text)",
+    "CREATE TEMPORARY SEQUENCE q START #",
+    "DROP SEQUENCE pg_temp.q",
+    "CREATE OR REPLACE FUNCTION g() RETURNS text LANGUAGE sql AS 'SELECT #::text'",
+    "CREATE OR REPLACE FUNCTION s.g() RETURNS text LANGUAGE sql AS 'SELECT (-#)::text'",
+    "DROP FUNCTION s.g",
+    "CREATE TYPE pg_temp.e AS ENUM ('temporary #')",
+    "CREATE TYPE public.e AS ENUM ('public #')",
+    "ALTER TYPE e ADD VALUE 'more #'",
+    "DROP TYPE e",
+    "DISCARD TEMP",
+    "BEGIN",
+    "SAVEPOINT p",
+    "ROLLBACK TO p",
+    *("COMMIT", "ROLLBACK") * 2,
+)
+
+
+def answers(seed):
+    database, random = SessionDatabase(), Random(seed)
+    both = database.session(), database.session()
+    for sql in ROUTINES:
+        both[0].execute(sql)
+    for number, body in enumerate(BODIES):
+        both[0].execute(
+            f"CREATE FUNCTION f{number}() RETURNS text LANGUAGE plpgsql AS $$ DECLARE x record; BEGIN {body}; END $$"
+        )
+    for session in both:
+        session.execute("SET search_path = s, public")
+    for step in range(10, 70):
+        session = random.choice(both)
+        for sql in random.choice(CHANGES).replace("#", str(step)), *random.sample(USES, 5):
+            session.answer("SAVEPOINT tried")
+            answer = session.answer(sql)
+            if answer.error:
+                session.answer("ROLLBACK TO tried")
+            yield sql, answer.error.message if answer.error else answer.rows
+
+
+@pytest.mark.parametrize("seed", range(50 if IS_SOAK else 5))
+def test_routines_answer_as_if_they_were_planned_after_every_change(seed, monkeypatch) -> None:
+    lasting = list(answers(seed))
+    monkeypatch.setattr(Reliance, "holds_in", lambda self, catalog: self.version == catalog.version)
+    assert lasting == list(answers(seed))

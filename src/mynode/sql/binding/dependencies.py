@@ -194,7 +194,7 @@ def definitions(catalog: Catalog) -> list[Definition]:
 def named_objects(catalog: Catalog) -> set[Name]:
     """The `Definition.names` of all definitions."""
     sequences = map(Name.of, catalog.used_by_views() & catalog.sequences.keys())
-    by_routines = chain.from_iterable(map(_named_by, catalog.routines.values()))
+    by_routines = catalog.memory.by_term(catalog.routines, _named_by_routine)
     return {*catalog.memory.by_term(catalog.records(), _named_by), *by_routines, *sequences}
 
 
@@ -219,6 +219,10 @@ def definitions_in(owner: _Record) -> Iterator[Definition]:
         yield from (Definition(owner, each, each.default) for each in owner.parameters if each.default)
     if isinstance(owner, Table | View):
         yield from (Definition(owner, each, each.condition) for each in owner.triggers if each.condition)
+
+
+def _named_by_routine(routine: Routine) -> list[Name]:
+    return _named_by(routine)  # `by_term` remembers one mapping for each function.
 
 
 def _named_by(owner: _Record) -> list[Name]:

@@ -191,7 +191,7 @@ class TableNames:
         """
         bound = self.bound(name)
         if bound is not None:
-            return _searched([bound.table])[0]
+            return note_searched([bound.table])[0]
         self._check_database(name)
         keys = _keys_of(name, self.path or ("",))
         return keys[0] if len(keys) == 1 else next(filter(exists or self._is_table_or_view, keys), keys[0])
@@ -566,10 +566,11 @@ def _table_named(name: ast.TypeName) -> Table | None:
 def _keys_of(name: ast.TableName | ast.TypeName, path: SearchPath) -> list[RelationKey]:
     """The keys that a relation with this name can have."""
     schemas = path if name.schema is None else (real_schema(name.schema),)
-    return _searched([relation_key(schema, name.name) for schema in schemas])
+    return note_searched([relation_key(schema, name.name) for schema in schemas])
 
 
-def _searched(keys: list[RelationKey]) -> list[RelationKey]:
+def note_searched(keys: list[RelationKey]) -> list[RelationKey]:
+    """Add the keys to `SEARCHED`, and return them."""
     if (searched := SEARCHED.get(None)) is not None:
         searched.update(keys)
     return keys

@@ -1,12 +1,16 @@
 """What a plan relies on in the catalog, and so which changes it survives.
 
-| the plan                                                     | lasts as long as                                     |
-|--------------------------------------------------------------|------------------------------------------------------|
-| changes the schema, runs routines, or uses temporary objects  | `Catalog.version`                                    |
-| uses partitions or a sequence, or writes through a view      | `Catalog.generation`                                 |
-| any other                                                    | `Catalog.basis`, and the relations that it looked up |
+| the plan                                                | lasts as long as                                     |
+|---------------------------------------------------------|------------------------------------------------------|
+| changes the schema, or names a temporary schema         | `Catalog.version`                                    |
+| uses partitions or a sequence, or writes through a view | `Catalog.generation`                                 |
+| any other                                               | `Catalog.basis`, and the relations that it looked up |
 
 A name that was looked up in vain counts too: a new table can hide one that comes later on the search path.
+
+Temporary objects change neither the generation nor the basis. So in a session with a temporary schema, the second row
+is like the first, and the third also relies on that schema's types. Plans that could run a temporary routine rely on
+all routines.
 """
 
 from __future__ import annotations
@@ -24,19 +28,29 @@ from mynode.sql.syntax import ast
 
 
 class Reliance(Frozen):
-    """For catalogs with the plan's `Catalog.basis`. A plan has one of the three attributes, as in the table above."""
+    """For catalogs with the plan's `Catalog.basis`.
 
-    version: CatalogVersion | None = None
+    Attributes:
+        version: that of the catalog for which the plan was made.
+        lasts: whether it can be valid in others too. These must have what the other attributes have.
+    """
+
+    version: CatalogVersion
+    lasts: bool = False
     generation: CatalogVersion | None = None
     relations: tuple[tuple[RelationKey, object], ...] = ()
+    schemas: tuple[tuple[str, object], ...] = ()
+    routines: object = None
 
     def holds_in(self, catalog: Catalog) -> bool:
         """Whether the plan is valid in this catalog."""
-        if self.version is not None:
-            return self.version == catalog.version
-        if self.generation is not None:
-            return self.generation == catalog.generation
-        return all(catalog.relation(key) is found for key, found in self.relations)
+        return self.version == catalog.version or (
+            self.lasts
+            and self.generation in (None, catalog.generation)
+            and (self.routines is None or self.routines is catalog.routines)
+            and all(catalog.relation(key) is found for key, found in self.relations)
+            and (not self.schemas or all(catalog.schemas.get(name) is found for name, found in self.schemas))
+        )
 
 
 def reliance_of(
@@ -44,20 +58,18 @@ def reliance_of(
 ) -> Reliance:
     """What a statement relies on that was planned with these names. For `searched`, see `names.SEARCHED`."""
     catalog, keys = tables.catalog, (*tables.used, *tables.used_views)
-    if (
-        uses_routines
-        or not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete)
-        or len(text) > LONG_BYTES
-    ):
-        return Reliance(version=catalog.version)
-    lowered = text.lower()
-    if TEMPORARY in lowered or "u&" in lowered or any(map(is_temporary, (*search_path(), *map(schema_of, keys)))):
-        return Reliance(version=catalog.version)
+    if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete) or len(text) > LONG_BYTES:
+        return Reliance(catalog.version)
+    lowered, own = text.lower(), tuple(filter(is_temporary, search_path()))
+    if TEMPORARY in lowered or "u&" in lowered or set(filter(is_temporary, map(schema_of, keys))).difference(own):
+        return Reliance(catalog.version)
     relations = {key: catalog.relation(key) for key in (*keys, *searched)}
+    routines = catalog.routines if uses_routines or own else None
     if (
         any(table.partitioning or table.partition for table in tables.used.values())
         or any(isinstance(each, Sequence) for each in relations.values())
         or (tables.used_views and any(need.privilege not in (SELECT, USAGE) for need in tables.needs.values()))
     ):
-        return Reliance(generation=catalog.generation)
-    return Reliance(relations=tuple(relations.items()))
+        return Reliance(catalog.version, not own, catalog.generation, routines=routines)
+    schemas = tuple((name, catalog.schemas.get(name)) for name in own)
+    return Reliance(catalog.version, True, None, tuple(relations.items()), schemas, routines)

@@ -32,6 +32,7 @@ from mynode.sql.binding.names import (
     built_in_prefix,
     can_be_hidden,
     domain_named,
+    note_searched,
     resolve_type,
     shown,
     use_types,
@@ -347,6 +348,8 @@ def _column(written: TypeOf, catalog: Catalog) -> Column | ViewColumn:
 
 def referenced_type(reference: TypeReference, catalog: Catalog) -> DataType:
     """The type that a routine refers to. A polymorphic type counts as `record` here."""
+    if isinstance(reference, tuple):
+        note_searched([RelationKey(reference[0])])
     found: DataType | None = catalog.derived.get((DataType, reference))
     if found is None:
         found = catalog.derived[DataType, reference] = _referenced(reference, catalog)

@@ -248,10 +248,20 @@ def _follow(node: plan.Move | plan.RenameSchema, catalog: Catalog, context: Exec
             put_object(context.transaction, new)
 
 
+def _schema_and_types(routine: Routine) -> set[str | TypeReference]:
+    return {routine.schema, *routine.types}
+
+
 def _check_routines(before: Catalog, tables: TableNames, context: ExecutionContext, check: CheckCascade) -> None:
     catalog = tables.catalog
     lost: dict[int, Loss] = {}
-    for routine in catalog.routines.values():
+    users = catalog.memory.by_term(catalog.routines, _schema_and_types)
+    missing = [
+        each for each in users if not (each in catalog.schemas if isinstance(each, str) else exists(each, catalog))
+    ]
+    for routine in map(
+        catalog.routines.__getitem__, sorted({routine.id for each in missing for routine in users[each]})
+    ):
         gone = [] if routine.schema in catalog.schemas else [f"schema {routine.schema}"]
         gone += [f"type {type_text(each, before)}" for each in routine.types if not exists(each, catalog)]
         if gone and routine.is_constructor:  # It needs no CASCADE, and `execution.dependents` finds its callers.

@@ -15,10 +15,11 @@ from msgspec.structs import replace
 from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import Catalog
 from mynode.relation.routines import Routine
+from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.plan.expressions import is_volatile
+from mynode.sql.routines.compiled import bound_expression
 from mynode.sql.routines.data_types import DataType, plans_of
-from mynode.sql.routines.frames import bound_expression
 from mynode.sql.routines.invocation import body_of
 
 _DEEPEST: Final = 4
@@ -38,11 +39,15 @@ def with_inferred_volatility(routine: Routine, types: Sequence[DataType], catalo
         token = _depth.set(_depth.get() + 1)
         try:
             body = body_of(routine)
-            bound = bound_expression(body[0], inputs, catalog) if isinstance(body, list) and len(body) == 1 else None
+            bound = (
+                bound_expression(body[0], inputs, TableNames(catalog))
+                if isinstance(body, list) and len(body) == 1
+                else None
+            )
         except SqlError:  # The call reports it.
             bound = None
         finally:
             _depth.reset(token)
-        found = routine if bound is None or is_volatile(bound[0]) else replace(routine, volatility="s")
+        found = routine if bound is None or is_volatile(bound) else replace(routine, volatility="s")
         plans_of(catalog).put(key, 0, found)
     return found

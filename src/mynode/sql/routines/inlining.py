@@ -57,7 +57,7 @@ from mynode.sql.plan.parts import calls_volatile, expressions, nodes
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import need_schemas
-from mynode.sql.routines.frames import Sql, parameters_of, with_rows_expanded
+from mynode.sql.routines.embedded_sql import Sql, parameters_of, with_rows_expanded
 from mynode.sql.routines.indexed import routines_in_indexes
 from mynode.sql.routines.invocation import Instance, body_of
 from mynode.sql.syntax import ast

@@ -23,7 +23,8 @@ from mynode.sql.execution.spool import Spool
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Activation, running_in, too_deep
 from mynode.sql.routines.data_types import TRIGGER, DataType, WrittenType, written_type
-from mynode.sql.routines.frames import Frame, Result, Sql
+from mynode.sql.routines.embedded_sql import Sql
+from mynode.sql.routines.frames import Frame, Result
 from mynode.sql.routines.plpgsql.interpreter import Interpreter
 from mynode.sql.routines.plpgsql.nodes import Program
 from mynode.sql.routines.plpgsql.parser import parse_body

@@ -33,8 +33,9 @@ from mynode.sql.execution.spool import Spool
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.routines import settings
 from mynode.sql.routines.data_types import TRIGGER, DataType, field_types
+from mynode.sql.routines.embedded_sql import Sql
 from mynode.sql.routines.errors import RoutineError
-from mynode.sql.routines.frames import Frame, Result, Sql
+from mynode.sql.routines.frames import Frame, Result
 from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.plpgsql.conditions import codes_of, is_sqlstate, matches
 from mynode.sql.routines.plpgsql.cursors import Cursor

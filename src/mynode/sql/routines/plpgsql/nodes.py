@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.sql.routines.data_types import WrittenType
-from mynode.sql.routines.frames import Sql
+from mynode.sql.routines.embedded_sql import Sql
 
 if TYPE_CHECKING:
     from mynode.sql.routines.invocation import Instance

@@ -25,8 +25,8 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.routines import Routine
 from mynode.sql.routines.data_types import TRIGGER, TypeOf, WrittenType
+from mynode.sql.routines.embedded_sql import Sql, find_variable
 from mynode.sql.routines.errors import RoutineError
-from mynode.sql.routines.frames import Sql, find_variable
 from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.plpgsql.conditions import OTHERS, codes_of, is_sqlstate
 from mynode.sql.routines.syntax import parse_type_text

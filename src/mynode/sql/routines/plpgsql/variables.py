@@ -10,7 +10,8 @@ from mynode.relation.routines import Routine
 from mynode.sql.functions.arrays import with_element
 from mynode.sql.functions.json_path_changes import assigning
 from mynode.sql.routines.data_types import TRIGGER, DataType, field_types, kept_type, record_type
-from mynode.sql.routines.frames import Frame, Sql, check_field
+from mynode.sql.routines.embedded_sql import Sql, check_field
+from mynode.sql.routines.frames import Frame
 from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.segments import Rest
 from mynode.values.arrays import even, first_number

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from mynode.base.sql_errors import DatatypeMismatchError, SqlError, SqlSyntaxError
+from mynode.base.sql_errors import DatatypeMismatchError, SqlSyntaxError
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import coerce
 from mynode.sql.binding.names import resolve_type
 from mynode.sql.binding.parameters import ParameterTypes, ValueTypes, check_count, converter
-from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.execution.compiler import Compiler
-from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.expressions import Expression
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
@@ -72,12 +71,3 @@ def _argument(
     if single.subtype is not None or is_composite(single) or single in REGISTERED:  # A client sends these as texts.
         return coerce(coerced, TEXT, CastLevel.EXPLICIT, parameters, node.position) or coerced
     return coerced
-
-
-def discreetly(execute: Execute, context: ExecutionContext) -> Execution:
-    """An execution whose errors quote no rows that the current role may not read."""
-    try:
-        return (yield from execute(context))
-    except SqlError as error:
-        hide_unreadable_rows(error, context.catalog())
-        raise

@@ -1,0 +1,90 @@
+"""Compiles the expressions of routines, and keeps them and the plans of their statements.
+
+What can outlast a change of the catalog is kept for its whole basis. So a function that creates a temporary table, or
+runs beside a migration, plans again only the statements that use what has changed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from mynode.base.frozen import Frozen
+from mynode.base.sql_errors import (
+    SqlError,
+)
+from mynode.relation.catalog import Catalog
+from mynode.relation.known_catalog import lasting_plans
+from mynode.relation.names import RelationKey
+from mynode.relation.routines import Routine
+from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.late import CALLED
+from mynode.sql.binding.names import SEARCHED, TableNames
+from mynode.sql.binding.privileges import Needs
+from mynode.sql.binding.reliance import Reliance, reliance_of
+from mynode.sql.binding.scope import ColumnIds, Scope
+from mynode.sql.engine import PreparedStatement
+from mynode.sql.execution.compiler import Compiler
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.plan.expressions import Expression
+from mynode.sql.routines.activation import need_schemas
+from mynode.sql.routines.data_types import plans_of
+from mynode.sql.routines.embedded_sql import Sql, parameters_of
+from mynode.sql.syntax import ast
+from mynode.values.types import Row, SqlType
+
+
+def bound_expression(sql: Sql, types: Sequence[SqlType], tables: TableNames) -> Expression | None:
+    """`Sql.expression` for variables of these types. None if it must run as a query."""
+    if sql.expression is None:
+        return None
+    calls: list[tuple[Routine, ast.FunctionCall]] = []
+    token = CALLED.set(calls)
+    try:
+        value = folded(Binder(Scope(), parameters_of(sql, types), ColumnIds(), "this place").value(sql.expression))
+    except SqlError:  # As a query it has the right error, or none: it can be an aggregate, for example.
+        return None
+    finally:
+        CALLED.reset(token)
+    need_schemas(sql.expression, calls, tables)
+    return value
+
+
+class Simple(Frozen):
+    """An expression that needs no query."""
+
+    compute: Callable[[ExecutionContext], Row]
+    type: SqlType
+    needs: Needs
+
+
+class Compiled(Frozen):
+    """What `compile_expression` has made: None if the expression must run as a query."""
+
+    simple: Simple | None
+    reliance: Reliance
+
+
+def compile_expression(sql: Sql, types: Sequence[SqlType], catalog: Catalog) -> Compiled:
+    """`Sql.expression` for variables of these types."""
+    tables, searched = TableNames(catalog), set[RelationKey]()
+    token = SEARCHED.set(searched)
+    try:
+        value = bound_expression(sql, types, tables)
+    finally:
+        SEARCHED.reset(token)
+    needs = Needs(tuple(tables.needs.values()))
+    simple = None if value is None else Simple(Compiler().values((value,)), value.type, needs)
+    return Compiled(simple, reliance_of(sql.text, sql.parsed.ast, tables, searched, uses_routines=True))
+
+
+def kept(key: object, catalog: Catalog) -> Any:
+    """The `Compiled` or the plan under this key, if it is valid."""
+    found = plans_of(catalog).get(key) or lasting_plans(catalog).get(key)
+    return found if found is not None and found.reliance.holds_in(catalog) else None
+
+
+def keep(key: object, catalog: Catalog, sql: Sql, made: Compiled | PreparedStatement) -> None:
+    """Store it for `kept`."""
+    (lasting_plans if made.reliance.lasts else plans_of)(catalog).put(key, len(sql.text), made)
