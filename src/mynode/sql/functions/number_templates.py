@@ -3,6 +3,8 @@
 First, the template is measured (`Layout`): how many digits it has, where zeros begin, and where the sign goes. Then the
 number is rounded to the template's decimals and written item by item. For example, `999.9` has three digits before the
 point. For -1.25, the first two are blank, and the sign is before the first digit of the number: `  -1.3`.
+
+Only the zeros at the ends of a number affect where its digits go. So all numbers of one shape share that work.
 """
 
 from __future__ import annotations
@@ -10,6 +12,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, replace
 from decimal import ROUND_HALF_UP, Decimal
+from functools import lru_cache
 from typing import Final
 
 from mynode.base.sql_errors import (
@@ -43,6 +46,9 @@ _ROMAN: Final = (
     (1, "I"),
 )
 _FLOAT_DIGITS: Final = 15
+_LONGEST_SHARED: Final = 200
+_KEPT_SHAPES: Final = 512
+_HIDDEN: Final = dict.fromkeys(map(ord, "0123456789"), 0)
 _MAX_INT4: Final = 2**31 - 1
 """Up to this number, PostgreSQL formats integers with EEEE like floats. Larger numbers are an error for RN."""
 
@@ -302,7 +308,7 @@ def numeric_to_text(value: Decimal, template: str) -> str:
     if "EEEE" in layout.found:
         return _scientific(value, layout)
     shifted = multiply(value, Decimal(10**layout.shift)) if layout.shift else value
-    return _signed(layout, format_numeric(with_scale(shifted, layout.decimals)))
+    return _signed(template, layout.decimals, format_numeric(with_scale(shifted, layout.decimals)))
 
 
 def integer_to_text(value: int, template: str) -> str:
@@ -321,8 +327,8 @@ def float_to_text(value: float, template: str) -> str:
         return f"{value: .{layout.decimals}e}" if math.isfinite(value) else _no_number(layout)
     shifted = value * float(f"1e{layout.shift}") if layout.shift else value
     whole = len(_fixed(abs(shifted), 0))
-    layout = replace(layout, decimals=max(min(layout.decimals, _FLOAT_DIGITS - whole), 0))
-    return _signed(layout, _fixed(shifted, layout.decimals))
+    decimals = max(min(layout.decimals, _FLOAT_DIGITS - whole), 0)
+    return _signed(template, decimals, _fixed(shifted, decimals))
 
 
 def _fixed(value: float, decimals: int) -> str:
@@ -331,7 +337,23 @@ def _fixed(value: float, decimals: int) -> str:
     return "NaN" if value != value else "Infinity" if value > 0 else "-Infinity"
 
 
-def _signed(layout: Layout, number: str) -> str:
+def _signed(template: str, decimals: int, number: str) -> str:
+    if len(number) + len(template) > _LONGEST_SHARED or "TH" in template.upper():  # A suffix depends on the digits.
+        return _written(template, decimals, number)
+    start, end = len(number) - len(number.lstrip("-0")), len(number.rstrip("0"))
+    digits = number[start:end]
+    shape = number[:start] + digits.translate(_HIDDEN) + number[max(start, end) :]
+    return _format_for(template, decimals, shape).format(*filter(str.isdigit, digits))
+
+
+@lru_cache(_KEPT_SHAPES)
+def _format_for(template: str, decimals: int, shape: str) -> str:
+    """The format for `str.format`, given a number with NUL in place of digits. No text of SQL contains NUL."""
+    return _written(template, decimals, shape).replace("{", "{{").replace("}", "}}").replace("\0", "{}")
+
+
+def _written(template: str, decimals: int, number: str) -> str:
+    layout = replace(number_layout(template), decimals=decimals)
     return _Writer(layout, number.removeprefix("-"), "-" if number.startswith("-") else "+").written()
 
 
