@@ -131,6 +131,14 @@ async def test_new_indexes_and_foreign_keys_wait_only_for_writers(nursery, autoj
         assert await a("COMMIT") == await index.result() == []
 
 
+async def test_new_indexes_of_one_table_take_turns(nursery, autojump_clock):
+    async with users(nursery, *FAMILY) as (_, (a, b, _)):
+        assert await a("BEGIN", "CREATE INDEX one ON parent (n)") == []
+        second = await b.waits("BEGIN", "CREATE INDEX other ON parent (n, id)", "COMMIT")
+        assert await a("COMMIT") == await second.result() == []
+        assert await a("DROP INDEX one, other") == []
+
+
 @pytest.mark.usefixtures("without_locks")
 async def test_a_deletion_notices_a_new_foreign_key_without_locks(nursery, autojump_clock):
     async with users(nursery, *FAMILY, "INSERT INTO child VALUES (1, 2)") as (_, (a, b, _)):

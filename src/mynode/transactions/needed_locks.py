@@ -8,14 +8,14 @@
 | any other guarded read of a key     | FOR SHARE                | ROW SHARE         |
 | FOR UPDATE and the like             | as it says               | ROW SHARE         |
 | looked for rows to change or lock   | none                     | as if it had some |
-| added an index                      | see `schema_locks`       | SHARE             |
-| added a foreign key or a trigger    | likewise                 | SHARE ROW EXCL.   |
+| added a trigger, index or reference | see `schema_locks`       | SHARE ROW EXCL.   |
 | changed a table's name, columns, id | likewise                 | ACCESS EXCLUSIVE  |
 | changed a table in another way      | likewise                 | EXCLUSIVE         |
 | written a view of a table           | likewise                 | ACCESS SHARE      |
 
 A writer relies on the whole definition of its table until COMMIT. Everybody else relies only on the table's rows and
-indexes not becoming garbage, and so survives a new index.
+indexes not becoming garbage, and so survives a new index. Two new indexes of one table take turns, unlike in
+PostgreSQL: both change its record, and one that waited with a SHARE lock would keep the other from writing its entries.
 
 Nobody else sees a table that is not committed yet, so it needs neither locks nor guards. A temporary table has no
 locks, and one guard: others reach it only rarely, as when they change a type or a function that it uses.
@@ -345,11 +345,8 @@ def _mode_of_change(old: Table, record: bytes | None) -> Modes:
         and {*old.foreign_keys, *old.referenced_by, *old.triggers}
         <= {*new.foreign_keys, *new.referenced_by, *new.triggers}
     )
-    indexed = replace(old, indexes=new.indexes)
-    linked = replace(indexed, foreign_keys=new.foreign_keys, referenced_by=new.referenced_by, triggers=new.triggers)
-    if not only_adds or new != linked:
-        return EXCLUSIVE
-    return SHARE if new == indexed != old else SHARE_ROW_EXCLUSIVE
+    linked = replace(old, foreign_keys=new.foreign_keys, referenced_by=new.referenced_by, triggers=new.triggers)
+    return SHARE_ROW_EXCLUSIVE if only_adds and new == replace(linked, indexes=new.indexes) else EXCLUSIVE
 
 
 def _seen_by_queries(table: Table) -> object:
