@@ -65,7 +65,7 @@ class KnownCatalogs:
 
     def _loaded(self, source: ReadView | Transaction) -> Catalog:
         new, known = Catalog.load(source, self.catalog.database, like=self.catalog), self.all()[::-1]
-        if new.basis != self.catalog.basis:  # A transaction that has left that basis can stay on its own.
+        if new.basis != self.catalog.basis:  # A transaction may have made the same schemas, routines and roles before.
             basis = next((each.basis for each in known if each.beside_relations == new.beside_relations), new.basis)
             new = replace(new, basis=basis)
         if before := next((each for each in known if each.basis == new.basis), None):

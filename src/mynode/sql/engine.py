@@ -43,7 +43,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
 from mynode.relation.counters import NumberPool
 from mynode.relation.keys import CATALOG_END
-from mynode.relation.known_catalog import KnownCatalogs, are_too_many
+from mynode.relation.known_catalog import KnownCatalogs, are_too_many, lasting_plans
 from mynode.relation.roles import viewer
 from mynode.relation.rows import TableRows
 from mynode.sql.binding import signatures
@@ -59,6 +59,7 @@ from mynode.sql.binding.parameters import (
     types_by_number,
     types_by_value,
 )
+from mynode.sql.binding.reliance import Reliance
 from mynode.sql.binding.session_context import SessionContext, session_context
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.execution import prepared_calls
@@ -316,7 +317,7 @@ class SqlEngine:
         """The statement with the prepared one in place of this EXECUTE. Raises `WrongObjectTypeError`."""
         explain = "" if call.explained is None else f"EXPLAIN {call.explained} "
         tree, (before, after) = _prepare_of(prepare), call.creation or ("", "")
-        if call.creation and not isinstance(tree.statement, ast.Query):
+        if call.creation and not isinstance(tree.statement, ast.Query | ast.WithChanges):
             raise WrongObjectTypeError("prepared statement is not a SELECT")
         return self.parse(explain + before + tree.text + after)
 
@@ -382,14 +383,22 @@ class SqlEngine:
         gone.add((old.basis, old.version))
         if len(gone) < _FORGOTTEN_AT_ONCE:
             return
-        bases = {each.basis for known in self._catalogs.values() for each in known.all()}
+        kept: dict[int, list[Catalog]] = {}
+        for catalog in (each for known in self._catalogs.values() for each in known.all()):
+            kept.setdefault(catalog.basis, []).append(catalog)
 
-        def is_dead(key: _PlannedKey | _PreparedKey, made: Planned | PreparedStatement) -> bool:
-            basis = key[0][3]
-            return basis not in bases or (not made.reliance.lasts and (basis, made.reliance.version) in gone)
+        def is_dead(basis: int, made: object) -> bool:
+            reliance: Reliance | None = getattr(made, "reliance", None)
+            if reliance is None or basis not in kept:
+                return reliance is not None
+            if reliance.schemas:  # After its session has ended, nothing would replace it.
+                return not any(map(reliance.holds_in, kept[basis]))
+            return not reliance.lasts and (basis, reliance.version) in gone
 
-        self._planned.remove(is_dead)
-        self._prepared.remove(is_dead)
+        self._planned.remove(lambda key, made: is_dead(key[0][3], made))
+        self._prepared.remove(lambda key, made: is_dead(key[0][3], made))
+        if old.basis in kept:
+            lasting_plans(kept[old.basis][-1]).remove(lambda _, made: is_dead(old.basis, made))
         gone.clear()
 
 

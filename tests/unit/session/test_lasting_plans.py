@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import gc
 from random import Random
 
 import pytest
 
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidSchemaNameError, UndefinedTableError
+from mynode.relation.catalog import Catalog
 from mynode.sql import engine
 from mynode.sql.binding.reliance import Reliance
 from mynode.sql.routines import compiled
@@ -131,6 +133,42 @@ def test_a_plan_follows_a_temporary_function_that_it_does_not_name(sessions) -> 
     define = "CREATE OR REPLACE FUNCTION pg_temp.f() RETURNS integer LANGUAGE sql RETURN"
     assert run(mine, f"{define} 1; CREATE TEMPORARY VIEW v AS SELECT pg_temp.f(); TABLE v") == [(1,)]
     assert run(mine, f"{define} 2; TABLE v") == [(2,)]
+
+
+def test_a_domain_follows_the_types_of_the_functions_in_its_check(sessions) -> None:
+    mine, other = sessions
+    run(other, "CREATE FUNCTION first() RETURNS t LANGUAGE sql AS 'TABLE t'")
+    run(other, "CREATE DOMAIN d AS integer CHECK (value > (first()).a)")
+    assert run(mine, "CREATE FUNCTION f(x d) RETURNS integer LANGUAGE sql RETURN x; SELECT f(5)") == [(5,)]
+    other.execute("ALTER TABLE t ADD b text")
+    assert mine.execute("SELECT f(5)") == [(5,)]
+
+
+def test_a_plan_follows_the_temporary_type_of_another_session(sessions) -> None:
+    mine, other = sessions
+    run(other, "CREATE TEMPORARY TABLE u (); CREATE DOMAIN pg_temp.d AS integer")
+    other.execute("CREATE FUNCTION f(x d) RETURNS integer LANGUAGE sql RETURN x")
+    assert mine.execute("SELECT f(-1)") == [(-1,)]
+    other.execute("ALTER DOMAIN d ADD CHECK (value > 0)")
+    assert mine.answer("SELECT f(-1)").error.sqlstate == "23514"
+
+
+def test_plans_for_dropped_temporary_tables_are_freed() -> None:
+    database = SessionDatabase()
+    database.session().execute(COUNTED)
+    database.session().execute("CREATE TABLE p (a integer) PARTITION BY LIST (a)")  # Plans then refer to their catalog.
+
+    def catalogs():
+        gc.collect()
+        return sum(type(each) is Catalog for each in gc.get_objects())
+
+    before = catalogs()
+    for _ in range(60):
+        session = database.session()
+        run(session, "CREATE TEMPORARY TABLE t (); TABLE t; SELECT counted(1)")
+        [(schema,)] = session.execute("SELECT pg_my_temp_schema()::regnamespace::text")
+        session.execute(f"DROP SCHEMA {schema} CASCADE")
+    assert catalogs() - before < 40
 
 
 ROUTINES = (

@@ -8,9 +8,8 @@
 
 A name that was looked up in vain counts too: a new table can hide one that comes later on the search path.
 
-Temporary objects change neither the generation nor the basis. So in a session with a temporary schema, the second row
-is like the first, and the third also relies on that schema's types. Plans that could run a temporary routine rely on
-all routines.
+Temporary objects change neither the generation nor the basis. So a session with a temporary schema uses the version
+instead of the generation, and `Reliance` compares temporary types and routines itself.
 """
 
 from __future__ import annotations
@@ -32,7 +31,11 @@ class Reliance(Frozen):
 
     Attributes:
         version: that of the catalog for which the plan was made.
-        lasts: whether it can be valid in others too. These must have what the other attributes have.
+        lasts: whether it can be valid in other versions.
+        generation: if given, the catalog must have it.
+        relations: what it has found under each key; None if nothing.
+        schemas: likewise for the session's temporary schema, and for those with types.
+        routines: `Catalog.routines`, if it could run a temporary one.
     """
 
     version: CatalogVersion
@@ -65,11 +68,12 @@ def reliance_of(
         return Reliance(catalog.version)
     relations = {key: catalog.relation(key) for key in (*keys, *searched)}
     routines = catalog.routines if uses_routines or own else None
+    with_types = [name for name, schema in catalog.schemas.items() if schema.types and is_temporary(name)]
+    schemas = tuple((name, catalog.schemas.get(name)) for name in (*own, *with_types))
     if (
         any(table.partitioning or table.partition for table in tables.used.values())
         or any(isinstance(each, Sequence) for each in relations.values())
         or (tables.used_views and any(need.privilege not in (SELECT, USAGE) for need in tables.needs.values()))
     ):
-        return Reliance(catalog.version, not own, catalog.generation, routines=routines)
-    schemas = tuple((name, catalog.schemas.get(name)) for name in own)
+        return Reliance(catalog.version, not own, catalog.generation, (), schemas, routines)
     return Reliance(catalog.version, True, None, tuple(relations.items()), schemas, routines)

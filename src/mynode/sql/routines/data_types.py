@@ -131,7 +131,8 @@ class DataType:
             source = self.type
         if self.type is RECORD:
             raise DatatypeMismatchError("cannot assign non-composite value to a record variable")
-        key = source if self.domain is None else (source, session_context())  # A check can have computed constants.
+        # A check can have computed constants, and call functions whose types a plan with this object does not know.
+        key = source if self.domain is None else (source, session_context(), context.unrecorded_catalog().version)
         convert = self._converters.get(key)
         if convert is None:
             if len(self._converters) >= KEPT_CONVERTERS:

@@ -78,7 +78,7 @@ from mynode.values.types import (
 
 _SYNTAX: Final = frozenset({"coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof"})
 _GIVE_NAMES: Final = ("current_user", "current_role", "session_user", "current_database", "current_catalog")
-"""Their results stay texts elsewhere, as in d7b95e6: in a CASE or UNION, a `name` would cut the other values."""
+"""Elsewhere their results stay texts, because in a CASE or UNION, a `name` would cut the other values."""
 _COMPATIBLE: Final = (*ANY_COMPATIBLES, 5078)
 
 
@@ -131,14 +131,15 @@ class Choice(Frozen):
 def bound_arguments(node: ast.FunctionCall, binder: Binder, catalog: Catalog, kind: str) -> list[Expression]:
     """The arguments of a call, with the types that they have in PostgreSQL if a routine takes these."""
     arguments = [binder.bind(argument) for argument in node.arguments]
-    if (typed := list(map(_as_in_postgresql, arguments))) != arguments:
+    if (typed := list(map(_as_in_postgresql, arguments, node.arguments))) != arguments:
         with suppress(UndefinedFunctionError):
             return typed if chosen(node, [each.type for each in typed], catalog, kind) else arguments
     return arguments
 
 
-def _as_in_postgresql(argument: Expression) -> Expression:
-    if isinstance(argument, Call) and argument.function.name in _GIVE_NAMES and argument.function.routine is None:
+def _as_in_postgresql(argument: Expression, written: ast.Expression) -> Expression:
+    called = argument.function.name if isinstance(argument, Call) and argument.function.routine is None else None
+    if called in _GIVE_NAMES and not isinstance(written, ast.Cast):
         return coerce(argument, NAME, CastLevel.IMPLICIT, ParameterTypes({}), 0) or argument
     return as_regtype(argument)
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import databases, roles, schemas, sequences, tables, types, views
+from mynode.sql.syntax.parser import databases, indexes, roles, schemas, sequences, tables, types, views
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.indexes import parse_create_index
 from mynode.sql.syntax.parser.names import ROLE_WORDS, parse_cascade, parse_relations, parse_tables
 from mynode.sql.syntax.parser.refused import refuse
 
@@ -44,10 +43,10 @@ def parse_create(cursor: Cursor) -> ast.SchemaChange | ast.CreateDatabase | ast.
     if cursor.symbol in ("VIEW", "RECURSIVE"):
         return views.parse_create_view(cursor, or_replace=False, position=position)
     if cursor.accept("INDEX"):
-        return parse_create_index(cursor, unique=False, position=position)
+        return indexes.parse_create_index(cursor, unique=False, position=position)
     if cursor.accept("UNIQUE"):
         cursor.expect("INDEX")
-        return parse_create_index(cursor, unique=True, position=position)
+        return indexes.parse_create_index(cursor, unique=True, position=position)
     if cursor.accept_words("OR", "REPLACE"):
         is_temporary = cursor.token.value in ("temp", "temporary") and cursor.advance()
         refuse(cursor, "CREATE")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from mynode.base.limits import MAX_NESTING, SHORT_STATEMENT_CHARS
 from mynode.base.sql_errors import SqlError, SqlSyntaxError
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import indexes
 from mynode.sql.syntax.parser.arrays import parse_subscripts
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import QUERY_TAILS, at_query, parse_expression
-from mynode.sql.syntax.parser.indexes import parse_index_columns, parse_stored_expression
 from mynode.sql.syntax.parser.names import parse_changed_table, parse_column, parse_columns, parse_table
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_insert_values, parse_query, parse_select_list
 from mynode.sql.syntax.parser.sources import parse_sources
@@ -100,9 +100,9 @@ def _parse_on_conflict(cursor: Cursor, position: int) -> ast.OnConflict:
     columns: tuple[ast.IndexColumn, ...] = ()
     constraint = condition = None
     if cursor.symbol == "(":
-        columns = parse_index_columns(cursor)
+        columns = indexes.parse_index_columns(cursor)
         if cursor.accept("WHERE"):
-            condition = parse_stored_expression(cursor)
+            condition = indexes.parse_stored_expression(cursor)
     elif cursor.accept_words("ON", "CONSTRAINT"):
         name = cursor.name("a constraint name")
         constraint = ast.Identifier(name.value, name.position)
