@@ -28,6 +28,7 @@ public final class Main {
                 failure(database);
                 batch(database);
                 metadata(database);
+                calls(database);
             } finally {
                 run(database, "DROP TABLE java_book");
             }
@@ -129,6 +130,21 @@ public final class Main {
         equal("a row identifier", database.getMetaData().getBestRowIdentifier(null, "public", "java_book", 0, true).next(), true);
         equal("a foreign key", database.getMetaData().getImportedKeys(null, "public", "java_book").next(), false);
         equal("a type", database.getMetaData().getTypeInfo().next(), true);
+    }
+
+    private static void calls(Connection database) throws SQLException {
+        database.setAutoCommit(false);
+        run(database, "CREATE FUNCTION opened(n int, OUT c refcursor) LANGUAGE plpgsql AS 'BEGIN OPEN c FOR SELECT n; END'");
+        try (var call = database.prepareCall("{? = call opened(?)}")) {
+            call.registerOutParameter(1, Types.REF_CURSOR);
+            call.setInt(2, 7);
+            call.execute();
+            ResultSet rows = (ResultSet) call.getObject(1);
+            rows.next();
+            equal("the row of the cursor", rows.getInt(1), 7);
+        }
+        database.rollback();
+        database.setAutoCommit(true);
     }
 
     private static long count(Connection database) throws SQLException {

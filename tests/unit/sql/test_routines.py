@@ -4,6 +4,7 @@ import gc
 from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace as changed
 
 from mynode.base.errors import QueryCanceledError
 from mynode.base.pausing import counted_turns, paced
@@ -235,6 +236,13 @@ def test_a_client_fetches_from_the_cursors_that_a_function_returns(session):
     names = [session.execute(f"SELECT upto({n})")[0][0] for n in (2, 3)]
     assert [session.execute(f'FETCH ALL FROM "{name}"') for name in names] == [[(2,)], [(2,), (3,)]]
     assert sqlstate(session, "DROP FUNCTION upto") == "25006"
+
+
+@pytest.mark.parametrize("sql", ["SELECT * FROM put($1, $2)", "SELECT * FROM abs($1, $2)", "CALL same($1, $2)"])
+def test_void_parameters_stand_for_results_as_jdbc_sends_them(session, sql):
+    session.execute("CREATE PROCEDURE same(OUT b integer, a integer) LANGUAGE sql AS 'SELECT a'")
+    request = changed(session.request(sql, None, 7), parameter_types=("void", "integer"))
+    assert [row for reply in session.replies(session.session.execute(request)) for row in reply.rows] == [(7,)]
 
 
 def test_a_function_can_be_the_first_temporary_object(database, session):

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import replace
+from itertools import filterfalse
 from typing import Final, TypeAlias
 
 from mynode.base.invariant import unreachable
@@ -107,6 +108,7 @@ from mynode.values.types import (
     TEXTS,
     UNKNOWN,
     VARCHAR,
+    VOID,
     Category,
     ObjectId,
     SqlType,
@@ -667,6 +669,8 @@ class Binder:
 
     def plain_call(self, node: ast.FunctionCall) -> Call:
         """The call of a function that is not an aggregate. It can also return rows."""
+        if any(map(self.is_for_output, node.arguments)):
+            node = replace(node, arguments=tuple(filterfalse(self.is_for_output, node.arguments)))
         if _may_be_routine(node):
             call = routines.bind_call(node, self, self._calls, in_from=True)
         else:
@@ -676,6 +680,10 @@ class Binder:
         if (notes := current_notes()) is not None:
             notes.add_result(node, call.type)
         return call
+
+    def is_for_output(self, argument: ast.Expression) -> bool:
+        """Whether it is a parameter of the type `void`, which JDBC sends in the place of each result."""
+        return isinstance(argument, ast.Parameter) and self._parameters.use(argument.number) is VOID
 
     def _field(self, node: ast.Field) -> Expression:
         if node.name is None:

@@ -130,7 +130,10 @@ class Choice(Frozen):
 
 def bound_arguments(node: ast.FunctionCall, binder: Binder, catalog: Catalog, kind: str) -> list[Expression]:
     """The arguments of a call, with the types that they have in PostgreSQL if a routine takes these."""
-    arguments = [binder.bind(argument) for argument in node.arguments]
+    arguments = [
+        Constant(None, UNKNOWN) if kind == "procedure" and binder.is_for_output(each) else binder.bind(each)
+        for each in node.arguments
+    ]
     if (typed := list(map(_as_in_postgresql, arguments, node.arguments))) != arguments:
         with suppress(UndefinedFunctionError):
             return typed if chosen(node, [each.type for each in typed], catalog, kind) else arguments
