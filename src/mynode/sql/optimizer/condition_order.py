@@ -20,14 +20,17 @@ from typing import Final
 from mynode.base.pausing import with_pauses
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.patterns import PATTERNS
 from mynode.sql.functions.row_locks import IS_FREE
 from mynode.sql.optimizer.costs import routine_calls
-from mynode.sql.optimizer.implied_conditions import is_plain, is_widening
+from mynode.sql.optimizer.implied_conditions import compared, is_plain, is_widening
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
+    Constant,
     Expression,
     OuterValue,
+    ParameterValue,
     PlanColumn,
     columns_of,
     is_steady,
@@ -46,7 +49,7 @@ def in_order(conditions: Sequence[Expression]) -> Sequence[Expression]:
     if len(conditions) < 2:
         return conditions
     if any(map(routine_calls, conditions)):
-        conditions = sorted(conditions, key=is_plain, reverse=True)
+        conditions = sorted(conditions, key=_goes_before_routines, reverse=True)
     first, middle, last = list[Expression](), list[Expression](), list[Expression]()
     at_risk: set[PlanColumn] = set()
     for part in with_pauses(conditions):
@@ -64,6 +67,18 @@ def in_order(conditions: Sequence[Expression]) -> Sequence[Expression]:
             at_risk |= columns_of(call.arguments[-1] for call in calls if _is_risky(call))
             (last if at_risk else middle).append(part)
     return first + middle + last
+
+
+def _goes_before_routines(part: Expression) -> bool:
+    """A LIKE with a parameter goes where it would with a constant, so that a shared plan gives the same result."""
+    return all(is_plain(each) or _is_like_parameter(each) for each in compared(part))
+
+
+def _is_like_parameter(test: Expression) -> bool:
+    match test:
+        case Call(function, (ColumnValue(), ParameterValue()) | (ColumnValue(), ParameterValue(), Constant())):
+            return function in PATTERNS
+    return False
 
 
 def early_parts(parts: Iterable[Expression], can_be_early: Callable[[Expression], bool]) -> Iterator[Expression]:
