@@ -16,6 +16,7 @@ from mynode.machine.commands import (
     CollectCommand,
     DrawCommand,
     FoldCommand,
+    PartCommand,
     Request,
     RetainCommand,
     TransactionCommand,
@@ -183,9 +184,10 @@ def test_bytes_that_are_no_command_are_a_protocol_violation(payload: bytes) -> N
     | st.recursive(st.none() | st.integers(0, 9) | st.binary(max_size=3), st.lists).map(msgpack.packb)
 )
 @example(b"\x91\x09")
+@example(b"\x92\x05\x90")
 def test_garbage_never_raises_anything_else(payload: bytes) -> None:
     with suppress(ProtocolViolationError):  # A command with few fields can be valid by chance.
-        assert isinstance(decode_command(payload), RetainCommand | CollectCommand | FoldCommand)
+        assert isinstance(decode_command(payload), RetainCommand | CollectCommand | FoldCommand | PartCommand)
 
 
 def test_a_command_over_the_limit_is_refused_by_its_sender() -> None:

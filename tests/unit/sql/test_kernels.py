@@ -1,5 +1,6 @@
 """Random expressions and aggregates have the same values on vectors as on rows, to the last digit."""
 
+from collections import Counter
 from random import Random
 
 import numpy as np
@@ -124,6 +125,8 @@ def check(seed, count):
                 if "array_agg" not in sql and "DISTINCT" not in calls:
                     with spilling(1_000):
                         found.append(answer(twin(database), sql))
+            if "array_agg" in sql:  # On vectors, such groups come in the order of their keys.
+                expected, *found = (each if type(each) is str else Counter(each) for each in (expected, *found))
             # Which of several errors comes first depends on the batches.
             assert all(each == expected or type(each) is type(expected) is str for each in found), sql
 
