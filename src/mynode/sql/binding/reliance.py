@@ -70,10 +70,10 @@ def reliance_of(
     routines = catalog.routines if uses_routines or own else None
     with_types = [name for name, schema in catalog.schemas.items() if schema.types and is_temporary(name)]
     schemas = tuple((name, catalog.schemas.get(name)) for name in (*own, *with_types))
-    if (
+    is_broad = (
         any(table.partitioning or table.partition for table in tables.used.values())
         or any(isinstance(each, Sequence) for each in relations.values())
         or (tables.used_views and any(need.privilege not in (SELECT, USAGE) for need in tables.needs.values()))
-    ):
-        return Reliance(catalog.version, not own, catalog.generation, (), schemas, routines)
-    return Reliance(catalog.version, True, None, tuple(relations.items()), schemas, routines)
+    )
+    generation = catalog.generation if is_broad else None
+    return Reliance(catalog.version, not (is_broad and own), generation, tuple(relations.items()), schemas, routines)

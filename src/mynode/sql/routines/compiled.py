@@ -10,9 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from mynode.base.frozen import Frozen
-from mynode.base.sql_errors import (
-    SqlError,
-)
+from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import Catalog
 from mynode.relation.known_catalog import lasting_plans
 from mynode.relation.names import RelationKey

@@ -256,12 +256,10 @@ def _check_routines(before: Catalog, tables: TableNames, context: ExecutionConte
     catalog = tables.catalog
     lost: dict[int, Loss] = {}
     users = catalog.memory.by_term(catalog.routines, _schema_and_types)
-    missing = [
-        each for each in users if not (each in catalog.schemas if isinstance(each, str) else exists(each, catalog))
-    ]
-    for routine in map(
-        catalog.routines.__getitem__, sorted({routine.id for each in missing for routine in users[each]})
-    ):
+    doubtful = users.keys() - catalog.schemas.keys()
+    missing = [each for each in doubtful if isinstance(each, str) or not exists(each, catalog)]
+    affected = {routine.id: routine for each in missing for routine in users[each]}
+    for _, routine in sorted(affected.items()):
         gone = [] if routine.schema in catalog.schemas else [f"schema {routine.schema}"]
         gone += [f"type {type_text(each, before)}" for each in routine.types if not exists(each, catalog)]
         if gone and routine.is_constructor:  # It needs no CASCADE, and `execution.dependents` finds its callers.

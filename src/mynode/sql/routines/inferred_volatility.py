@@ -38,12 +38,8 @@ def with_inferred_volatility(routine: Routine, types: Sequence[DataType], catalo
     if found is None:
         token = _depth.set(_depth.get() + 1)
         try:
-            body = body_of(routine)
-            bound = (
-                bound_expression(body[0], inputs, TableNames(catalog))
-                if isinstance(body, list) and len(body) == 1
-                else None
-            )
+            body, tables = body_of(routine), TableNames(catalog)
+            bound = bound_expression(body[0], inputs, tables) if isinstance(body, list) and len(body) == 1 else None
         except SqlError:  # The call reports it.
             bound = None
         finally:
