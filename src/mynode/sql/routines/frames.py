@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace as changed
 from functools import partial
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final, Generic, TypeGuard, TypeVar
+from typing import TYPE_CHECKING, Final, Generic, TypeAlias, TypeGuard, TypeVar
 
 from msgspec.structs import replace
 
@@ -33,7 +33,6 @@ from mynode.relation.roles import viewer
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.engine import PreparedStatement, nested
 from mynode.sql.execution.context import ExecutionContext, Memory
-from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.system import HAS_SET, settings_of
 from mynode.sql.plan.result import Completion
 from mynode.sql.routines import settings
@@ -48,6 +47,8 @@ if TYPE_CHECKING:
     from mynode.sql.routines.invocation import Instance
 
 T = TypeVar("T")
+Sink: TypeAlias = Callable[[list[Row], Sequence[str], Sequence[SqlType]], None]
+"""Takes each batch of a statement's rows, with the names and types of its columns."""
 _ON_DATA: Final = ast.DataStatement | ast.Call
 
 
@@ -59,7 +60,7 @@ class Result(Frozen):
     """What a statement returned. `names` is empty unless it is a statement that returns rows.
 
     Attributes:
-        rows: at least the first two, unless they went into a spool.
+        rows: at least the first two, unless they went into a `Sink`.
         has_keys: the rows have a last value beyond `names`; see `ast.Query.with_keys`.
     """
 
@@ -210,7 +211,7 @@ class Frame:
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
-    def execute(self, sql: Sql, *, most: int | None = None, into: Spool[Row] | None = None) -> Result:
+    def execute(self, sql: Sql, *, most: int | None = None, into: Sink | None = None) -> Result:
         """Run a statement with the variables as parameters.
 
         Args:
@@ -219,7 +220,7 @@ class Frame:
         """
         return self._execute(sql, tuple(self.values), self.types, self.tables, most, into)
 
-    def execute_text(self, text: str, arguments: Sequence[tuple[Value, SqlType]], into: Spool[Row] | None) -> Result:
+    def execute_text(self, text: str, arguments: Sequence[tuple[Value, SqlType]], into: Sink | None) -> Result:
         """Run a statement that was put together at run time. It sees the arguments, but no variables.
 
         Without arguments, texts that differ only in their literals share a plan, as those of clients do.
@@ -251,7 +252,7 @@ class Frame:
         types: Sequence[SqlType],
         tables: Mapping[str, int],
         most: int | None,
-        into: Spool[Row] | None,
+        into: Sink | None,
     ) -> Result:
         transaction, self.context.kept = self.context.transaction, {}  # The statement can outdate what was kept.
         postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
@@ -266,7 +267,7 @@ class Frame:
             if parsed.control is not None:
                 result = Result(*settings.run_control(parsed.control, self.context, sql.command))
                 if into is not None:
-                    into.add(result.rows)
+                    into(result.rows, result.names, result.types)
                 return result
             if not is_data:
                 settings.prepare_for(parsed, self.context)
@@ -284,12 +285,13 @@ class Frame:
             memory = Memory(self.activation.memory.held_bytes)
             context = replace(self.context, parameters=values, memory=memory, outer={}, kept={}, held=[], measures={})
             execution = prepared.run(context)
+            names, column_types = [column.name for column in prepared.columns], prepared.column_types
             rows: list[Row] = []
             try:
                 while most is None or len(rows) < most or not isinstance(parsed.ast, ast.Query):
                     batch = next(execution)
                     if into is not None:
-                        into.add(batch)
+                        into(batch, names, column_types)
                     elif len(rows) < 2:
                         rows += batch
                 execution.close()
@@ -304,7 +306,6 @@ class Frame:
             elif HAS_SET in context.kept:
                 settings.refresh(self.context)
                 self.context.forget_results()
-            names, column_types = [column.name for column in prepared.columns], prepared.column_types
             if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
                 return Result(names[:-1], column_types[:-1], rows, completion, has_keys=True)
             return Result(names, column_types, rows, completion)

@@ -24,7 +24,7 @@ from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Activation, running_in, too_deep
 from mynode.sql.routines.data_types import TRIGGER, DataType, WrittenType, written_type
 from mynode.sql.routines.embedded_sql import Sql
-from mynode.sql.routines.frames import Frame, Result
+from mynode.sql.routines.frames import Frame
 from mynode.sql.routines.plpgsql.interpreter import Interpreter
 from mynode.sql.routines.plpgsql.nodes import Program
 from mynode.sql.routines.plpgsql.parser import parse_body
@@ -35,6 +35,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.records import Record
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import RECORD, TEXT, VOID, Row, SqlType, Value
 
 _KEPT_BODIES: Final = 256
@@ -184,13 +185,15 @@ class Instance:
             raise self._mismatch(_NO_ROWS)
         if results is None:
             result = frame.execute(body[-1], most=1)
-            convert = self._converter(result, frame.context)
+            convert = self._converter(result.names, result.types, frame.context)
             return convert(result.rows[0]) if result.rows else None
-        spool: Spool[Row] = Spool(frame.activation.memory)
-        with spool:
-            convert = self._converter(frame.execute(body[-1], into=spool), frame.context)
-            for rows in spool.batches():
-                results.add([(convert(row),) for row in rows])
+
+        def add(rows: list[Row], names: Sequence[str], types: Sequence[SqlType]) -> None:
+            results.add(list(zip(map(self._converter(names, types, frame.context), rows))), estimated_bytes(rows))
+
+        result = frame.execute(body[-1], into=add)
+        if not results:
+            self.is_whole(result.types)
         return None
 
     # --- the results of functions in SQL ------------------------------------------------------------------------------
@@ -220,13 +223,15 @@ class Instance:
         if self.result.type is not VOID:
             self.is_whole(types)
 
-    def _converter(self, result: Result, context: ExecutionContext) -> Callable[[Row], Value]:
-        wanted, types = self.result, result.types
+    def _converter(
+        self, names: Sequence[str], types: Sequence[SqlType], context: ExecutionContext
+    ) -> Callable[[Row], Value]:
+        wanted = self.result
         if self.is_whole(types):
             return lambda row: wanted.convert(row[0], types[0], context)
         if wanted.fields:
             return lambda row: wanted.row(row, types, context)
-        return lambda row: Record(tuple(result.names), row)
+        return lambda row: Record(tuple(names), row)
 
     def is_whole(self, types: Sequence[SqlType]) -> bool:
         """Whether the only column is the result, rather than the columns being its entries. Raises for other types."""

@@ -35,7 +35,7 @@ from mynode.sql.routines import settings
 from mynode.sql.routines.data_types import TRIGGER, DataType, field_types
 from mynode.sql.routines.embedded_sql import Sql
 from mynode.sql.routines.errors import RoutineError
-from mynode.sql.routines.frames import Frame, Result
+from mynode.sql.routines.frames import Frame, Result, Sink
 from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.plpgsql.conditions import codes_of, is_sqlstate, matches
 from mynode.sql.routines.plpgsql.cursors import Cursor
@@ -47,6 +47,7 @@ from mynode.values.arrays import dimensions
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.portions import joined
 from mynode.values.records import Record
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import BIGINT, BOOLEAN, RECORD, REFCURSOR, TEXT, VOID, Row, SqlType, Value
 
 _Jump: TypeAlias = nodes.Exit | nodes.Return | None
@@ -339,7 +340,7 @@ class Interpreter:
         if isinstance(node.query, nodes.Open):
             cursor = cursors[name := self._open(node.query)]
         else:
-            name, cursor = None, Cursor(*self._rows_of(node.query))
+            name, cursor = None, self._cursor_for(node.query)
         names, types, has_keys = cursor.result.names, cursor.result.types, cursor.result.has_keys
 
         def assign(variables: Variables, row: Row | None) -> None:
@@ -425,37 +426,41 @@ class Interpreter:
 
     def _return_next(self, node: nodes.ReturnNext) -> None:
         value = self._outputs() if node.value is None else self._returned(node.value)
-        self._add_results([value])
+        assert self._results is not None
+        self._results.add(((value,),))
 
     def _return_query(self, node: nodes.ReturnQuery) -> None:
-        (result, spool), wanted, context = self._rows_of(node.query), self._result, self._frame.context
-        names, types = tuple(result.names), result.types
-        with spool:
-            if wanted.type is not RECORD:
-                self._check_structure(types, "structure of query does not match function result type")
-            for rows in spool.batches():
-                if wanted.type is RECORD:
-                    self._add_results([Record(names, row) for row in rows])
-                elif wanted.fields:
-                    self._add_results([wanted.row(row, types, context) for row in rows])
-                else:
-                    self._add_results([wanted.convert(row[0], types[0], context) for row in rows])
-            self._row_count = len(spool)
-        self._set_found(self._row_count > 0)
+        results, wanted, context = self._results, self._result, self._frame.context
+        assert results is not None
+        before = len(results)
 
-    def _add_results(self, values: list[Value]) -> None:
-        assert self._results is not None
-        self._results.add(list(zip(values)))
+        def add(rows: list[Row], names: Sequence[str], types: Sequence[SqlType]) -> None:
+            values: list[Row]
+            if wanted.type is RECORD:
+                values = [(Record(tuple(names), row),) for row in rows]
+            else:
+                self._check_structure(types, "structure of query does not match function result type")
+                values = [
+                    (wanted.row(row, types, context) if wanted.fields else wanted.convert(row[0], types[0], context),)
+                    for row in rows
+                ]
+            results.add(values, estimated_bytes(rows))
+
+        result = self._query(node.query, add)
+        self._row_count = len(results) - before
+        if not self._row_count:
+            add([], result.names, result.types)
+        self._set_found(self._row_count > 0)
 
     # --- SQL ----------------------------------------------------------------------------------------------------------
 
-    def _execute(self, query: nodes.Query, *, most: int | None = None, into: Spool[Row] | None = None) -> Result:
+    def _execute(self, query: nodes.Query, *, most: int | None = None, into: Sink | None = None) -> Result:
         try:
             return self._executed(query, most, into)
         except Suspension:
             raise cannot_end("EXECUTE or a nested DO") from None
 
-    def _executed(self, query: nodes.Query, most: int | None, into: Spool[Row] | None) -> Result:
+    def _executed(self, query: nodes.Query, most: int | None, into: Sink | None) -> Result:
         frame = self._frame
         if isinstance(query, Sql):
             return frame.execute(query, most=most, into=into)
@@ -465,23 +470,24 @@ class Interpreter:
             raise NullValueNotAllowedError("query string argument of EXECUTE is null")
         arguments = [frame.evaluate(argument) for argument in query.arguments]
         result = Result((), (), [], Completion("", 0))
-        for statement in split_statements(text):
-            if into is not None:
-                into.close()  # Only the last statement counts.
-            result = frame.execute_text(statement, arguments, into)
+        statements = split_statements(text)
+        for number, statement in enumerate(statements, 1):
+            result = frame.execute_text(statement, arguments, into if number == len(statements) else None)
         return result
 
-    def _rows_of(self, query: nodes.Query) -> tuple[Result, Spool[Row]]:
-        """Runs a query to its end. The caller must close the spool."""
+    def _query(self, query: nodes.Query, into: Sink) -> Result:
+        result = self._execute(query, into=into)
+        if not result.names and not result.completion.tag.startswith("SELECT"):
+            raise RoutineError("42P11", f"cannot open {result.completion.tag.partition(' ')[0]} query as cursor")
+        return result
+
+    def _cursor_for(self, query: nodes.Query) -> Cursor:
         spool: Spool[Row] = Spool(self._frame.activation.memory, loads=1)
         try:
-            result = self._execute(query, into=spool)
+            return Cursor(self._query(query, lambda rows, _names, _types: spool.add(rows)), spool)
         except BaseException:
             spool.close()
             raise
-        if not result.names and not result.completion.tag.startswith("SELECT"):
-            raise RoutineError("42P11", f"cannot open {result.completion.tag.partition(' ')[0]} query as cursor")
-        return result, spool
 
     def _perform(self, node: nodes.Perform) -> None:
         self._row_count = self._frame.execute(node.query).completion.rows_affected
@@ -545,7 +551,7 @@ class Interpreter:
             name = next(each for each in names if each not in cursors and not (session and session.has_cursor(each)))
         for slot, argument in node.arguments:
             self._variables.assign(nodes.Target(slot), *frame.evaluate(argument))
-        cursor = cursors[name] = Cursor(*self._rows_of(node.query))
+        cursor = cursors[name] = self._cursor_for(node.query)
         cursor.is_for_caller = REFCURSOR.oid in (
             self._routine.result,
             *(each.type for each in self._routine.parameters),
