@@ -389,8 +389,10 @@ class SqlEngine:
 
         def is_dead(basis: int, made: object) -> bool:
             reliance: Reliance | None = getattr(made, "reliance", None)
-            if reliance is None or basis not in kept:
-                return reliance is not None
+            if reliance is None:  # It is only a parsed text.
+                return False
+            if basis not in kept:
+                return True
             if reliance.schemas:  # After its session has ended, nothing would replace it.
                 return not any(map(reliance.holds_in, kept[basis]))
             return not reliance.lasts and (basis, reliance.version) in gone

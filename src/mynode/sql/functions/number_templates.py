@@ -353,7 +353,9 @@ def _format_for(template: str, decimals: int, shape: str) -> str:
 
 
 def _written(template: str, decimals: int, number: str) -> str:
-    layout = replace(number_layout(template), decimals=decimals)
+    layout = number_layout(template)
+    if decimals != layout.decimals:
+        layout = replace(layout, decimals=decimals)
     return _Writer(layout, number.removeprefix("-"), "-" if number.startswith("-") else "+").written()
 
 

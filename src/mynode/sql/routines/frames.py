@@ -60,15 +60,14 @@ class Result(Frozen):
     """What a statement returned. `names` is empty unless it is a statement that returns rows.
 
     Attributes:
-        rows: at least the first two, unless they went into a `Sink`.
-        has_keys: the rows have a last value beyond `names`; see `ast.Query.with_keys`.
+        rows: at least the first two, unless they went into a `Sink`. For `ast.Query.with_keys`, they have a last value
+            beyond `names`.
     """
 
     names: Sequence[str]
     types: Sequence[SqlType]
     rows: list[Row]
     completion: Completion
-    has_keys: bool = False
 
 
 class _Found(Frozen, Generic[T]):
@@ -307,7 +306,7 @@ class Frame:
                 settings.refresh(self.context)
                 self.context.forget_results()
             if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
-                return Result(names[:-1], column_types[:-1], rows, completion, has_keys=True)
+                return Result(names[:-1], column_types[:-1], rows, completion)
             return Result(names, column_types, rows, completion)
         except IndexTooBigError as error:  # The session would complete the index outside of the transaction.
             raise ProgramLimitExceededError(error.message, hint="Create the index outside of a routine.") from None

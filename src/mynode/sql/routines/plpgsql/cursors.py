@@ -18,7 +18,7 @@ class Cursor:
     """The rows of a query and a position: 0 is before the first row, and one more than their number after the last.
 
     Attributes:
-        rows: they end with their keys if the result `has_keys`.
+        rows: a value beyond the result's `names` is that of `ast.Query.with_keys`.
         is_in_loop: a FOR loop reads the rows, and frees them when it ends.
     """
 
@@ -56,22 +56,22 @@ class Cursor:
         session.adopt_cursor(name, list(zip(result.names, result.types, strict=True)), self._remaining())
 
     def _remaining(self) -> Iterator[list[Row]]:
+        width = len(self.result.names)
         while rows := self._spool.portion(self._position, ROWS_PER_BATCH):
             self._position += len(rows)
-            yield [row[:-1] for row in rows] if self.result.has_keys else rows
+            yield [row[:width] for row in rows]
 
     @property
     def current_keys(self) -> Row | None:
         """The keys of the row at the position, for WHERE CURRENT OF; None if there is no such row."""
         if self.row is None:
             return None
-        keys = self.rows[self._position - 1][-1] if self.result.has_keys else ()
+        row = self.rows[self._position - 1]
+        keys = row[-1] if len(row) > len(self.result.names) else ()
         return keys if isinstance(keys, tuple) else ()
 
     @property
     def row(self) -> Row | None:
         """The row at the position."""
-        if not 0 < self._position <= len(self.rows):
-            return None
-        row = self.rows[self._position - 1]
-        return row[:-1] if self.result.has_keys else row
+        is_on_row = 0 < self._position <= len(self.rows)
+        return self.rows[self._position - 1][: len(self.result.names)] if is_on_row else None

@@ -341,12 +341,12 @@ class Interpreter:
             cursor = cursors[name := self._open(node.query)]
         else:
             name, cursor = None, self._cursor_for(node.query)
-        names, types, has_keys = cursor.result.names, cursor.result.types, cursor.result.has_keys
+        names, types, width = cursor.result.names, cursor.result.types, len(cursor.result.names)
 
         def assign(variables: Variables, row: Row | None) -> None:
             if name is not None:
                 cursor.move("forward", 1)
-            variables.assign_row(node.targets, row[:-1] if has_keys and row else row, names, types)
+            variables.assign_row(node.targets, row and row[:width], names, types)
 
         cursor.is_in_loop, goes_on = True, False
         try:
@@ -552,10 +552,7 @@ class Interpreter:
         for slot, argument in node.arguments:
             self._variables.assign(nodes.Target(slot), *frame.evaluate(argument))
         cursor = cursors[name] = self._cursor_for(node.query)
-        cursor.is_for_caller = REFCURSOR.oid in (
-            self._routine.result,
-            *(each.type for each in self._routine.parameters),
-        )
+        cursor.is_for_caller = REFCURSOR.oid in self._routine.types
         frame.values[node.cursor] = name
         return name
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Callable, Container
 from dataclasses import replace
-from typing import Final
+from typing import Final, TypeVar
 
 from mynode.base.sql_errors import (
     InvalidParameterValueError,
@@ -18,6 +18,7 @@ from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER
 from mynode.values.intervals import FIELDS
 from mynode.values.types import EXTENSION_TYPES
 
+T = TypeVar("T")
 ROLE_WORDS: Final = frozenset({"role", "user", "group"})
 _TYPE_NAMES: Final = UNRESERVED | FUNCTION_ONLY | {IDENTIFIER, "INTERVAL"}
 _SECOND_WORDS: Final = frozenset(
@@ -43,11 +44,16 @@ def parse_columns(cursor: Cursor) -> tuple[ast.Identifier, ...]:
 
 def parse_names(cursor: Cursor) -> tuple[ast.Identifier, ...]:
     """`name, ...)`."""
-    columns = [parse_column(cursor)]
+    return parse_list(cursor, parse_column)
+
+
+def parse_list(cursor: Cursor, parse_item: Callable[[Cursor], T]) -> tuple[T, ...]:
+    """`item, ...)`."""
+    items = [parse_item(cursor)]
     while cursor.accept(","):
-        columns.append(parse_column(cursor))
+        items.append(parse_item(cursor))
     cursor.expect(")")
-    return tuple(columns)
+    return tuple(items)
 
 
 def parse_table(cursor: Cursor) -> ast.TableName:

@@ -15,7 +15,7 @@ from mynode.sql.syntax.parser.discard import parse_discard
 from mynode.sql.syntax.parser.dml import parse_delete, parse_insert, parse_update
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.locking import parse_lock
-from mynode.sql.syntax.parser.names import parse_type
+from mynode.sql.syntax.parser.names import parse_list, parse_type
 from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten
 from mynode.sql.syntax.parser.prepared import parse_execute
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_with_changes
@@ -190,16 +190,11 @@ def _parse_prepare(cursor: Cursor) -> ast.Prepare:
     if cursor.symbol == "TRANSACTION" and cursor.following.symbol == STRING:
         raise cursor.unsupported("PREPARE TRANSACTION is", "Commit the transaction in one step.")
     name = cursor.name("a statement name").value
-    types: list[ast.TypeName] = []
-    if cursor.accept("("):
-        types.append(parse_type(cursor))
-        while cursor.accept(","):
-            types.append(parse_type(cursor))
-        cursor.expect(")")
+    types = parse_list(cursor, parse_type) if cursor.accept("(") else ()
     cursor.expect("AS")
     start = cursor.token.position
     statement = _parse_data_statement(cursor)
-    return ast.Prepare(name, tuple(types), statement, cursor.text_since(start), position)
+    return ast.Prepare(name, types, statement, cursor.text_since(start), position)
 
 
 def _parse_deallocate(cursor: Cursor) -> ast.Deallocate:
