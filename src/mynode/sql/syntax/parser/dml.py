@@ -9,7 +9,7 @@ from mynode.sql.syntax.parser import indexes
 from mynode.sql.syntax.parser.arrays import parse_subscripts
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import QUERY_TAILS, at_query, parse_expression
-from mynode.sql.syntax.parser.names import parse_changed_table, parse_column, parse_columns, parse_table
+from mynode.sql.syntax.parser.names import parse_changed_table, parse_column, parse_columns, parse_list, parse_table
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_insert_values, parse_query, parse_select_list
 from mynode.sql.syntax.parser.sources import parse_sources
 from mynode.sql.syntax.tokens import tokenize
@@ -170,10 +170,7 @@ def _parse_assignments(cursor: Cursor) -> list[ast.Assignment | ast.RowAssignmen
         query = parse_query(cursor)
         cursor.expect(")")
         return [ast.RowAssignment(columns, query)]
-    values = [_parse_value(cursor)]
-    while cursor.accept(","):
-        values.append(_parse_value(cursor))
-    cursor.expect(")")
+    values = parse_list(cursor, _parse_value)
     if len(values) != len(columns):
         raise SqlSyntaxError("number of columns does not match number of values", position=position)
     return [ast.Assignment(column, value) for column, value in zip(columns, values, strict=True)]

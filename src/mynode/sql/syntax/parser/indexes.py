@@ -13,6 +13,7 @@ from mynode.sql.syntax.parser.names import (
     parse_collation,
     parse_column,
     parse_columns,
+    parse_list,
     parse_relation,
     parse_table,
     skip_storage_parameters,
@@ -116,11 +117,7 @@ def _parse_method(cursor: Cursor) -> str:
 def parse_index_columns(cursor: Cursor) -> tuple[ast.IndexColumn, ...]:
     """`({column | function(...) | (expression)} [COLLATE name] [class] [ASC | DESC] [NULLS FIRST | LAST], ...)`."""
     cursor.expect("(")
-    columns = [_parse_index_column(cursor)]
-    while cursor.accept(","):
-        columns.append(_parse_index_column(cursor))
-    cursor.expect(")")
-    return tuple(columns)
+    return parse_list(cursor, _parse_index_column)
 
 
 def _parse_index_column(cursor: Cursor) -> ast.IndexColumn:

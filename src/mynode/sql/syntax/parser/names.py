@@ -241,11 +241,7 @@ def parse_type_arguments(cursor: Cursor) -> tuple[int, ...]:
     if cursor.symbol != "(":
         return ()
     cursor.advance()
-    arguments = [_type_argument(cursor)]
-    while cursor.accept(","):
-        arguments.append(_type_argument(cursor))
-    cursor.expect(")")
-    return tuple(arguments)
+    return parse_list(cursor, _type_argument)
 
 
 def _type_argument(cursor: Cursor) -> int:

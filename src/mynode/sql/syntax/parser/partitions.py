@@ -7,7 +7,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.indexes import parse_index_columns
-from mynode.sql.syntax.parser.names import parse_table
+from mynode.sql.syntax.parser.names import parse_list, parse_table
 from mynode.sql.syntax.tokens import INTEGER
 from mynode.values.types import MAX_INTEGER
 
@@ -58,11 +58,7 @@ def parse_bound(cursor: Cursor) -> ast.PartitionBound:
 def _parse_values(cursor: Cursor) -> tuple[ast.Expression, ...]:
     cursor.expect("(")
     with cursor.without_parameters():
-        values = [parse_expression(cursor)]
-        while cursor.accept(","):
-            values.append(parse_expression(cursor))
-    cursor.expect(")")
-    return tuple(values)
+        return parse_list(cursor, parse_expression)
 
 
 def parse_attach(cursor: Cursor, *, with_bound: bool) -> ast.AttachPartition:

@@ -15,7 +15,7 @@ from mynode.sql.syntax.parser.calls import parse_qualified_column
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import QUERY_TAILS, parse_expression
 from mynode.sql.syntax.parser.locking import parse_locking
-from mynode.sql.syntax.parser.names import parse_columns, parse_table
+from mynode.sql.syntax.parser.names import parse_columns, parse_list, parse_table
 from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.parser.search_cycle import parse_cycle, parse_search
 from mynode.sql.syntax.parser.sources import parse_sources
@@ -352,11 +352,7 @@ def _parse_into(cursor: Cursor, select_position: int) -> None:
 def _parse_distinct_on(cursor: Cursor) -> tuple[ast.Expression, ...]:
     """`(expression, ...)`."""
     cursor.expect("(")
-    expressions = [parse_expression(cursor)]
-    while cursor.accept(","):
-        expressions.append(parse_expression(cursor))
-    cursor.expect(")")
-    return tuple(expressions)
+    return parse_list(cursor, parse_expression)
 
 
 def _parse_as_of(cursor: Cursor) -> None:
