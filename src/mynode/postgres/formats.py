@@ -21,7 +21,7 @@ from mynode.base.sql_errors import (
 from mynode.postgres import binary, replies
 from mynode.postgres.replies import WireColumn
 from mynode.relation.catalog import FIRST_OID
-from mynode.session.api import ColumnInfo, TypeNames
+from mynode.session.api import ColumnInfo, TypeNames, origins_of
 from mynode.values.bit_strings import bits_of
 from mynode.values.inet import Inet
 from mynode.values.range_forms import format_range
@@ -301,16 +301,18 @@ def shape(columns: Sequence[ColumnInfo], formats: Sequence[int]) -> tuple[bytes,
 
     Raises `ProtocolViolationError` for a wrong number of formats.
     """
-    return _shape(tuple(columns), tuple(formats))
+    return _shape(tuple(columns), origins_of(columns), tuple(formats))
 
 
 @lru_cache(PLAN_CACHE_ENTRIES)
-def _shape(columns: tuple[ColumnInfo, ...], formats: tuple[int, ...]) -> tuple[bytes, Sequence[Encode]]:
+def _shape(
+    columns: tuple[ColumnInfo, ...], origins: tuple[tuple[int, int], ...], formats: tuple[int, ...]
+) -> tuple[bytes, Sequence[Encode]]:
     described: list[WireColumn] = []
     encoders: list[Encode] = []
-    for column, each in zip(columns, spread(formats, len(columns), "result"), strict=True):
+    for column, origin, each in zip(columns, origins, spread(formats, len(columns), "result"), strict=True):
         type_ = column.sql_type
-        described.append(WireColumn(column.name, type_.oid, type_.length, type_.modifier, is_binary=bool(each)))
+        described.append(WireColumn(column.name, type_.oid, type_.length, type_.modifier, bool(each), *origin))
         is_text = not each or type_ is TEXT or type_.base is BPCHAR
         encoders.append(_text_encoder(type_) if is_text else _binary(type_.base).encode)
     return replies.columns(described), encoders

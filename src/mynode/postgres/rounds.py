@@ -40,7 +40,15 @@ from mynode.postgres.requests import Parse, whole_requests
 from mynode.postgres.series import SYNC, Scripts, Series, up_to_sync
 from mynode.postgres.session import PostgresSession
 from mynode.postgres.statements import Statement, is_ordinary
-from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, StatementRequest, TransactionStatus
+from mynode.session.api import (
+    ColumnInfo,
+    Completion,
+    Row,
+    StatementReply,
+    StatementRequest,
+    TransactionStatus,
+    origins_of,
+)
 from mynode.sql.syntax.tokens import locate_statements
 from mynode.values.sizes import has_long_value
 from mynode.values.types import SqlType
@@ -318,7 +326,7 @@ class Rounds:
         if types is None or status is None:
             return None
         try:
-            shared, told = _described(preparation.parse, types, columns)
+            shared, told = _described(preparation.parse, types, columns, origins_of(columns))
         except MyNodeError:
             return None
         if not self._session.accept(reply, status):
@@ -396,7 +404,9 @@ def _parsed(parse: bytes) -> Statement | None:
 
 
 @lru_cache(PLAN_CACHE_ENTRIES)
-def _described(parse: bytes, types: tuple[SqlType, ...], columns: tuple[ColumnInfo, ...]) -> tuple[Statement, bytes]:
+def _described(
+    parse: bytes, types: tuple[SqlType, ...], columns: tuple[ColumnInfo, ...], _origins: object
+) -> tuple[Statement, bytes]:
     """Like `_parsed`, with a description. Also returns the replies to a `Describe` of the statement."""
     parsed = _parsed(parse) or unreachable("a round prepares one statement")
     shared = Statement(parsed.sql, parsed.declared)

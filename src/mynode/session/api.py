@@ -16,6 +16,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.sql.plan.result import ColumnInfo as ColumnInfo
 from mynode.sql.plan.result import Completion as Completion
 from mynode.sql.plan.result import Notice as Notice
+from mynode.sql.plan.result import origins_of as origins_of
 from mynode.values.types import TEXT, TEXTS, SqlType
 from mynode.values.types import Row as Row
 from mynode.values.types import Value as Value

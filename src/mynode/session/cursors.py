@@ -12,7 +12,7 @@ out of memory.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from math import inf
 from typing import Final
@@ -67,8 +67,8 @@ class Cursor:
         "scrolls",
     )
 
-    def __init__(self, run: Execution, columns: Sequence[ColumnInfo], memory: Memory) -> None:
-        self.columns = tuple(columns)
+    def __init__(self, run: Execution, columns: tuple[ColumnInfo, ...], memory: Memory) -> None:
+        self.columns = columns
         self.holds = self.has_keys = False
         self.scrolls: bool | None = False
         self._run: Execution | None = run

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, partial
@@ -46,7 +46,7 @@ from mynode.sql.parsed import ParsedStatement
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import is_volatile_plan, nodes
-from mynode.sql.plan.result import ColumnInfo, Notice
+from mynode.sql.plan.result import ColumnInfo, Notice, TableColumns
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.explain import ExplainFormat
@@ -367,5 +367,7 @@ def _plan_columns(node: plan.Plan) -> Sequence[PlanColumn]:
     return ()
 
 
-def _column_infos(columns: Iterable[PlanColumn]) -> tuple[ColumnInfo, ...]:
-    return tuple(ColumnInfo.of(column.name, column.declared_type) for column in with_pauses(columns))
+def _column_infos(columns: Sequence[PlanColumn]) -> TableColumns:
+    found = TableColumns(ColumnInfo.of(column.name, column.declared_type) for column in with_pauses(columns))
+    found.origins = tuple(column.origin for column in columns)
+    return found

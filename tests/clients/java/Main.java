@@ -3,6 +3,7 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
+import java.sql.ResultSetMetaData;
 import java.sql.SQLException;
 import java.sql.Types;
 import java.time.OffsetDateTime;
@@ -28,6 +29,7 @@ public final class Main {
                 failure(database);
                 batch(database);
                 metadata(database);
+                updatableRows(database);
                 calls(database);
             } finally {
                 run(database, "DROP TABLE java_book");
@@ -130,6 +132,19 @@ public final class Main {
         equal("a row identifier", database.getMetaData().getBestRowIdentifier(null, "public", "java_book", 0, true).next(), true);
         equal("a foreign key", database.getMetaData().getImportedKeys(null, "public", "java_book").next(), false);
         equal("a type", database.getMetaData().getTypeInfo().next(), true);
+    }
+
+    private static void updatableRows(Connection database) throws SQLException {
+        try (var query = database.createStatement(ResultSet.TYPE_SCROLL_INSENSITIVE, ResultSet.CONCUR_UPDATABLE)) {
+            ResultSet rows = query.executeQuery("SELECT id, title FROM java_book WHERE id = 1");
+            equal("the table of a column", rows.getMetaData().getTableName(2), "java_book");
+            equal("whether it can be NULL", rows.getMetaData().isNullable(2), ResultSetMetaData.columnNoNulls);
+            rows.next();
+            rows.updateString("title", "Emma");
+            rows.updateRow();
+            rows.refreshRow();
+            equal("the changed title", rows.getString("title"), "Emma");
+        }
     }
 
     private static void calls(Connection database) throws SQLException {

@@ -14,10 +14,12 @@ from itertools import count
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import AmbiguousAliasError, AmbiguousColumnError, UndefinedColumnError, UndefinedTableError
+from mynode.relation.catalog import FIRST_OID
 from mynode.relation.names import RelationKey, name_of
-from mynode.relation.schema import Table
+from mynode.relation.schema import NO_ID, Table
 from mynode.sql.binding.repetitions import Repetitions
 from mynode.sql.plan.expressions import PlanColumn
+from mynode.sql.plan.result import NO_ORIGIN, Origin
 from mynode.sql.syntax import ast
 from mynode.values.types import SqlType
 
@@ -41,10 +43,11 @@ class ColumnIds:
         source: str | None = None,
         deferred: bool = False,
         declared: SqlType | None = None,
+        origin: Origin = NO_ORIGIN,
     ) -> PlanColumn:
         """A new column. For the arguments see `PlanColumn`."""
         pause_if_due()
-        return PlanColumn(next(self._next), name, type_, nullable, source, deferred, declared)
+        return PlanColumn(next(self._next), name, type_, nullable, source, deferred, declared, False, origin)
 
     def subquery_name(self, *, runs_once: bool) -> str:
         """The name of the next sub-query in EXPLAIN."""
@@ -56,9 +59,17 @@ class ColumnIds:
 
     def of_table(self, table: Table, alias: str) -> tuple[PlanColumn, ...]:
         """A new column for each column of the table, in the same order."""
+        is_stored = table.id != NO_ID and table.query is None
         return tuple(
-            self.column(column.name, column.type.base, nullable=not column.not_null, source=alias, declared=column.type)
-            for column in table.columns
+            self.column(
+                column.name,
+                column.type.base,
+                nullable=not column.not_null,
+                source=alias,
+                declared=column.type,
+                origin=(FIRST_OID + table.id, number) if is_stored else NO_ORIGIN,
+            )
+            for number, column in enumerate(table.columns, 1)
         )
 
     def of_new_row(self, table: Table) -> tuple[PlanColumn, ...]:

@@ -18,6 +18,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.windows import WindowFunction
+from mynode.sql.plan.result import NO_ORIGIN, Origin
 from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
 from mynode.values.compare import exact
 from mynode.values.types import BOOLEAN, SqlType, Value
@@ -33,6 +34,7 @@ class PlanColumn:
         deferred: it can hold a `Deferred` error, which is raised only if the value is used.
         declared: its type with modifiers, if it comes straight from a table's column or from a cast.
         in_branch: it is deferred because of CASE, OR or the like. After a mere AND, its sub-query may become a join.
+        origin: the table's column whose values it has, for PostgreSQL's clients.
     """
 
     id: int
@@ -43,10 +45,13 @@ class PlanColumn:
     deferred: bool = field(compare=False, default=False)
     declared: SqlType | None = field(compare=False, default=None)
     in_branch: bool = field(compare=False, default=False)
+    origin: Origin = field(compare=False, default=NO_ORIGIN)
 
     def called(self, name: str, source: str | None) -> PlanColumn:
         """The same column with other names. Each `SELECT *` passes here, and `replace` takes three times as long."""
-        return PlanColumn(self.id, name, self.type, self.nullable, source, self.deferred, self.declared, self.in_branch)
+        return PlanColumn(
+            self.id, name, self.type, self.nullable, source, self.deferred, self.declared, self.in_branch, self.origin
+        )
 
     @property
     def declared_type(self) -> SqlType:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Sequence
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.values.types import TEXT, SqlType, type_from_text, type_of_oid
@@ -29,6 +30,26 @@ class ColumnInfo(Frozen):
     def sql_type(self) -> SqlType:
         """The column's type; TEXT if it is not known."""
         return self.type or type_from_text(self.type_name) or TEXT
+
+
+Origin: TypeAlias = tuple[int, int]
+"""A table's column in `pg_attribute`: its `attrelid` and `attnum`."""
+NO_ORIGIN: Final = (0, 0)
+
+
+class TableColumns(tuple[ColumnInfo, ...]):
+    """The columns of a result, with the table's column that each one comes from.
+
+    The origins take no part in comparisons, because a prepared statement stays valid if its names come to mean other
+    tables. So a cache of descriptions needs `origins_of` in its key.
+    """
+
+    origins: tuple[Origin, ...]
+
+
+def origins_of(columns: Sequence[ColumnInfo]) -> tuple[Origin, ...]:
+    """One for each column. They do not leave the node, and a stored outcome does not have them."""
+    return columns.origins if isinstance(columns, TableColumns) else (NO_ORIGIN,) * len(columns)
 
 
 ROW_KEY: Final = "\0key"

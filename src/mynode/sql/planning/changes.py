@@ -40,7 +40,7 @@ from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import Pending, parted, per_row, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of, is_nullable
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of
 from mynode.sql.planning import conflicts, copied_values, plain_rows, references
 from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
@@ -487,8 +487,7 @@ class ChangePlanner:
         outputs = [output for item in items for output in outputs_of(item, scope, binder)]
         values = tuple(binder.settled(output.value) for output in outputs)
         columns = tuple(
-            self._ids.column(output.name, value.type, nullable=is_nullable(value), declared=output.declared)
-            for output, value in zip(outputs, values, strict=True)
+            replace(output, value=value).column(self._ids) for output, value in zip(outputs, values, strict=True)
         )
         pending = _with_needed(computed, values, binder.take_pending())
         return plan.Returning(per_row(row, None, (values, pending), self._ids), columns)

@@ -58,7 +58,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
 )
 from mynode.sql.plan.parts import calls_volatile, outer_columns
-from mynode.sql.plan.result import ROW_KEY
+from mynode.sql.plan.result import NO_ORIGIN, ROW_KEY
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, UNKNOWN
@@ -281,7 +281,10 @@ class FromPlanner:
         schema = reference.table.schema or schema_of(key)
         full_name = None if reference.alias else qualified(schema, reference.table.name)
         if bound is None:
-            return _called(query, name, reference, full_name)
+            columns = called(query.columns, name, reference.columns)
+            if is_view:  # Its tables are none of the client's business.
+                columns = tuple(replace(column, origin=NO_ORIGIN) for column in columns)
+            return Rows(query, Scope((Source(name, columns, qualified=full_name),)))
         known = [replace(query.columns[ordinal], name=written) for written, ordinal in bound.columns]
         columns = called(known, name, reference.columns)
         row = self._row_in_view(query.columns, columns, reference)
@@ -441,15 +444,10 @@ def _all_outer(expression: Expression) -> Expression:
     return as_outer(expression, columns_in(expression))
 
 
-def _called(
-    node: plan.QueryNode,
-    name: str,
-    reference: ast.NamedTable | ast.DerivedTable | ast.FunctionTable,
-    qualified_name: str | None = None,
-) -> Rows:
+def _called(node: plan.QueryNode, name: str, reference: ast.NamedTable | ast.DerivedTable | ast.FunctionTable) -> Rows:
     """The rows under this name. The reference can rename the first columns."""
     columns = called(node.columns, name, reference.columns)
-    return Rows(node, Scope((Source(name, columns, qualified=qualified_name),)))
+    return Rows(node, Scope((Source(name, columns),)))
 
 
 def called(columns: Sequence[PlanColumn], name: str, names: Sequence[ast.Identifier]) -> tuple[PlanColumn, ...]:

@@ -486,12 +486,7 @@ class QueryPlanner:
         return limited(node, parts[0], parts[1], pending, ties)
 
     def _projected(self, node: plan.QueryNode, outputs: Sequence[Output]) -> plan.Project:
-        columns = tuple(
-            self._ids.column(
-                output.name, output.value.type, nullable=is_nullable(output.value), declared=output.declared
-            )
-            for output in outputs
-        )
+        columns = tuple(output.column(self._ids) for output in outputs)
         return plan.Project(node, tuple(output.value for output in outputs), columns)
 
     def _sorted_output(

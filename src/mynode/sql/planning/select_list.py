@@ -20,10 +20,11 @@ from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.names import resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.row_values import all_entries
-from mynode.sql.binding.scope import Scope
+from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending, operands, parted
 from mynode.sql.binding.twins import Twins
-from mynode.sql.plan.expressions import ColumnValue, Expression, SortKey, columns_in
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, SortKey, columns_in, is_nullable
+from mynode.sql.plan.result import NO_ORIGIN
 from mynode.sql.planning.grouping import aggregate_calls
 from mynode.sql.planning.windows import window_calls
 from mynode.sql.syntax import ast
@@ -40,10 +41,12 @@ class Output(Frozen):
     value: Expression
     cast: SqlType | None = None
 
-    @property
-    def declared(self) -> SqlType | None:
-        """See `PlanColumn.declared`."""
-        return self.cast or (self.value.column.declared if isinstance(self.value, ColumnValue) else None)
+    def column(self, ids: ColumnIds) -> PlanColumn:
+        """A new column for its values."""
+        value, declared, origin = self.value, self.cast, NO_ORIGIN
+        if isinstance(value, ColumnValue):
+            declared, origin = declared or value.column.declared, value.column.origin
+        return ids.column(self.name, value.type, nullable=is_nullable(value), declared=declared, origin=origin)
 
 
 class Selection(Frozen):
