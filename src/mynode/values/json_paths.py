@@ -29,17 +29,17 @@ from mynode.values.numeric import format_numeric, parse_numeric
 LAST: Final = -1
 """The level `last` in `**{2 to last}`."""
 METHODS: Final = frozenset(("abs", "size", "type", "floor", "double", "ceiling", "keyvalue", "datetime"))
-COMPARISONS: Final = frozenset(("==", "!=", "<", "<=", ">", ">="))
+_COMPARISONS: Final = frozenset(("==", "!=", "<", "<=", ">", ">="))
 _MOST_NODES: Final = 500
 """The maximum number of nodes in a path. Nodes can nest, so this must stay below Python's recursion limit."""
 _KEPT: Final = 256
 
-_POWERS: Final = {"||": 0, "&&": 1, **dict.fromkeys((*COMPARISONS, "starts with"), 2)} | {
+_POWERS: Final = {"||": 0, "&&": 1, **dict.fromkeys((*_COMPARISONS, "starts with"), 2)} | {
     **dict.fromkeys("+-", 3),
     **dict.fromkeys("*/%", 4),
 }
 _POWER_OF_SIGNS: Final = 5
-_PREDICATES: Final = frozenset(("||", "&&", *COMPARISONS, "starts with", "like_regex", "!", "exists", "is unknown"))
+_PREDICATES: Final = frozenset(("||", "&&", *_COMPARISONS, "starts with", "like_regex", "!", "exists", "is unknown"))
 
 
 class Node(Frozen):
