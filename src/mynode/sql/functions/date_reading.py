@@ -11,11 +11,11 @@ import calendar
 import re
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import UTC, date, datetime, time, timedelta, timezone
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from string import punctuation
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
@@ -24,6 +24,7 @@ from mynode.base.sql_errors import (
     InvalidTimeZoneOffsetError,
     ProgramLimitExceededError,
 )
+from mynode.base.text_cache import text_cache
 from mynode.sql.functions.date_templates import ROMAN_MONTHS, date_items
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.templates import Item
@@ -297,11 +298,47 @@ def _near_2020(year: int) -> int:
     return year + (1900 if year < 100 else 1000 if year < 1000 else 0)
 
 
+# --- the most common templates ---------------------------------------------------------------------------------------
+
+_PLAIN: Final = {"YYYY": 4, "MM": 2, "DD": 2, "HH24": 2, "MI": 2, "SS": 2, "US": 6}
+"""The arguments of `datetime`, and their digits."""
+
+
+@text_cache(entries=256, chars=_MOST_CHARS)
+def _plain_form(template: str) -> tuple[re.Pattern[str], tuple[str, ...]] | None:
+    """What `to_char` writes, if the template has only the first three or more of `_PLAIN` and single characters."""
+    items = date_items(template)
+    patterns = [item.pattern for item in items if item.pattern]
+    names = tuple(_PLAIN)[: max(len(patterns), 3)]
+    if sorted(patterns) != sorted(names) or not items[0].pattern:
+        return None
+    if any(item.prefix or item.suffix or item.text.isdigit() for item in items):
+        return None
+    if not all(item.pattern or following.pattern for item, following in pairwise(items)):
+        return None
+    parts = (f"(?P<{i.pattern}>[0-9]{{{_PLAIN[i.pattern]}}})" if i.pattern else re.escape(i.text) for i in items)
+    return re.compile("".join(parts)), names
+
+
+def _read_plainly(text: str, template: str) -> datetime | None:
+    """None if `_Reader` must decide."""
+    form = _plain_form(template)
+    if form is None or (found := form[0].fullmatch(text)) is None:
+        return None
+    numbers: Iterator[Any] = map(int, found.group(*form[1]))
+    try:
+        return datetime(*numbers)
+    except ValueError:
+        return None
+
+
 # --- from fields to a date and a time --------------------------------------------------------------------------------
 
 
 def text_to_time(text: str, template: str) -> datetime:
     """The time in UTC. Raises `InvalidDatetimeError`, `DatetimeOverflowError` or `InvalidTimeZoneOffsetError`."""
+    if (local := _read_plainly(text, template)) is not None:
+        return to_moment(local)
     fields = _fields_of(text, template)
     clock = _time_of(fields, text)
     local = datetime.combine(_date_of(fields, text), clock)
@@ -312,6 +349,8 @@ def text_to_time(text: str, template: str) -> datetime:
 
 def text_to_date(text: str, template: str) -> date:
     """The date in the text. Any time in it is checked, but ignored. Raises the errors of `text_to_time`."""
+    if (local := _read_plainly(text, template)) is not None:
+        return local.date()
     fields = _fields_of(text, template)
     _time_of(fields, text)
     found = _date_of(fields, text)
