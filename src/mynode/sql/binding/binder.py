@@ -570,8 +570,8 @@ class Binder:
         operand = None if node.operand is None else self.value(node.operand)
         is_type = isinstance(operand, Call) and operand.function is TYPE_OF  # Each comparison chooses its type.
         conditions: list[Expression] = []
-        with self._results.conditionally():
-            for branch in node.branches:
+        for branch in node.branches:
+            with self._results.conditionally() if conditions else nullcontext():
                 if operand is None:
                     conditions.append(self.condition(branch.condition, "CASE/WHEN"))
                     continue
@@ -581,6 +581,12 @@ class Binder:
         with self._results.conditionally():
             results, common = self._same_type([otherwise, *(branch.result for branch in node.branches)], "CASE", node)
         return Case(operand, case_id, tuple(zip(conditions, results[1:], strict=True)), results[0], common)
+
+    def _coalesce(self, node: ast.FunctionCall) -> Expression:
+        bound = list(map(self.bind, node.arguments[:1]))
+        with self._results.conditionally():
+            bound += map(self.bind, node.arguments[1:])
+        return Coalesce(*self._calls.same_type(bound, _positions(node.arguments), "COALESCE", node.position))
 
     def _cast(self, node: ast.Cast) -> Expression:
         target = resolve_type(node.type)
@@ -647,9 +653,7 @@ class Binder:
             check_plain_call(node)
         match node.name:
             case "coalesce":
-                with self._results.conditionally():
-                    operands, common = self._same_type(node.arguments, "COALESCE", node)
-                return Coalesce(operands, common)
+                return self._coalesce(node)
             case "greatest" | "least":
                 operands, common = self._same_type(node.arguments, node.name.upper(), node)
                 return Call(choice(node.name, common), operands)
