@@ -53,6 +53,8 @@ from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
 _KEEP_LEFT: Final = (*plan.ONE_SIDED, plan.JoinKind.LEFT)
+_HEAVY: Final = 0.001
+"""With a smaller share for each key, the least stake reads at most a tenth of the table."""
 _MOST_TRIES: Final = 3
 
 
@@ -265,8 +267,9 @@ def has_skewed_key(scan: plan.QueryNode) -> bool:
     """Whether it is a look-up in which one key can find more rows than a stake is worth."""
     if not isinstance(scan, plan.Scan) or scan.path is None or not outer_columns(scan) or finds_single_rows(scan):
         return False
-    keys = (key_column(scan, number) for number in range(len(scan.path.columns)))
-    return any(key is not None and key.statistics.is_skewed for key in keys)
+    width = len(scan.access.keys[0]) if isinstance(scan.access, plan.KeyPoints) else len(scan.path.columns)
+    keys = (key.statistics for number in range(width) if (key := key_column(scan, number)))
+    return any(key.is_skewed and max(key.values.shares) > _HEAVY for key in keys)
 
 
 def _by_small_set(node: plan.Join) -> plan.Join | None:
