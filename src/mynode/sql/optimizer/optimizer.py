@@ -49,6 +49,16 @@ from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import below_filter, inputs, nodes, nodes_read_whole
 
 
+def _asks_for_groups(node: plan.QueryNode) -> bool:
+    """Whether it is a sub-query with aggregates and further clauses."""
+    if not isinstance(node, plan.Apply):
+        return False
+    below = node.subquery
+    while isinstance(below, plan.Project | plan.Filter | plan.Sort | plan.Limit | plan.Distinct):
+        below = below.input
+    return isinstance(below, plan.Aggregation) and not has_one_row(node.subquery)
+
+
 def _is_at_subquery(node: plan.QueryNode) -> bool:
     below = below_filter(node.input) if isinstance(node, plan.Aggregation) else node
     return isinstance(below, plan.Apply) or (isinstance(below, plan.LookupJoin) and has_one_row(below.right))
@@ -102,6 +112,7 @@ _CACHED_ROWS: Final = 100_000
 FIRST_RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
     or_to_in,
+    late_rule("one_group", _asks_for_groups),  # while WHERE is still right below the groups
     join_subqueries,  # before push_down_filters moves the conditions away from their sub-queries
 )
 """Then `init_plans` takes the sub-queries that no join has replaced."""
