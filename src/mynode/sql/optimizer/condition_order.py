@@ -39,7 +39,9 @@ from mynode.sql.plan.expressions import (
 from mynode.values.types import FLOAT, JSON, JSONB, TEXTS, Category
 
 _QUICK_TESTS: Final = ("~~", "!~~", "like", "starts_with", "lower", "upper", "length", "= ANY", "<> ALL")
-_SLOW_TESTS: Final = ("~", "~*", "!~", "!~*", "~~*", "ilike", "->", "->>", "#>", "#>>", "?", "@>", "jsonb_typeof")
+_SLOW_TESTS: Final = ("~~*", "ilike", "->", "->>", "#>", "#>>", "?", "@>", "jsonb_typeof")
+_SEARCHES: Final = ("~", "~*", "!~", "!~*")
+"""They are slow, too, and fail if they take too long."""
 _FEW_COLUMNS: Final = 4
 _MOST_NODES: Final = 2_000
 
@@ -59,7 +61,7 @@ def in_order(conditions: Sequence[Expression]) -> Sequence[Expression]:
         nodes = list(islice(walk(part), _MOST_NODES))
         calls = [each for each in nodes if isinstance(each, Call) and not _is_trivial(each)]
         columns = [each.column for each in nodes if isinstance(each, ColumnValue | OuterValue)]
-        names = _QUICK_TESTS if at_risk.isdisjoint(columns) else (*_QUICK_TESTS, *_SLOW_TESTS)
+        names = _QUICK_TESTS if at_risk.isdisjoint(columns) else (*_QUICK_TESTS, *_SLOW_TESTS, *_SEARCHES)
         is_safe = len(nodes) < _MOST_NODES and not any(column.deferred for column in columns)
         if is_safe and all(_is_test(call, names) for call in calls):
             (middle if calls or len(columns) > _FEW_COLUMNS else first).append(part)
@@ -90,6 +92,11 @@ def early_parts(parts: Iterable[Expression], can_be_early: Callable[[Expression]
             is_guarded = True
         elif not is_guarded or all(each.function.inline or _is_quick(each) for each in calls):
             yield part
+
+
+def is_safe_test(call: Call) -> bool:
+    """Whether it is a test such as LIKE, or a part of one such as `lower`, that no value of a column can make fail."""
+    return _is_test(call, (*_QUICK_TESTS, *_SLOW_TESTS))
 
 
 def _is_quick(call: Call) -> bool:

@@ -32,6 +32,7 @@ from mynode.sql.functions.registry import resolve_aggregate
 from mynode.sql.optimizer import uncorrelate
 from mynode.sql.optimizer.bets import SHARE_ON_VECTORS, bet_on_runs, has_stake, is_hedged
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS
+from mynode.sql.optimizer.condition_order import is_safe_test
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
@@ -202,7 +203,7 @@ def _cannot_fail(call: Call) -> bool:
     function = call.function
     is_exact = function.name in ("+", "-", "*") and call.type.base is NUMERIC
     return function.routine is None and (
-        function.name in COMPARISONS or is_exact or is_widening(call) or is_steady(call)
+        function.name in COMPARISONS or is_exact or is_widening(call) or is_safe_test(call) or is_steady(call)
     )
 
 
