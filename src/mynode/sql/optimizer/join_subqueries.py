@@ -24,7 +24,7 @@ These sub-queries stay as they are:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from dataclasses import replace
 from itertools import takewhile
 
@@ -32,7 +32,7 @@ from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCK_ROW
 from mynode.sql.optimizer import uncorrelate
-from mynode.sql.optimizer.comparisons import equated_sides
+from mynode.sql.optimizer.comparisons import equated, equated_sides
 from mynode.sql.optimizer.implied_conditions import is_plain
 from mynode.sql.optimizer.rewriting import merged_projections
 from mynode.sql.plan.expressions import (
@@ -40,6 +40,7 @@ from mynode.sql.plan.expressions import (
     ColumnValue,
     Constant,
     Expression,
+    IsTruth,
     Not,
     PlanColumn,
     as_inner,
@@ -61,13 +62,33 @@ def join_subqueries(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Filter) or not isinstance(node.input, plan.Apply):
         return node
     conditions: list[Expression] = []
-    for condition in conjuncts(node.condition):  # the same sub-query written twice has one result: test it once
+    results = set(node.input.columns).difference(_below_subqueries(node.input).columns)
+    tests = (_plain_test(each, results) for each in conjuncts(node.condition))
+    for condition in tests:  # the same sub-query written twice has one result: test it once
         result = condition.operand if isinstance(condition, Not) else condition
         if condition not in conditions or not isinstance(result, ColumnValue):
             conditions.append(condition)
     joined = _joined(node.input, conditions, set())
     rest = conjunction(tuple(conditions))
     return joined if rest is None else plan.Filter(joined, rest)
+
+
+def _below_subqueries(node: plan.QueryNode) -> plan.QueryNode:
+    while isinstance(node, plan.Apply):
+        node = node.input
+    return node
+
+
+def _plain_test(condition: Expression, results: Set[PlanColumn]) -> Expression:
+    """`EXISTS (…) = FALSE` as `NOT EXISTS (…)`, and the like. A filter treats NULL as FALSE."""
+    match condition:
+        case IsTruth(ColumnValue(column) as result, truth) if column in results:
+            return result if truth else Not(result)
+        case Call() if (pair := equated(condition)) and condition.function.routine is None:
+            match pair:
+                case (ColumnValue(column) as result, Constant(bool(truth))) if column in results:
+                    return result if truth else Not(result)
+    return condition
 
 
 def _lateral_as_join(node: plan.LookupJoin) -> plan.QueryNode | None:
