@@ -52,6 +52,8 @@ SETUP = (
 QUERIES = (
     "SELECT * FROM t WHERE id <> 5",
     "SELECT id, last, added FROM t WHERE id BETWEEN 40 AND 250 AND last > 0",
+    "SELECT (SELECT sum(price * n) FROM t WHERE big / 7 > n OR f < n) FROM (VALUES (1), (NULL), (-9), (0)) v (n)",
+    "SELECT x.* FROM generate_series(0, 300, 70) n, LATERAL (SELECT max(s), count(DISTINCT k) FROM t WHERE id <= n) x",
     "SELECT id FROM t WHERE price BETWEEN -0.5 AND 2 AND day < DATE '1970-03-01' - INTERVAL '1 day' OR f > 1 OR NOT b",
     "SELECT id FROM t WHERE NOT (free = 1.5 OR odd > 3 AND flag <> 'A') AND (k < 9) IS NOT FALSE AND big IS NOT NULL",
     "SELECT id FROM t WHERE s LIKE '%a%' AND k IN (1, 2, 8, NULL) OR at::date = '1969-12-31' AND zoned > '2026-01-02Z'",
@@ -455,6 +457,22 @@ def test_an_index_that_leads_to_many_rows_gives_way_to_a_scan(tenants, decodings
         assert tenants.rows(sql) == expected
         assert tenants.rows(sql.replace("2", "88", 1)) == [(0, None)]
     assert sum(decodings) == 5000
+
+
+@pytest.mark.parametrize("column", ["tenant", "n"])
+def test_a_sub_query_aggregates_many_rows_on_vectors_in_each_run(tenants, decodings, column):
+    sql = f"SELECT (SELECT count(id) FROM t WHERE {column} < g) FROM generate_series(-40, 30) g"
+    assert tenants.rows(sql) == [(500 * min(max(g, 0), 10),) for g in range(-40, 31)]
+    assert sum(decodings) == 5000
+
+
+def test_a_sub_query_keeps_the_rows_of_a_table_that_its_transaction_has_changed(tenants, decodings):
+    transaction = Transaction(tenants.view)
+    tenants.run(transaction, "UPDATE t SET n = 9 - n")
+    decodings.clear()
+    sql = "SELECT (SELECT count(*) FROM t WHERE n < g) FROM generate_series(1, 3) g"
+    assert tenants.run(transaction, sql).rows == [(500,), (1000,), (1500,)]
+    assert sum(decodings) <= 5000
 
 
 def test_an_index_below_a_join_gives_way_to_a_scan(tenants, decodings):

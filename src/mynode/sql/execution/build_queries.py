@@ -90,6 +90,7 @@ from mynode.sql.execution.vectors.choice import (
     is_settled,
     ranges_of,
     stored_scans,
+    unless_written,
     until_many,
     with_values_below,
 )
@@ -305,6 +306,8 @@ class QueryBuilder:
         elif scans:
             is_whole = any(isinstance(each.access, plan.FullScan) and not each.partitions for each in tables)
             counts = [] if is_whole or len(tables) < len(scans) else list(map(self._counts, tables))
+            if is_whole and outer_columns(node):
+                counts = [unless_written(self.tables[tables[0].table.key])]
             operator = if_large(counts, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
         return self.measured(operator, node)
 

@@ -5,7 +5,8 @@ A part reaches down as far as `has_vector_form`. It is chosen if
 - it reads more than `LARGE_ROWS` rows of a table, which each execution checks for ranges and partitions,
 - it filters, joins, groups or sorts them, or needs only a third of their columns: turning vectors into rows takes time,
 - all its rows will be read, because a batch is much more than a LIMIT may need,
-- it does not depend on an outer row, and calls nothing whose order of calls could matter.
+- it calls nothing whose order of calls could matter,
+- it does not depend on an outer row, unless it only aggregates one table, as for each month of a report.
 
 The estimates for joins are often far too low. So a join by look-ups also changes to vectors once it has met many rows,
 or a few with many partners. Likewise, a scan whose index leads to many rows can read the columns of the whole table
@@ -30,6 +31,7 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import KeyLimits, access_paths
+from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
@@ -57,7 +59,7 @@ from mynode.sql.plan.expressions import (
     columns_of,
     outer_columns_of,
 )
-from mynode.sql.plan.parts import are_read_whole, expressions, inputs, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import are_read_whole, expressions, inputs, is_volatile_plan, looked_up, nodes, outer_columns
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import NUMERIC, Row, has_rows
 
@@ -84,6 +86,7 @@ KEPT_ROW_US: Final = 0.01
 _ROW_US: Final = 0.5
 """That of a row in the operators for rows."""
 _FEW_LOOKUPS: Final = 32
+_SAMPLED_RUNS: Final = 16
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.Apply, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
@@ -101,13 +104,22 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[Lar
             part = [node, *_part(node.input)] if _sorts_vectors(node) else list(_part(node))
             scans = _large_scans(part) or _fetching(node) or _large_scans(_paired(part))
             has_work = any(map(_has_work, part)) or all(map(_uses_few_columns, scans))
-            if scans and has_work and not outer_columns(node) and not is_volatile_plan(node):
+            is_alone = not outer_columns(node) or _aggregates_table(node)
+            if scans and has_work and is_alone and not is_volatile_plan(node):
                 yield node, scans
                 others = (below for each in part for below in _inputs(each) if not has_vector_form(below))
                 waiting += [(below, True) for below in others if below is not scans[0]]
                 continue
         is_kept = isinstance(node, plan.Filter) and node.kept  # Even below an EXISTS, it soon reads all rows.
         waiting += zip(inputs(node), are_read_whole(node, is_read_whole or is_kept), strict=False)
+
+
+def _aggregates_table(node: plan.QueryNode) -> bool:
+    """Whether it aggregates some rows of one table. Each run may then read that again, since nothing else is kept."""
+    below = node.input if isinstance(node, plan.Aggregation) and not node.keys else None
+    while isinstance(below, plan.Filter | plan.Project) and has_vector_form(below):
+        below = below.input
+    return isinstance(below, plan.Scan) and below.partitions is None and below.stake is None
 
 
 def _has_work(node: plan.QueryNode) -> bool:
@@ -173,18 +185,28 @@ def _scan_us(scan: plan.Scan) -> float:
 
 def if_many_entries(scan: plan.Scan, ranges: Ranges, by_table: Callable[[], Instead[B]], usual: Source[B]) -> Source[B]:
     """An operator that reads the whole table in the executions in which that pays."""
-    most, record = _most_entries(scan), recorder(scan)
+    most, record, token = _most_entries(scan), recorder(scan), object()
 
     def run(context: ExecutionContext) -> Iterator[B]:
+        if not _is_worth_counting(token, context):
+            return usual(context)
         transaction, keys = context.transaction.for_scan(), ranges(context)
-        count = rows_in(transaction, keys)
-        rows = by_table()(count * _FOUND_ROW_US, context) if count > most else None
-        if rows is None:
+        if (count := rows_in(transaction, keys)) <= most:
+            return usual(context)
+        context.kept[token] = 0
+        if (rows := by_table()(count * _FOUND_ROW_US, context)) is None:
             return usual(context)
         record(transaction, keys)
         return rows
 
     return run
+
+
+def _is_worth_counting(token: object, context: ExecutionContext) -> bool:
+    """A sub-query whose runs have all been short counts its rows only now and then. A long run sets the number to 0."""
+    short_runs: int = context.kept.get(token, 0)
+    context.kept[token] = short_runs + 1
+    return short_runs < _FEW_LOOKUPS or not short_runs % _SAMPLED_RUNS
 
 
 def if_dense(ranges: Ranges, between: Callable[[KeyLimits], Batches]) -> Instead[list[Row]]:
@@ -297,12 +319,21 @@ def _is_large(scan: plan.Scan) -> bool:
 
 def if_large(counts: Sequence[Counts], by_vectors: Callable[[], Batches], by_rows: Batches) -> Batches:
     """An operator that uses vectors in the executions in which one of these scans has many rows."""
+    token = object()
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        has_many = not counts or any(total > LARGE_ROWS for each in counts for total in accumulate(each(context)))
-        return (by_vectors() if has_many else by_rows)(context)
+        totals = (total for each in counts for total in accumulate(each(context)))
+        if counts and not (_is_worth_counting(token, context) and any(total > LARGE_ROWS for total in totals)):
+            return by_rows(context)
+        context.kept[token] = 0
+        return by_vectors()(context)
 
     return run
+
+
+def unless_written(table: TableRows) -> Counts:
+    """For a table that each run of a sub-query scans. Vectors of the transaction's own rows are not kept."""
+    return lambda context: iter(() if context.transaction.has_written_in(table.low, table.high) else (inf,))
 
 
 def counts_in(ranges: Sequence[Ranges]) -> Counts:
@@ -415,7 +446,7 @@ def has_vector_form(node: plan.QueryNode) -> bool:
         case plan.WithScan():
             return node.scanned > LARGE_ROWS
         case plan.Filter():
-            return not node.kept
+            return not node.kept or _tests_all_numbers(node)
         case plan.Project() | plan.Limit(limit=None):  # Prisma adds an OFFSET to each query.
             return True
         case plan.Barrier():  # The keys of a scan decide whether vectors are used, so they would precede the guards.
@@ -443,6 +474,13 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             is_simple = all(call.aggregate in _AGGREGATES and not call.order for call in node.aggregates)
             return is_simple and not node.more_keys
     return False
+
+
+def _tests_all_numbers(node: plan.Filter) -> bool:
+    """Whether each run would test all rows of a table, by their numbers or times."""
+    are_numbers = all(kind_of(each.type) for each in columns_of([node.condition]))
+    rows = node.input.input if isinstance(node.input, plan.Project) else node.input
+    return isinstance(rows, plan.Scan) and rows.path is None and are_numbers and not looked_up(node.condition)[0]
 
 
 def _has_more_rows(side: plan.QueryNode, other: plan.QueryNode) -> bool:
