@@ -571,7 +571,7 @@ class Binder:
         is_type = isinstance(operand, Call) and operand.function is TYPE_OF  # Each comparison chooses its type.
         conditions: list[Expression] = []
         for branch in node.branches:
-            with self._results.conditionally() if conditions else nullcontext():
+            with self._results.conditionally(is_branch=bool(conditions)):
                 if operand is None:
                     conditions.append(self.condition(branch.condition, "CASE/WHEN"))
                     continue
@@ -583,9 +583,10 @@ class Binder:
         return Case(operand, case_id, tuple(zip(conditions, results[1:], strict=True)), results[0], common)
 
     def _coalesce(self, node: ast.FunctionCall) -> Expression:
-        bound = list(map(self.bind, node.arguments[:1]))
-        with self._results.conditionally():
-            bound += map(self.bind, node.arguments[1:])
+        bound: list[Expression] = []
+        for argument in node.arguments:
+            with self._results.conditionally(is_branch=bool(bound)):
+                bound.append(self.bind(argument))
         return Coalesce(*self._calls.same_type(bound, _positions(node.arguments), "COALESCE", node.position))
 
     def _cast(self, node: ast.Cast) -> Expression:

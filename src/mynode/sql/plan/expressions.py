@@ -33,7 +33,8 @@ class PlanColumn:
         nullable: False if it certainly holds no NULL.
         deferred: it can hold a `Deferred` error, which is raised only if the value is used.
         declared: its type with modifiers, if it comes straight from a table's column or from a cast.
-        in_branch: it is deferred because of CASE, OR or the like. After a mere AND, its sub-query may become a join.
+        in_branch: it is deferred because of CASE, OR or the like. After a mere AND, or at the start of CASE or
+            COALESCE, its sub-query may become a join.
         origin: the table's column whose values it has, for PostgreSQL's clients.
     """
 
