@@ -95,7 +95,7 @@ def early_parts(parts: Iterable[Expression], can_be_early: Callable[[Expression]
 
 
 def is_safe_test(call: Call) -> bool:
-    """Whether it is a test such as LIKE, or a part of one such as `lower`, that no value of a column can make fail."""
+    """Whether it is a test such as LIKE, or a part of one such as `lower`. Only an invalid pattern makes it fail."""
     return _is_test(call, (*_QUICK_TESTS, *_SLOW_TESTS))
 
 

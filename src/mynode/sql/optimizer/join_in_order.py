@@ -54,7 +54,7 @@ from mynode.values.types import BIGINT
 _ONE: Final = Constant(1, BIGINT)
 _KEEP_LEFT: Final = (*plan.ONE_SIDED, plan.JoinKind.LEFT)
 _HEAVY: Final = 0.001
-"""With a smaller share for each key, the least stake reads at most a tenth of the table."""
+"""The share of rows above which a key is heavy. Below it, a hundred look-ups read at most a tenth of the table."""
 _MOST_TRIES: Final = 3
 
 

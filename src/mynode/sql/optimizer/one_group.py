@@ -78,7 +78,7 @@ def _unlimited(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _has_fixed_keys(groups: plan.Aggregation) -> bool:
-    """Whether WHERE allows only one value for each key. Across other types, several can equal the same value."""
+    """Whether WHERE allows only one value for each key. If the types differ, several keys can equal it."""
     where = conjuncts(groups.input.condition) if isinstance(groups.input, plan.Filter) else ()
     fixed = {
         test.operand

@@ -48,7 +48,7 @@ class TableColumns(tuple[ColumnInfo, ...]):
 
 
 def origins_of(columns: Sequence[ColumnInfo]) -> tuple[Origin, ...]:
-    """One for each column. They do not leave the node, and a stored outcome does not have them."""
+    """One for each column. They are not sent between nodes, and a stored outcome does not have them."""
     return columns.origins if isinstance(columns, TableColumns) else (NO_ORIGIN,) * len(columns)
 
 

@@ -282,7 +282,7 @@ class FromPlanner:
         full_name = None if reference.alias else qualified(schema, reference.table.name)
         if bound is None:
             columns = called(query.columns, name, reference.columns)
-            if is_view:  # Its tables are none of the client's business.
+            if is_view:  # A client must not take its columns for those of the tables.
                 columns = tuple(replace(column, origin=NO_ORIGIN) for column in columns)
             return Rows(query, Scope((Source(name, columns, qualified=full_name),)))
         known = [replace(query.columns[ordinal], name=written) for written, ordinal in bound.columns]

@@ -87,6 +87,7 @@ _ROW_US: Final = 0.5
 """That of a row in the operators for rows."""
 _FEW_LOOKUPS: Final = 32
 _SAMPLED_RUNS: Final = 16
+"""A sub-query whose runs are short counts the rows of one in so many."""
 
 _WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.Apply, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
@@ -115,7 +116,7 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[Lar
 
 
 def _aggregates_table(node: plan.QueryNode) -> bool:
-    """Whether it aggregates some rows of one table. Each run may then read that again, since nothing else is kept."""
+    """Whether it only aggregates rows of one table, so that no run leaves a hash table for the next."""
     below = node.input if isinstance(node, plan.Aggregation) and not node.keys else None
     while isinstance(below, plan.Filter | plan.Project) and has_vector_form(below):
         below = below.input
@@ -203,7 +204,7 @@ def if_many_entries(scan: plan.Scan, ranges: Ranges, by_table: Callable[[], Inst
 
 
 def _is_worth_counting(token: object, context: ExecutionContext) -> bool:
-    """A sub-query whose runs have all been short counts its rows only now and then. A long run sets the number to 0."""
+    """After many short runs in a row, only now and then. The caller resets `context.kept[token]` after a long run."""
     short_runs: int = context.kept.get(token, 0)
     context.kept[token] = short_runs + 1
     return short_runs < _FEW_LOOKUPS or not short_runs % _SAMPLED_RUNS
@@ -332,7 +333,7 @@ def if_large(counts: Sequence[Counts], by_vectors: Callable[[], Batches], by_row
 
 
 def unless_written(table: TableRows) -> Counts:
-    """For a table that each run of a sub-query scans. Vectors of the transaction's own rows are not kept."""
+    """Counts a table as large unless the transaction has written to it: each run would decode such rows again."""
     return lambda context: iter(() if context.transaction.has_written_in(table.low, table.high) else (inf,))
 
 
@@ -477,7 +478,7 @@ def has_vector_form(node: plan.QueryNode) -> bool:
 
 
 def _tests_all_numbers(node: plan.Filter) -> bool:
-    """Whether each run would test all rows of a table, by their numbers or times."""
+    """Whether each run would test all rows of a table, using only columns of numbers or times."""
     are_numbers = all(kind_of(each.type) for each in columns_of([node.condition]))
     rows = node.input.input if isinstance(node.input, plan.Project) else node.input
     return isinstance(rows, plan.Scan) and rows.path is None and are_numbers and not looked_up(node.condition)[0]
