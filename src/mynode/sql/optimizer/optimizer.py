@@ -40,7 +40,6 @@ from mynode.sql.optimizer.skip_duplicates import skip_duplicates
 from mynode.sql.optimizer.skip_index import skip_index
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.top_n import top_n
-from mynode.sql.optimizer.total_apart import total_apart
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
@@ -96,6 +95,10 @@ def _is_page_of_joins(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Limit) and any(isinstance(each, plan.Join | plan.LookupJoin) for each in nodes(node))
 
 
+def _is_page_of_windows(node: plan.QueryNode) -> bool:
+    return isinstance(node, plan.Limit) and any(isinstance(each, plan.Windowed) for each in nodes(node))
+
+
 def _has_extremes(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Aggregation) and any(call.aggregate.name in ("min", "max") for call in node.aggregates)
 
@@ -125,7 +128,7 @@ RULES: Final[tuple[Rule, ...]] = (
     drop_empty,
     inner_first,  # after push_down_filters, which gives joins their conditions
     late_rule("limit_first", _is_page_of_joins),  # before the rules that look for the tables of a page
-    total_apart,  # before the sort and the limit, which can then pass it
+    late_rule("total_apart", _is_page_of_windows),  # before the sort and the limit, which can then pass it
     push_down_sorts,
     push_down_limits,
     late_rule("exists_to_in", _is_at_subquery),  # after filters and limits, which decide how often it would run
