@@ -38,8 +38,9 @@ def test_both_ways_agree():
             between = random.choice(BETWEEN)
             template += random.choice((pattern, pattern, pattern.lower())) + between
             text += random.choice(NUMBERS[pattern]) + between.replace('"', "")
+        text += random.choice(("", "", " 10:20", "7", "x", "+02"))
         plain += date_reading._read_plainly(text, template) is not None
         with patch.object(date_reading, "_read_plainly", return_value=None):
             expected = _readings(text, template)
         assert _readings(text, template) == expected, (text, template)
-    assert plain > 200
+    assert plain > 150

@@ -317,13 +317,13 @@ def _plain_form(template: str) -> tuple[re.Pattern[str], tuple[str, ...]] | None
     if not all(item.pattern or following.pattern for item, following in pairwise(items)):
         return None
     parts = (f"(?P<{i.pattern}>[0-9]{{{_PLAIN[i.pattern]}}})" if i.pattern else re.escape(i.text) for i in items)
-    return re.compile("".join(parts)), names
+    return re.compile("".join(parts) + "(?![0-9])"), names
 
 
 def _read_plainly(text: str, template: str) -> datetime | None:
     """None if `_Reader` must decide."""
     form = _plain_form(template)
-    if form is None or (found := form[0].fullmatch(text)) is None:
+    if form is None or len(text) > _MOST_CHARS or (found := form[0].match(text)) is None:
         return None
     numbers: Iterator[Any] = map(int, found.group(*form[1]))
     try:
