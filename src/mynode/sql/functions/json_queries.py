@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from functools import lru_cache, partial
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from mynode.base.sql_errors import InvalidParameterValueError, SingletonJsonItemRequiredError, StatementTooComplexError
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.json_searches import SUPPRESSED, Item, PathCompiler, Scope, Search
+from mynode.sql.functions.json_searches import SUPPRESSED, Items, PathCompiler, Scope, Search
 from mynode.sql.functions.json_times import time_text
 from mynode.sql.functions.series import returning
 from mynode.values.documents import Jsonb
@@ -21,16 +21,16 @@ _NO_VARIABLES: Final = Jsonb("{}")
 _KEPT: Final = 256
 
 
-@lru_cache(_KEPT)
-def _items(path: str, in_zone: bool) -> Callable[[Scope], Iterable[Item]]:
-    root, strict = parsed(path)
-    return PathCompiler(not strict, not strict, in_zone).items(root)
+class _Compiled(NamedTuple):
+    items: Items
+    exists: Callable[[Scope], bool]
 
 
 @lru_cache(_KEPT)
-def _has_items(path: str, in_zone: bool) -> Callable[[Scope], bool]:
+def _compiled(path: str, in_zone: bool) -> _Compiled:
     root, strict = parsed(path)
-    return PathCompiler(not strict, not strict, in_zone).exists(root)
+    compiler = PathCompiler(lax=not strict, forgives=not strict, in_zone=in_zone)
+    return _Compiled(items := compiler.items(root), compiler.exists(items))
 
 
 def _scope(document: Jsonb, variables: Jsonb) -> Scope:
@@ -46,7 +46,7 @@ def _found(document: Jsonb, path: str, variables: Jsonb, *, silent: bool, in_zon
     """The texts of the items that the path finds. With `silent`, an error just ends the search."""
     scope = _scope(document, variables)
     try:
-        for item in _items(path, in_zone)(scope):
+        for item in _compiled(path, in_zone).items(scope):
             yield item if isinstance(item, str) else quoted(time_text(item))
     except SUPPRESSED:
         if not silent:
@@ -87,7 +87,7 @@ def _exists(
 ) -> bool | None:
     scope = _scope(document, variables)
     try:
-        return _has_items(path, in_zone)(scope)
+        return _compiled(path, in_zone).exists(scope)
     except SUPPRESSED:
         if not silent:
             raise

@@ -125,7 +125,7 @@ class Scope(Frozen):
     length: int = 0
 
 
-_Items: TypeAlias = Callable[[Scope], Iterable[Item]]
+Items: TypeAlias = Callable[[Scope], Iterable[Item]]
 _Step: TypeAlias = Callable[[Item, Scope], Iterable[Item]]
 _Test: TypeAlias = Callable[[Scope], _Truth]
 _Holds: TypeAlias = Callable[[Item, Item], _Truth]
@@ -143,7 +143,7 @@ class PathCompiler(Frozen):
     forgives: bool
     in_zone: bool
 
-    def items(self, node: Node) -> _Items:
+    def items(self, node: Node) -> Items:
         """What an expression yields."""
         if node.kind in ("sign +", "sign -"):
             signed, after = partial(_signed, node.kind, self._unwrapped(node.operands[0])), self._steps(node.steps)
@@ -154,9 +154,8 @@ class PathCompiler(Frozen):
         value = self._value(node)
         return lambda scope: steps(value(scope), scope)
 
-    def exists(self, node: Node) -> Callable[[Scope], bool]:
+    def exists(self, items: Items) -> Callable[[Scope], bool]:
         """Whether there is an item. In `strict` mode, all are computed, because there can be an error."""
-        items = self.items(node)
         if self.lax:
             return lambda scope: next(iter(items(scope)), None) is not None
         return lambda scope: sum(1 for _ in items(scope)) > 0
@@ -178,7 +177,7 @@ class PathCompiler(Frozen):
         test = self._test(node)
         return lambda scope: _WORDS[test(scope)]
 
-    def _unwrapped(self, node: Node) -> _Items:
+    def _unwrapped(self, node: Node) -> Items:
         """The items of an operand: in `lax` mode, the elements of arrays instead of the arrays."""
         if (literal := _literal(node)) is not None and not node.steps:
             return lambda _: (literal,)
@@ -264,7 +263,7 @@ class PathCompiler(Frozen):
             return (str(len(all_elements(item))),)
         return ("1",) if self.lax else self._no_array("item method .size()")
 
-    def _subscripted(self, ranges: Sequence[tuple[_Items, _Items | None]], item: Item, scope: Scope) -> Iterator[Item]:
+    def _subscripted(self, ranges: Sequence[tuple[Items, Items | None]], item: Item, scope: Scope) -> Iterator[Item]:
         """The elements of an array at the subscripts. In `lax` mode, a non-array counts as an array of one element."""
         parts: Sequence[Item] = (item,)
         if type(item) is str and item[0] == "[":
@@ -302,7 +301,7 @@ class PathCompiler(Frozen):
                 operand = self._test(node.operands[0])
                 return lambda scope: operand(scope) is None
             case "exists":
-                return partial(_unless_failing, self.exists(node.operands[0]))
+                return partial(_unless_failing, self.exists(self.items(node.operands[0])))
             case "like_regex":
                 holds: _Holds = partial(_is_like, _regular_flags(node.flags))
                 pattern = (node.text or "",)
@@ -312,7 +311,7 @@ class PathCompiler(Frozen):
             case symbol:
                 return self._any_pair(self._comparison(symbol), *map(self._unwrapped, node.operands))
 
-    def _any_pair(self, holds: _Holds, left_items: _Items, right_items: _Items) -> _Test:
+    def _any_pair(self, holds: _Holds, left_items: Items, right_items: Items) -> _Test:
         """Whether a predicate is true for any pair of items of both sides."""
         decisive = True if self.lax else None
 
@@ -383,7 +382,7 @@ def _only_number(items: Iterable[Item]) -> Decimal | None:
     return _number(found[0]) if len(found) == 1 else None
 
 
-def _computed(symbol: str, left: _Items, right: _Items, scope: Scope) -> Item:
+def _computed(symbol: str, left: Items, right: Items, scope: Scope) -> Item:
     numbers = []
     for side, items in (("left", left), ("right", right)):
         if (number := _only_number(items(scope))) is None:
@@ -395,7 +394,7 @@ def _computed(symbol: str, left: _Items, right: _Items, scope: Scope) -> Item:
     return format_numeric(_ARITHMETIC[symbol](*numbers))
 
 
-def _signed(kind: str, operand: _Items, scope: Scope) -> Iterator[Item]:
+def _signed(kind: str, operand: Items, scope: Scope) -> Iterator[Item]:
     for item in operand(scope):
         number = _number(item)
         if number is None:
@@ -488,10 +487,10 @@ def _double(item: Item) -> Item:
                 "numeric argument of jsonpath item method .double() is out of range for type double precision"
             )
         return item
-    if not isinstance(item, str) or _kind(item) != "string":
+    if (text := _string(item)) is None:
         raise NonNumericJsonItemError("jsonpath item method .double() can only be applied to a string or numeric value")
     try:
-        value = parse_text(unquoted(item), FLOAT)
+        value = parse_text(text, FLOAT)
     except (InvalidTextRepresentationError, NumericOutOfRangeError):
         value = math.nan
     if not isinstance(value, float) or not math.isfinite(value):
