@@ -27,13 +27,13 @@ from mynode.sql.plan.expressions import (
     Constant,
     Expression,
     IsTruth,
-    columns_of,
+    columns_in,
     conjuncts,
     is_built_in,
     only_if,
 )
-from mynode.sql.plan.parts import calls_volatile, outer_columns
-from mynode.values.types import BIGINT, BOOLEAN, INTEGERS
+from mynode.sql.plan.parts import below_filter, calls_volatile, outer_columns
+from mynode.values.types import BIGINT, INTEGERS
 
 _COUNT: Final = AggregateCall(resolve_aggregate("count", [], 0), None, distinct=False)
 
@@ -44,21 +44,17 @@ def one_group(node: plan.QueryNode) -> plan.QueryNode:
     row = _unlimited(node.subquery)
     if not isinstance(row, plan.Project):
         return node
-    groups, having = _unlimited(row.input), list[Expression]()
-    if isinstance(groups, plan.Filter):
-        having, groups = [groups.condition], groups.input
+    passing = _unlimited(row.input)
+    groups, having = below_filter(passing), passing.condition if isinstance(passing, plan.Filter) else None
     if not isinstance(groups, plan.Aggregation) or not groups.aggregates or not _has_fixed_keys(groups):
         return node
     is_test = isinstance(node.question, plan.AnyRow)
-    is_plain = not groups.keys and row is node.subquery and groups is row.input
-    if (not having and (is_test or is_plain)) or not outer_columns(groups) or calls_volatile(node.subquery):
+    value = having if is_test else row.values[0] if having is None else only_if(having, row.values[0])
+    if value is None or not outer_columns(groups) or calls_volatile(node.subquery):
         return node
-    value = Constant(True, BOOLEAN) if is_test else row.values[0]
     totals = plan.Aggregation(groups.input, (), groups.aggregates, groups.columns[len(groups.keys) :])
-    if not columns_of([value, *having]) <= set(totals.columns):
+    if not columns_in(value) <= set(totals.columns):
         return node
-    for condition in having:
-        value = condition if is_test else only_if(condition, value)
     if groups.keys and not _is_null_without_rows(value, totals):
         totals, has_rows = _counting(totals)
         value = only_if(has_rows, value)
