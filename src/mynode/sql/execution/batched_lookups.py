@@ -10,7 +10,7 @@ That join takes over the rest of a batch at the first row whose partners cannot 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
-from functools import cache
+from functools import cache, partial
 from itertools import pairwise, takewhile
 from typing import Final, TypeAlias
 
@@ -55,7 +55,8 @@ def batched(
         carried: see `carried.carried_by`.
         is_read_whole: only then does it read ahead in rows that the statement changes or locks.
     """
-    at_once = cache(lambda: _at_once(node, lookup_of(node, with_keys=is_read_whole), tables, by_rows, carried))
+    lookup = partial(lookup_of, node, with_keys=is_read_whole, in_order=True)
+    at_once = cache(lambda: _at_once(node, lookup(), tables, by_rows, carried))
 
     def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
         for batch in left:

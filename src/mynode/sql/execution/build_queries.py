@@ -29,6 +29,7 @@ from mynode.sql.binding.late import inverted
 from mynode.sql.execution import (
     analyze,
     batched_lookups,
+    batched_subqueries,
     copied,
     function_rows,
     grouping,
@@ -88,6 +89,7 @@ from mynode.sql.execution.vectors.choice import (
     if_many_entries,
     if_many_rows,
     is_settled,
+    lookup_of,
     ranges_of,
     stored_scans,
     unless_written,
@@ -101,6 +103,7 @@ from mynode.sql.plan.expressions import (
     AggregateCall,
     And,
     Call,
+    Coalesce,
     ColumnValue,
     Constant,
     Expression,
@@ -337,6 +340,14 @@ class QueryBuilder:
         builder._built, builder._chosen, builder._lazy = {}, {}, set()
         return builder
 
+    def _later(self, node: plan.QueryNode) -> Batches:
+        return self._fresh().query(node)
+
+    @property
+    def _may_batch(self) -> bool:
+        """Whether a plan that runs for each outer row may run for many of them at once."""
+        return not (self._measures or self._calls_writers)
+
     def ranges(self, node: plan.Scan) -> Ranges:
         """The keys that a scan reads, if that is a whole path or `ranges_of` knows them."""
         rows = self.tables[node.table.key]
@@ -514,7 +525,9 @@ class QueryBuilder:
             left = staked(left, node.stake, knowledge_in(node), is_read_whole=is_read_whole)
         bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
         by_rows = lookup_joined(self.query(node.right), bindings, len(node.right.columns), node.kind)
-        if not (self._measures or self._calls_writers):
+        if self._may_batch and inputs(node.right) and lookup_of(node, with_keys=True, in_order=True) is None:
+            by_rows = batched_subqueries.joining(node, by_rows, self._later)
+        elif self._may_batch:
             by_rows = batched_lookups.batched(node, self.tables, by_rows, self._carried, is_read_whole=is_read_whole)
         by_vectors = cache(lambda: vectors.joining_rows(node, self._fresh()))
         may_change = is_read_whole and not self.uses_routines
@@ -581,8 +594,10 @@ class QueryBuilder:
             source = operators.row_by_row(source)
         is_lazy = id(node) in self._lazy
         self._lazy.discard(id(node))
+        may_batch = self._may_batch and bindings.repeatable and not is_lazy
+        for_many = cache(lambda: batched_subqueries.applying(node, self._later) if may_batch else None)
         return subqueries.with_subquery(
-            source, subquery, asking, bindings, deferred=node.column.deferred, is_lazy=is_lazy
+            source, subquery, asking, bindings, for_many, deferred=node.column.deferred, is_lazy=is_lazy
         )
 
     def _set_operation(self, node: plan.SetOperation) -> Batches:
@@ -701,11 +716,15 @@ def _tested(node: plan.Filter) -> Expression | None:
 def _lazy_below(project: plan.Project) -> Iterator[int]:
     """The `id()` of the sub-queries that can wait until their values are used, because no row keeps these values."""
     node, used_by_others = project.input, set[PlanColumn]()
+    starts = (value.operands[0] for value in project.values if isinstance(value, Coalesce))
+    always_used = {start.column for start in starts if isinstance(start, ColumnValue)}
     while isinstance(node, plan.Apply | plan.Filter):
         if node.kept if isinstance(node, plan.Filter) else isinstance(node.question, plan.AnyMatch):
             return  # It can keep rows, or write them to a file.
-        if isinstance(node, plan.Apply):
-            if node.column.deferred and node.column not in used_by_others:
+        if isinstance(node, plan.Filter):
+            always_used.clear()
+        else:
+            if node.column.deferred and node.column not in used_by_others | always_used:
                 yield id(node)
             used_by_others |= outer_columns(node.subquery)
         node = node.input

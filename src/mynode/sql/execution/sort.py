@@ -139,7 +139,17 @@ def _not_after(last: list[Row], rows: list[Row], sort_pass: SortPass, context: E
 
 def in_order(rows: list[Row], passes: Sequence[SortPass], context: ExecutionContext) -> list[Row]:
     """The sorted rows. The passes are applied one after another."""
+    if len(rows) <= _RUN_ROWS:
+        return _sorted_run(rows, passes, context)
     return list(chain.from_iterable(_pieces(rows, passes, context)))
+
+
+def _sorted_run(rows: list[Row], passes: Sequence[SortPass], context: ExecutionContext) -> list[Row]:
+    order = list(range(len(rows)))
+    for sort_pass in passes if len(rows) > 1 else ():
+        pause_if_due()
+        order.sort(key=sort_pass.keys_of(rows, context).__getitem__, reverse=sort_pass.descending)
+    return list(map(rows.__getitem__, order))
 
 
 def _pieces(rows: list[Row], passes: Sequence[SortPass], context: ExecutionContext) -> Iterator[list[Row]]:
@@ -151,11 +161,7 @@ def _pieces(rows: list[Row], passes: Sequence[SortPass], context: ExecutionConte
         if not needed or len(piece) <= 1:
             yield piece
         elif len(piece) <= _RUN_ROWS:
-            order = list(range(len(piece)))
-            for sort_pass in needed:
-                pause_if_due()
-                order.sort(key=sort_pass.keys_of(piece, context).__getitem__, reverse=sort_pass.descending)
-            yield list(map(piece.__getitem__, order))
+            yield _sorted_run(piece, needed, context)
         else:
             parts = _distributed(piece, needed[-1].keys_of, context)
             found = [(part, needed[:-1] if number % 2 else needed) for number, part in enumerate(parts) if part]

@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, nullcontext
 from functools import partial, reduce
 from itertools import chain, repeat
-from operator import is_
+from operator import is_, itemgetter
 from typing import Any, Final, TypeAlias
 
 from msgspec.structs import replace
@@ -23,6 +23,7 @@ from mynode.base.limits import KEPT_DIGESTS, KEPT_DIGESTS_BYTES
 from mynode.base.pausing import empty, with_pauses
 from mynode.base.sql_errors import CardinalityError, SqlError
 from mynode.sql import plan
+from mynode.sql.execution.batched_subqueries import FEWEST_OUTER_ROWS, Answers
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, Memory, PerRow, in_batches
 from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, entered
@@ -287,18 +288,27 @@ class _Digests:
 
 
 _MISSING: Final = object()
+_NOT_IN_MEMORY: Final = frozenset((type(_MISSING), _SpilledSet))
 _ENTRY_BYTES: Final = 400
 _SAMPLED: Final = 16
 """Measuring each key would take a third as long as a short sub-query."""
 
 
 def with_subquery(
-    source: Batches, subquery: Batches, asking: Asking, bindings: Bindings, *, deferred: bool, is_lazy: bool
+    source: Batches,
+    subquery: Batches,
+    asking: Asking,
+    bindings: Bindings,
+    for_many: Callable[[], Answers | None],
+    *,
+    deferred: bool,
+    is_lazy: bool,
 ) -> Batches:
     """The rows of the source with the result of the sub-query as an additional last value.
 
     With `deferred`, an error of the sub-query becomes the value, and is raised only if the value is used.
     If it `is_lazy`, the sub-query runs only then. The caller must use or drop the values before the next batch.
+    `for_many` returns a way to run a repeatable sub-query for many rows at once, if there is one.
     """
     token = object()
     is_constant = not bindings.from_row and not bindings.from_outside
@@ -337,12 +347,21 @@ def with_subquery(
                 found.append((*row, Deferred(error)))
         return found
 
-    def at_once(rows: list[Row], digest: Any, context: ExecutionContext) -> list[Row] | None:
-        """The rows with their results, if the digest is in memory and no operand can fail."""
-        if digest is _MISSING or type(digest) is _SpilledSet or not asking.has_plain_operands:
+    def at_once(rows: list[Row], digests: _Digests, context: ExecutionContext) -> list[Row] | None:
+        """The rows with their results, if their digests are in memory and no operand can fail."""
+        if is_constant:
+            found = [digests.get(())] * len(rows)
+        elif len(rows) >= FEWEST_OUTER_ROWS and (answers := for_many()):
+            keys = _keys(rows, bindings, context)
+            _digest_together(dict(zip(keys, rows, strict=True)), answers, asking, digests, context)
+            found = list(map(digests.get, keys))
+        else:
             return None
-        pairs = zip(rows, repeat(()) if asking.operands is None else asking.operands(rows, context), strict=False)
-        return [(*row, asking.conclude(digest, operands)) for row, operands in with_pauses(pairs)]
+        if not asking.has_plain_operands or not _NOT_IN_MEMORY.isdisjoint(map(type, found)):
+            return None
+        operands = repeat(()) if asking.operands is None else asking.operands(rows, context)
+        results = with_pauses(map(asking.conclude, found, operands))
+        return [(*row, result) for row, result in zip(rows, results, strict=True)]
 
     def digest_of(row: Row, digests: _Digests, context: ExecutionContext) -> Any:
         key: Hashable = _bind(row, bindings, context)
@@ -357,7 +376,7 @@ def with_subquery(
 
         batches = source(context)
         for batch in batches:
-            if is_constant and (answered := at_once(batch, digests.get(()), context)) is not None:
+            if (answered := at_once(batch, digests, context)) is not None:
                 yield answered
                 continue
             if is_lazy:
@@ -393,6 +412,30 @@ def with_subquery(
             yield output
 
     return run
+
+
+def _digest_together(
+    rows: dict[Hashable, Row], answers: Answers, asking: Asking, digests: _Digests, context: ExecutionContext
+) -> None:
+    """Add the missing digests for these outer rows, as far as that is quick."""
+    missing = [key for key in rows if digests.get(key) is _MISSING]
+    waiting, limit = iter(missing), intake.batch_limit()
+    for found in answers([rows[key] for key in missing], context) if len(missing) >= FEWEST_OUTER_ROWS else ():
+        size_bytes = estimated_bytes(list(chain.from_iterable(found))) // len(found)
+        try:
+            for own, key in zip(found, waiting, strict=False):
+                digests.put(key, asking.digest(own), size_bytes)
+        except SqlError:
+            return  # The run for that row raises it again, if its result is needed.
+        if intake.read_bytes > limit:
+            return
+
+
+def _keys(rows: list[Row], bindings: Bindings, context: ExecutionContext) -> Sequence[Hashable]:
+    """The keys of the digests for these outer rows."""
+    own = [map(itemgetter(ordinal), rows) for _, ordinal in bindings.from_row]
+    keys = with_pauses(zip(*own, *[repeat(context.outer[column]) for column in bindings.from_outside], strict=False))
+    return list(map(exact, keys) if bindings.has_equal_forms else keys)
 
 
 def _bind(row: Row, bindings: Bindings, context: ExecutionContext) -> Row:

@@ -572,8 +572,13 @@ class Lookup(Frozen):
         return [value for value, _ in self.keys], lambda key: (low := encode(key), low + ABOVE)
 
 
-def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False) -> Lookup | None:
-    """What the right side does; None if it does more than a hash join could, or has keys but not `with_keys`."""
+def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False, in_order: bool = False) -> Lookup | None:
+    """What the right side does; None if it does more than a hash join could.
+
+    Args:
+        with_keys: its rows may have their keys.
+        in_order: they may have to come in the ascending order of the path.
+    """
     node = join.right
     conditions: list[Expression] = []
     while isinstance(node, plan.Filter | plan.Project):
@@ -584,7 +589,8 @@ def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False) -> Lookup | Non
         node = node.input
     if not isinstance(node, plan.Scan) or node.path is None or node.path not in access_paths(node.table):
         return None
-    if not _is_stored(node) or node.is_ordered or (node.key is not None and not with_keys):
+    needs_order = node.is_ordered and (node.reverse or not in_order)
+    if not _is_stored(node) or needs_order or (node.key is not None and not with_keys):
         return None
     columns = [ColumnValue(node.table_columns[column.ordinal]) for column in node.path.columns]
     stops_early = join.kind in plan.ONE_SIDED
