@@ -501,8 +501,14 @@ def is_fixed(expression: Expression) -> bool:
     """Whether the value does not depend on the input row. It may depend on the outer row and on parameters."""
     if isinstance(expression, Constant | ParameterValue | OuterValue):
         return True
-    of_row = (ColumnValue, CaseValue, AggregateCall, WindowCall)
-    return not is_volatile(expression) and not any(isinstance(node, of_row) for node in walk(expression))
+    is_of_row = any(isinstance(node, ColumnValue | AggregateCall | WindowCall) for node in walk(expression))
+    return not is_of_row and not is_volatile(expression) and is_closed(expression)
+
+
+def is_closed(expression: Expression) -> bool:
+    """Whether it can be computed by itself: it has the `Case` of each `CaseValue`, and likewise each `Chain`."""
+    needed = {node.id for node in walk(expression) if isinstance(node, CaseValue | PreviousValue)}
+    return not needed or needed <= {node.id for node in walk(expression) if isinstance(node, Case | Chain)}
 
 
 def is_steady(expression: Expression) -> bool:

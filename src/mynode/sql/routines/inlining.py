@@ -34,8 +34,6 @@ from mynode.sql.optimizer.uncorrelate import uses
 from mynode.sql.plan.expressions import (
     Call,
     Case,
-    CaseValue,
-    Chain,
     ColumnValue,
     Constant,
     Expression,
@@ -43,9 +41,9 @@ from mynode.sql.plan.expressions import (
     IsNull,
     Not,
     Or,
-    PreviousValue,
     columns_in,
     conjuncts,
+    is_closed,
     is_nullable,
     is_steady,
     is_volatile,
@@ -255,9 +253,7 @@ def _only_function(node: plan.QueryNode) -> plan.FunctionRows | None:
 def _can_move(argument: Expression) -> bool:
     """Whether it may be computed at another place, several times or not at all."""
     parts = list(islice(walk(argument), _MOST_ARGUMENT_PARTS))
-    whole = {part.id for part in parts if isinstance(part, Case | Chain)}
-    is_closed = all(part.id in whole for part in parts if isinstance(part, CaseValue | PreviousValue))
-    return len(parts) < _MOST_ARGUMENT_PARTS and is_closed and not is_volatile(argument)
+    return len(parts) < _MOST_ARGUMENT_PARTS and is_closed(argument) and not is_volatile(argument)
 
 
 def _entries(arguments: Iterable[Expression]) -> Iterator[Expression]:
