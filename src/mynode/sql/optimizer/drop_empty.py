@@ -3,6 +3,8 @@
     SELECT * FROM t JOIN u ON u.id = t.id WHERE false      becomes  no rows
     SELECT a FROM t UNION ALL SELECT b FROM u WHERE false  becomes  SELECT a FROM t
     SELECT a FROM t LIMIT 0                                becomes  no rows
+    SELECT * FROM t WHERE id IS NULL                       becomes  no rows, if the column is NOT NULL
+    SELECT * FROM t WHERE id = 1 OR id IS NULL             becomes  SELECT * FROM t WHERE id = 1
     SELECT * FROM t FULL JOIN u ON false                   becomes  the rows of t, then those of u
 
 `SELECT count(*) FROM t WHERE false` still returns its one row, 0.
@@ -11,16 +13,39 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
+from operator import is_
+from typing import Final
 
+from mynode.base.pausing import with_pauses
 from mynode.sql import plan
-from mynode.sql.optimizer.fold_constants import never_passes
+from mynode.sql.optimizer.fold_constants import folded, never_passes
 from mynode.sql.optimizer.push_down_filters import push_down_filters
 from mynode.sql.optimizer.rewriting import column_for
-from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn
+from mynode.sql.plan.expressions import And, ColumnValue, Constant, Expression, IsNull, Or, PlanColumn, with_children
+from mynode.values.types import BOOLEAN
+
+_FALSE: Final = Constant(False, BOOLEAN)
 
 
 def drop_empty(node: plan.QueryNode) -> plan.QueryNode:
+    if isinstance(node, plan.Filter) and isinstance(node.input, plan.Scan):
+        condition = _possible(node.condition, node.input)
+        node = node if condition is node.condition else replace(node, condition=condition)
     return plan.ValueRows((), node.columns) if _never_has_rows(node) else _without_empty_input(node)
+
+
+def _possible(condition: Expression, scan: plan.Scan) -> Expression:
+    """The condition without the alternatives that no row of the table passes."""
+    match condition:
+        case IsNull(ColumnValue(column)) if any(each == column and not each.nullable for each in scan.table_columns):
+            return _FALSE
+        case Constant(None):
+            return _FALSE
+        case And(operands) | Or(operands):
+            possible = [_possible(each, scan) for each in with_pauses(operands)]
+            return condition if all(map(is_, possible, operands)) else folded(with_children(condition, possible))
+    return condition
 
 
 def _is_empty(node: plan.QueryNode) -> bool:
