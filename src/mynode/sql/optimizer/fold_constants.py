@@ -5,6 +5,7 @@
     WHERE a = 1 OR 1 = 1      becomes  no condition
     WHERE a = 1 AND 1 = 2     becomes  a plan without rows, which reads nothing
     WHERE (a = 1) = true      becomes  WHERE a = 1
+    WHERE NOT (a < 1 OR b)    becomes  WHERE a >= 1 AND NOT b, for an index
     CASE WHEN true THEN a END becomes  a
     WHERE v::text = 'x'       becomes  WHERE v = 'x'    if the cast keeps all values, so that an index can be used
 
@@ -23,6 +24,7 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
 from mynode.sql.binding.coercion import as_implicit
+from mynode.sql.binding.late import spellings
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.rewriting import change_expressions
@@ -45,6 +47,7 @@ from mynode.sql.plan.expressions import (
 from mynode.values.types import BOOLEAN, TEXT, VARCHAR
 
 _TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
+_NEGATED: Final = ("<>", "<", "<=", ">", ">=")
 _LONGEST: Final = 100
 """The longest computed value that a plan may hold, in characters or bytes."""
 
@@ -93,9 +96,18 @@ def _fold(expression: Expression) -> Expression | None:
             return Constant(None if value is None else not value, BOOLEAN)
         case Not(Not(operand)):
             return operand
+        case Not(operand) if _hides_key(operand):
+            return spellings.negated(operand)
         case And(operands) | Or(operands):
             return _folded_logical(expression, operands)
     return None
+
+
+def _hides_key(test: Expression) -> bool:
+    """Whether an index could answer a part of its negation."""
+    if isinstance(test, And | Or):
+        return any(map(_hides_key, test.operands))
+    return isinstance(test, Call) and test.function.name in _NEGATED and test.function.routine is None
 
 
 def is_cast_to_text(function: Function) -> bool:

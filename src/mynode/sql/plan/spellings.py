@@ -5,7 +5,7 @@
     a SIMILAR TO b              a ~ similar_to_escape(b)
     a LIKE b ESCAPE c           a LIKE like_escape(b, c)
 
-This form is only compared, never run: binding queries to it would change their plans.
+This form is only compared, never run: binding queries to it would change their plans. Only `negated` also makes plans.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ def _respelled(part: Expression) -> Expression | None:
     pause_if_due()
     match part:
         case Not(operand):
-            return _negated(operand)
+            return negated(operand)
         case And(operands) | Or(operands):
             kind = type(part)
             return kind(tuple(one for each in operands for one in (children(each) if type(each) is kind else (each,))))
@@ -85,14 +85,17 @@ def _respelled(part: Expression) -> Expression | None:
     return None
 
 
-def _negated(test: Expression) -> Expression:
+def negated(test: Expression) -> Expression:
+    """`NOT test`, with the NOT as far down as it can move."""
     match test:
         case Not(operand):
             return operand
         case And(operands) | Or(operands):
-            return (Or if isinstance(test, And) else And)(tuple(map(_negated, operands)))
+            return (Or if isinstance(test, And) else And)(tuple(map(negated, operands)))
         case Call(Function(name=name, routine=None), (left, right)) if name in _OPPOSITES:
-            return _operator(_OPPOSITES[name], left, right) or Not(test)
+            opposite = _operator(_OPPOSITES[name], left, right)
+            if opposite and opposite.function.parameters == test.function.parameters:
+                return opposite
     return Not(test)
 
 
