@@ -195,3 +195,41 @@ def test_a_network_finds_the_rows_of_a_scan(condition):
     for indexed, plain in (("host", "plain"), ("network", "plain_network")):
         assert "Index Cond" in str(database.rows(f"EXPLAIN {query.format(indexed)}"))
         assert database.rows(query.format(indexed)) == database.rows(query.format(plain))
+
+
+def check_against_scan(database, condition, key, plain, parameters=()):
+    query = f"SELECT id FROM t WHERE {condition} ORDER BY id + 0".format
+    assert "Index Cond" in str(database.rows(f"EXPLAIN {query(key)}", parameters))
+    assert database.rows(query(key), parameters) == database.rows(query(plain), parameters)
+
+
+@pytest.mark.parametrize(
+    "condition",
+    ["{} = 7::bigint", "{} IN (7, 8, 3000000000)", "{} < 3000000000", "-3000000000 >= {}", "{} > $1::bigint"],
+)
+def test_an_integer_expression_is_compared_with_a_wider_type(condition):
+    database = SqlDatabase.after(
+        [
+            "CREATE TABLE t AS SELECT id, nullif(id, 3)::text AS code FROM generate_series(-9, 9) AS id",
+            "CREATE INDEX ON t ((code::int))",
+        ]
+    )
+    check_against_scan(database, condition, "code::int", "code::bigint", (2,) * condition.count("$"))
+
+
+@pytest.mark.parametrize("condition", ["{} < 'high'", "'low' < {}", "NOT {} <= 'middle'", "({} > 'low') = false"])
+def test_labels_are_looked_up_in_their_declared_order(condition):
+    database = SqlDatabase.after(
+        [
+            "CREATE TYPE level AS ENUM ('low', 'middle', 'high')",
+            "CREATE TABLE t (id int, level level, plain level)",
+            "INSERT INTO t VALUES (1, 'low', 'low'), (2, 'middle', 'middle'), (3, 'high', 'high'), (4, NULL, NULL)",
+            "CREATE INDEX ON t (level)",
+        ]
+    )
+    check_against_scan(database, condition, "level", "plain")
+    database.execute("ALTER TYPE level ADD VALUE 'raised' BEFORE 'high'")
+    database.execute("INSERT INTO t VALUES (5, 'raised', 'raised')")
+    check_against_scan(database, condition, "level", "plain")
+    for label in ("low", "high", None):
+        check_against_scan(database, "{} >= $1::text::level", "level", "plain", (label,))

@@ -69,7 +69,7 @@ _WITH_NAN: Final = {
     NUMERIC: _of_nan(numeric_equal, numeric_less, numeric_less_or_equal),
 }
 
-_OF_ENUMS: Final = {"<": "enum_lt", "<=": "enum_le", ">": "enum_gt", ">=": "enum_ge"}
+ENUM_ORDERS: Final = {"<": "enum_lt", "<=": "enum_le", ">": "enum_gt", ">=": "enum_ge"}
 
 
 def comparisons_of_enum(symbol: str, type_: SqlType) -> list[Function]:
@@ -77,10 +77,10 @@ def comparisons_of_enum(symbol: str, type_: SqlType) -> list[Function]:
     if symbol not in _PYTHON_OPERATORS:
         return []
     source, compare = _PYTHON_OPERATORS[symbol]
-    if symbol not in _OF_ENUMS:
+    if symbol not in ENUM_ORDERS:
         return [Function(symbol, (type_, type_), BOOLEAN, compare, f"({{0}} {source} {{1}})", is_operator=True)]
     ordinal_of = ordinal_of_label(type_).implementation
-    return [Function(_OF_ENUMS[symbol], (type_, type_), BOOLEAN, lambda a, b: compare(ordinal_of(a), ordinal_of(b)))]
+    return [Function(ENUM_ORDERS[symbol], (type_, type_), BOOLEAN, lambda a, b: compare(ordinal_of(a), ordinal_of(b)))]
 
 
 @lru_cache(1_024)

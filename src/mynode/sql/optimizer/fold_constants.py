@@ -25,6 +25,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
 from mynode.sql.binding.coercion import as_implicit
 from mynode.sql.binding.late import spellings
+from mynode.sql.functions.comparison import ENUM_ORDERS
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.rewriting import change_expressions
@@ -47,7 +48,7 @@ from mynode.sql.plan.expressions import (
 from mynode.values.types import BOOLEAN, TEXT, VARCHAR
 
 _TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
-_NEGATED: Final = ("<>", "<", "<=", ">", ">=")
+_NEGATED: Final = ("<>", *ENUM_ORDERS, *ENUM_ORDERS.values())
 _LONGEST: Final = 100
 """The longest computed value that a plan may hold, in characters or bytes."""
 
@@ -84,6 +85,8 @@ def _fold(expression: Expression) -> Expression | None:
             return text
         case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if is_truth_test(function):
             return test
+        case Call(function, (test, Constant(False))) if is_truth_test(function) and _hides_key(test):
+            return spellings.negated(test)
         case Coalesce((Constant(value) as first, second), type_) if first.type is second.type is type_:
             return second if value is None else first
         case Case(None):

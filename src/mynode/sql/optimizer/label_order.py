@@ -22,6 +22,7 @@ from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.barriers import guards_among
 from mynode.sql.optimizer.bets import bet, rows_worth
+from mynode.sql.optimizer.converted_bounds import MOST_LABELS
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.fold_constants import folded
@@ -41,7 +42,6 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import below_filter, filter_conditions, inputs
 
-_MOST_LABELS: Final = 16
 _COMPARING: Final = (*COMPARISONS, "= ANY", "<> ALL")
 
 
@@ -50,7 +50,7 @@ def by_labels(node: plan.Sort, without_sort: Callable[[plan.Sort], plan.QueryNod
     (key, *others), whole = node.keys, without_index(node.input)
     chosen = below_filter(node.input)
     table, conditions = below_filter(whole), filter_conditions(whole)
-    if node.first is None or not 0 < len(key.value.type.labels) <= _MOST_LABELS or any(map(is_volatile, conditions)):
+    if node.first is None or not 0 < len(key.value.type.labels) <= MOST_LABELS or any(map(is_volatile, conditions)):
         return None
     if not isinstance(table, plan.Scan) or not isinstance(chosen, plan.Scan) or finds_single_rows(chosen):
         return None

@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING
 from mynode.base.process.imports import LateModule
 from mynode.sql.plan import QueryNode
 
-__all__ = ["fetch_late", "given_values", "key_grids", "label_order", "late_rule", "sort_after_all"]
+__all__ = ["converted_bounds", "fetch_late", "given_values", "key_grids", "label_order", "late_rule", "sort_after_all"]
 
 if TYPE_CHECKING:
-    from mynode.sql.optimizer import fetch_late, given_values, key_grids, label_order, sort_after_all
+    from mynode.sql.optimizer import converted_bounds, fetch_late, given_values, key_grids, label_order, sort_after_all
 else:
+    converted_bounds = LateModule("mynode.sql.optimizer.converted_bounds", "comparisons with casts")
     fetch_late = LateModule("mynode.sql.optimizer.fetch_late", "large sorts")
     given_values = LateModule("mynode.sql.optimizer.given_values", "joins with values")
     key_grids = LateModule("mynode.sql.optimizer.key_grids", "scans of several columns of an index")

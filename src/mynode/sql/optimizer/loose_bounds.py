@@ -3,10 +3,7 @@
 | condition | implies |
 |---|---|
 | `name LIKE 'ab%'` | a range; see `prefix_ranges` |
-| `at > now()`, where `at` is a TIMESTAMP or a DATE and so is cast for each row | `at >= earliest_local(now())` |
-| `at::date = $1`, where `at` is a timestamp | `at >= earliest_time($1) AND at <= latest_time($1)` |
-| `weight > 1.5`, where `weight` is a REAL, likewise | `weight >= nearest_real(1.5)` |
-| `host << '10.3/16'` | the range from the network's first address to its last |
+| `at::date = $1`, and other conditions that convert the key | see `converted_bounds` |
 | `done`, `NOT done`, `done IS TRUE` | `done = true` or `done = false` |
 | `error IS NOT NULL`, if statistics show that it seldom holds | the range of all values |
 """
@@ -14,41 +11,38 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from datetime import UTC, date, datetime, timedelta
-from functools import partial
-from math import copysign, inf
 from typing import Final
 
-from mynode.base.interned import interned
-from mynode.base.sql_errors import NumericOutOfRangeError, SqlError
 from mynode.sql import plan
+from mynode.sql.functions.comparison import ENUM_ORDERS
 from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.functions.function import Function
-from mynode.sql.optimizer.comparisons import IS_NOT_NULL, Comparison, comparison
+from mynode.sql.optimizer.comparisons import IS_NOT_NULL, Comparison
 from mynode.sql.optimizer.estimate import has_statistics
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.late import converted_bounds
 from mynode.sql.optimizer.prefix_ranges import NARROW, prefix_range
 from mynode.sql.optimizer.selectivity import known
-from mynode.sql.plan.expressions import Call, Constant, Expression, IsNull, IsTruth, Not, is_fixed
-from mynode.values.inet import Inet
-from mynode.values.infinite_times import Infinite, infinite_timestamp
-from mynode.values.reals import to_real
-from mynode.values.time_zones import offset_at
-from mynode.values.types import BOOLEAN, CIDR, DATE, FLOAT, INET, REAL, TIMESTAMP, TIMESTAMPTZ, SqlType
+from mynode.sql.plan.expressions import (
+    Call,
+    Constant,
+    Expression,
+    InList,
+    IsNull,
+    IsTruth,
+    Not,
+    children,
+)
+from mynode.values.types import BOOLEAN
 
-_WIDENED: Final = ((DATE, TIMESTAMP), (DATE, TIMESTAMPTZ), (TIMESTAMP, TIMESTAMPTZ), (REAL, FLOAT))
-_CASTS: Final = (*_WIDENED, (TIMESTAMP, DATE), (TIMESTAMPTZ, DATE))
-_NEARBY: Final = tuple(timedelta(days) for days in range(-2, 3))
+_OF_OTHER_ORDERS: Final = (*ENUM_ORDERS.values(), "<<", "<<=", ">>", ">>=")
 
 
 def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Expression]) -> Iterator[Comparison]:
     """The comparisons of these keys that follow from the conditions."""
     for part in parts:
         match part:
-            case Call():
+            case Call() | InList() if part not in keys:
                 yield from prefix_range(scan, keys, part)
-                yield from _of_cast(keys, part)
-                yield from _of_network(keys, part)
+                yield from converted_bounds.implied(keys, part) if _may_convert(keys, part) else ()
             case Not(IsNull(operand)) if operand in keys and has_statistics(scan):
                 if (column := known(operand, (scan,))) and 1 - column.statistics.values.null_share < NARROW:
                     yield Comparison(operand, IS_NOT_NULL, (), part)
@@ -58,79 +52,8 @@ def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Ex
                 yield Comparison(operand, "=", (Constant(operand is part, BOOLEAN),), part)
 
 
-def _of_cast(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
-    match comparison(condition):
-        case Comparison(Call(cast, (key,)), operator, values) if key in keys and cast.routine is None:
-            if (key.type, cast.result) in _CASTS and cast.name == f"{CAST_SYMBOL}{cast.result}":
-                for sign, own, opposite in ((-1, ">=", "<"), (1, "<=", ">")):
-                    if operator[0] != opposite:
-                        bound = folded(Call(_bound(key.type, cast.result, sign), values))
-                        yield Comparison(key, own, (bound,), condition)
-
-
-def _of_network(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
-    function = condition.function
-    if function.name in ("<<", "<<=", ">>", ">>=") and function.parameters == (INET, INET) and function.routine is None:
-        key, network = condition.arguments[:: 1 if function.name[0] == "<" else -1]
-        if isinstance(key, Call) and key.function.name == f"{CAST_SYMBOL}{INET}" and key.arguments[0].type is CIDR:
-            (key,) = key.arguments
-        for operator, end in _NETWORK_ENDS.items() if key in keys and is_fixed(network) else ():
-            yield Comparison(key, operator, (folded(Call(end, (network,))),), condition)
-
-
-def _last_address(network: Inet) -> Inet:
-    bits = 8 * network.size
-    return Inet.of((network.number | (1 << bits - network.bits) - 1).to_bytes(network.size), bits)
-
-
-_NETWORK_ENDS: Final = {
-    ">=": Function("first_address", (INET,), INET, Inet.as_network),
-    "<=": Function("last_address", (INET,), INET, _last_address),
-}
-
-
-@interned
-def _bound(stored: SqlType, cast: SqlType, sign: int) -> Function:
-    """No value of the stored type beyond the result is cast to the argument, or to its other side."""
-    end = "earliest" if sign < 0 else "latest"
-    if stored is REAL:
-        return Function("nearest_real", (cast,), stored, _nearest_real)
-    if cast is DATE:
-        return Function(f"{end}_time", (cast,), stored, partial(_end_of_day, sign, aware=stored is TIMESTAMPTZ))
-
-    def bound(time: datetime) -> date:
-        local = _local(time, sign) if cast is TIMESTAMPTZ else time
-        return local.date() if stored is DATE else local
-
-    return Function(f"{end}_local", (cast,), stored, bound)
-
-
-def _end_of_day(sign: int, day: date, *, aware: bool) -> datetime:
-    """Its start or its end. Where clocks change, the day can begin twice."""
-    if isinstance(day, Infinite):
-        return infinite_timestamp(day.sign, aware=aware)
-    try:
-        local = datetime(day.year, day.month, day.day, tzinfo=UTC) + timedelta(sign > 0)
-        if not aware:
-            return local.replace(tzinfo=None)
-        return local - (max if sign < 0 else min)(offset_at(local + shift) for shift in _NEARBY)
-    except (OverflowError, SqlError):  # at either end of the calendar
-        return infinite_timestamp(sign, aware=aware)
-
-
-def _nearest_real(number: float) -> float:
-    try:
-        return to_real(number)
-    except NumericOutOfRangeError:
-        return copysign(inf, number) if abs(number) > 1 else 0.0
-
-
-def _local(moment: datetime, sign: int) -> datetime:
-    """The local time by the least or the greatest offset nearby. Where clocks change, the cast can take either."""
-    if isinstance(moment, Infinite):
-        return infinite_timestamp(moment.sign, aware=False)
-    try:
-        offsets = [offset_at(moment + shift) for shift in _NEARBY]
-        return moment.astimezone(UTC).replace(tzinfo=None) + (min if sign < 0 else max)(offsets)
-    except (OverflowError, SqlError):  # at either end of the calendar
-        return infinite_timestamp(sign, aware=False)
+def _may_convert(keys: Sequence[Expression], condition: Expression) -> bool:
+    if isinstance(condition, Call) and condition.function.name in _OF_OTHER_ORDERS:
+        return True
+    calls = (each for each in children(condition)[:2] if isinstance(each, Call))
+    return any(each.function.name.startswith(CAST_SYMBOL) and each.arguments[0] in keys for each in calls)

@@ -1,0 +1,146 @@
+"""The `loose_bounds` of a key that is compared as another type, or in an order that its index does not have.
+
+| condition | implies |
+|---|---|
+| `at > now()`, where `at` is a TIMESTAMP or a DATE and so is cast for each row | `at >= earliest_local(now())` |
+| `at::date = $1`, where `at` is a timestamp | `at >= earliest_time($1) AND at <= latest_time($1)` |
+| `weight > 1.5`, where `weight` is a REAL, likewise | `weight >= nearest_real(1.5)` |
+| `(doc ->> 'id')::int = $1` with a BIGINT, likewise | the same comparison without that cast |
+| `level > 'low'`, of an enumerated type | `level IN ('middle', 'high')` |
+| `host << '10.3/16'` | the range from the network's first address to its last |
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import UTC, date, datetime, timedelta
+from functools import partial
+from math import copysign, inf
+from typing import Final
+
+from mynode.base.interned import interned
+from mynode.base.sql_errors import NumericOutOfRangeError, SqlError
+from mynode.sql.functions.comparison import ENUM_ORDERS
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Function
+from mynode.sql.optimizer.comparisons import Comparison, comparison
+from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.plan.expressions import Call, Case, Constant, Expression, is_fixed
+from mynode.values.inet import Inet
+from mynode.values.infinite_times import Infinite, infinite_timestamp
+from mynode.values.reals import to_real
+from mynode.values.time_zones import offset_at
+from mynode.values.types import CIDR, DATE, FLOAT, INET, INTEGERS, REAL, TIMESTAMP, TIMESTAMPTZ, SqlType
+
+MOST_LABELS: Final = 16
+"""An index is searched label by label only for an enumerated type with at most so many."""
+_WIDENED: Final = ((DATE, TIMESTAMP), (DATE, TIMESTAMPTZ), (TIMESTAMP, TIMESTAMPTZ), (REAL, FLOAT))
+_CASTS: Final = (*_WIDENED, (TIMESTAMP, DATE), (TIMESTAMPTZ, DATE))
+_NEARBY: Final = tuple(timedelta(days) for days in range(-2, 3))
+
+
+def implied(keys: Sequence[Expression], condition: Expression) -> Iterator[Comparison]:
+    """The comparisons of these keys that follow from the condition."""
+    yield from _of_cast(keys, condition)
+    if isinstance(condition, Call):
+        yield from _of_labels(keys, condition)
+        yield from _of_network(keys, condition)
+
+
+def _of_cast(keys: Sequence[Expression], condition: Expression) -> Iterator[Comparison]:
+    match comparison(condition):
+        case Comparison(Call(cast, (key,)), operator, values) if key in keys and cast.routine is None:
+            if cast.name != f"{CAST_SYMBOL}{cast.result}":
+                return
+            if key.type in INTEGERS and cast.result in INTEGERS and key.type.length < cast.result.length:
+                yield Comparison(key, operator, values, condition)
+            elif (key.type, cast.result) in _CASTS and operator != "IN":
+                for sign, own, opposite in ((-1, ">=", "<"), (1, "<=", ">")):
+                    if operator[0] != opposite:
+                        bound = folded(Call(_bound(key.type, cast.result, sign), values))
+                        yield Comparison(key, own, (bound,), condition)
+
+
+def _of_labels(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
+    """An index sorts labels as texts, so it looks up each one that passes. The others become NULL."""
+    function, arguments = condition.function, condition.arguments
+    if function.name not in ENUM_ORDERS.values() or function.routine is not None:
+        return
+    for key, other in (arguments, arguments[::-1]):
+        if key in keys and is_fixed(other) and len(key.type.labels) <= MOST_LABELS:
+            values = [_if_passing(Constant(label, key.type), key, condition) for label in key.type.labels]
+            if passing := tuple(each for each in values if each != Constant(None, key.type)):
+                yield Comparison(key, "IN", passing, condition)
+
+
+def _if_passing(label: Constant, key: Expression, condition: Call) -> Expression:
+    test = Call(condition.function, tuple(label if each == key else each for each in condition.arguments))
+    return folded(Case(None, 0, ((test, label),), Constant(None, label.type), label.type))
+
+
+def _of_network(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
+    function = condition.function
+    if function.name in ("<<", "<<=", ">>", ">>=") and function.parameters == (INET, INET) and function.routine is None:
+        key, network = condition.arguments[:: 1 if function.name[0] == "<" else -1]
+        if isinstance(key, Call) and key.function.name == f"{CAST_SYMBOL}{INET}" and key.arguments[0].type is CIDR:
+            (key,) = key.arguments
+        for operator, end in _NETWORK_ENDS.items() if key in keys and is_fixed(network) else ():
+            yield Comparison(key, operator, (folded(Call(end, (network,))),), condition)
+
+
+def _last_address(network: Inet) -> Inet:
+    bits = 8 * network.size
+    return Inet.of((network.number | (1 << bits - network.bits) - 1).to_bytes(network.size), bits)
+
+
+_NETWORK_ENDS: Final = {
+    ">=": Function("first_address", (INET,), INET, Inet.as_network),
+    "<=": Function("last_address", (INET,), INET, _last_address),
+}
+
+
+@interned
+def _bound(stored: SqlType, cast: SqlType, sign: int) -> Function:
+    """No value of the stored type beyond the result is cast to the argument, or to its other side."""
+    end = "earliest" if sign < 0 else "latest"
+    if stored is REAL:
+        return Function("nearest_real", (cast,), stored, _nearest_real)
+    if cast is DATE:
+        return Function(f"{end}_time", (cast,), stored, partial(_end_of_day, sign, aware=stored is TIMESTAMPTZ))
+
+    def bound(time: datetime) -> date:
+        local = _local(time, sign) if cast is TIMESTAMPTZ else time
+        return local.date() if stored is DATE else local
+
+    return Function(f"{end}_local", (cast,), stored, bound)
+
+
+def _end_of_day(sign: int, day: date, *, aware: bool) -> datetime:
+    """Its start or its end. Where clocks change, the day can begin twice."""
+    if isinstance(day, Infinite):
+        return infinite_timestamp(day.sign, aware=aware)
+    try:
+        local = datetime(day.year, day.month, day.day, tzinfo=UTC) + timedelta(sign > 0)
+        if not aware:
+            return local.replace(tzinfo=None)
+        return local - (max if sign < 0 else min)(offset_at(local + shift) for shift in _NEARBY)
+    except (OverflowError, SqlError):  # at either end of the calendar
+        return infinite_timestamp(sign, aware=aware)
+
+
+def _nearest_real(number: float) -> float:
+    try:
+        return to_real(number)
+    except NumericOutOfRangeError:
+        return copysign(inf, number) if abs(number) > 1 else 0.0
+
+
+def _local(moment: datetime, sign: int) -> datetime:
+    """The local time by the least or the greatest offset nearby. Where clocks change, the cast can take either."""
+    if isinstance(moment, Infinite):
+        return infinite_timestamp(moment.sign, aware=False)
+    try:
+        offsets = [offset_at(moment + shift) for shift in _NEARBY]
+        return moment.astimezone(UTC).replace(tzinfo=None) + (min if sign < 0 else max)(offsets)
+    except (OverflowError, SqlError):  # at either end of the calendar
+        return infinite_timestamp(sign, aware=False)
