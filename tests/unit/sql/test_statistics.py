@@ -282,3 +282,27 @@ def test_the_columns_of_a_table_form_no_more_groups_than_it_has_rows():
     database.execute("ANALYZE")
     (line,), *_ = database.rows("EXPLAIN SELECT FROM job a JOIN job b USING (tenant) GROUP BY a.id, a.tenant, a.state")
     assert " rows=1500 " in line
+
+
+@pytest.mark.parametrize(
+    ("indexed", "asked", "count"),
+    [
+        ("(doc ->> 'late')::bool", "(doc ->> 'late')::bool", 6),
+        ("state IN ('new', 'retry')", "state = 'retry'", 3),
+        ("state = 'new'", "'new' = state", 3),
+        ("id > 2990", "2995 <= id", 6),
+        ("NOT done", "done <> true", 6),
+    ],
+)
+def test_a_small_partial_index_is_read_whole(indexed, asked, count):
+    database = SqlDatabase.after(
+        [
+            """CREATE TABLE t AS SELECT id, jsonb_build_object('late', id % 500 = 0) AS doc, id % 500 > 0 AS done,
+            coalesce(('{new, retry}'::text[])[id % 1000], 'done') AS state, -id AS rank
+            FROM generate_series(1, 3000) AS id""",
+            f"CREATE INDEX small ON t (rank) WHERE {indexed}",
+            "ANALYZE t",
+        ]
+    )
+    assert "using small" in str(database.rows(f"EXPLAIN SELECT * FROM t WHERE {asked}"))
+    assert len(database.rows(f"SELECT * FROM t WHERE {asked}")) == count

@@ -2,7 +2,8 @@
 
 Statistics are replicated, so all nodes make the same plans from them. A table without statistics, or one that has
 outgrown them, is counted from the shape of the node's storage tree (`Tree.estimated_count`) until it is analyzed. No
-exact count is stored: all inserts into a table would have to write it, and so would conflict.
+exact count is stored: all inserts into a table would have to write it, and so would conflict. The size of a partial
+index also comes from the tree, because statistics cannot tell how many rows pass a condition such as `doc ? 'error'`.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import Final
 
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ABOVE, row_prefix
+from mynode.relation.paths import path_of
 from mynode.relation.schema import Table
 from mynode.relation.statistics.records import (
     FEWEST_RECORDS,
@@ -43,7 +45,7 @@ def _records(view: ReadView, table_id: int) -> float:
 
 def knowledge_of(tables: Iterable[Table], source: Source, *, counts_rows: bool) -> Knowledge:
     """What is known about these tables. Without `counts_rows`, one without statistics has `plan.UNKNOWN_ROWS`."""
-    rows, statistics = {}, {}
+    rows, statistics, entries = {}, {}, dict[int | None, float]()
     for table in tables:
         records, has_rows = _records(_view_of(source), table.id), table.partitioning is None
         rows[table.id] = records if counts_rows and has_rows else plan.UNKNOWN_ROWS
@@ -51,7 +53,12 @@ def knowledge_of(tables: Iterable[Table], source: Source, *, counts_rows: bool) 
             statistics[table.id] = found
             if found.describes(records):
                 rows[table.id] = max(found.summary.rows, _FEWEST_ROWS)
-    return Knowledge(rows, statistics)
+            for index in table.indexes if has_rows else ():
+                if index.condition is not None:
+                    entries[index.id] = _view_of(source).tree.estimated_count(*path_of(table, index).limits)
+    knowledge = Knowledge(rows, statistics)
+    knowledge.entries = entries
+    return knowledge
 
 
 def note_knowledge(knowledge: Knowledge) -> Rule:

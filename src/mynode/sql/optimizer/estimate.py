@@ -175,9 +175,11 @@ def _scanned(scan: plan.Scan) -> float:
     rows = table_rows(scan)
     if scan.search is not None and scan.path is None:
         return max(1, scan.table_rows * _SEARCHED)
+    partial = next((computed.conditions for computed in scan.computed if computed.path == scan.path), ())
+    most = max(1, scan.knowledge.entries.get(scan.path.index_id, rows)) if scan.knowledge and scan.path else rows
     match scan.access:
         case plan.FullScan():
-            return rows * passing_share(scan.settled, scan)  # the conditions of a partial index
+            return min(most, rows * passing_share(partial if partial and has_statistics(scan) else scan.settled, scan))
         case plan.KeyPoints(keys) if finds_single_rows(scan):
             return len(keys)
         case plan.KeyPoints():
@@ -192,10 +194,9 @@ def _scanned(scan: plan.Scan) -> float:
                 share = min(share, keys_in(scan, scan.access, distinct)[1] / max(1, rows))
         case _:
             assert_never(scan.access)
-    partial = next((computed.conditions for computed in scan.computed if computed.path == scan.path), ())
     if partial and has_statistics(scan):
         share *= passing_share(partial, scan)
-    return max(1, rows * min(1, share))
+    return max(1, min(most, rows * min(1, share)))
 
 
 def key_column(scan: plan.Scan, number: int) -> KnownColumn | None:

@@ -5,6 +5,7 @@
     WHERE a = 1 OR 1 = 1      becomes  no condition
     WHERE a = 1 AND 1 = 2     becomes  a plan without rows, which reads nothing
     WHERE (a = 1) = true      becomes  WHERE a = 1
+    WHERE done <> true        becomes  WHERE done = false
     WHERE NOT (a < 1 OR b)    becomes  WHERE a >= 1 AND NOT b, for an index
     CASE WHEN true THEN a END becomes  a
     WHERE v::text = 'x'       becomes  WHERE v = 'x'    if the cast keeps all values, so that an index can be used
@@ -28,6 +29,7 @@ from mynode.sql.binding.late import spellings
 from mynode.sql.functions.comparison import ENUM_ORDERS
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.rewriting import change_expressions
 from mynode.sql.plan.expressions import (
     And,
@@ -87,6 +89,8 @@ def _fold(expression: Expression) -> Expression | None:
             return test
         case Call(function, (test, Constant(False))) if is_truth_test(function) and _hides_key(test):
             return spellings.negated(test)
+        case Call(Function(name="<>", routine=None), (ColumnValue() as flag, Constant(bool() as truth))):
+            return Call(resolve_operator("=", (BOOLEAN, BOOLEAN), 0), (flag, Constant(not truth, BOOLEAN)))
         case Coalesce((Constant(value) as first, second), type_) if first.type is second.type is type_:
             return second if value is None else first
         case Case(None):

@@ -89,6 +89,7 @@ class Knowledge:
     """The row counts and statistics of a plan's tables, by table id.
 
     Attributes:
+        entries: about how many entries each partial index has, by its id. Deleted ones count, too.
         assumed: the shares to assume for tests whose values are known only at run time.
         asked: the tests of that kind whose share an estimate has needed.
         is_used: whether any estimate was made.
@@ -100,13 +101,14 @@ class Knowledge:
     """
 
     __slots__ = (
-        "asked", "assumed", "can_restart", "computed", "is_used", "leaves", "may_bet", "read_whole", "rows",
-        "statistics",
+        "asked", "assumed", "can_restart", "computed", "entries", "is_used", "leaves", "may_bet", "read_whole",
+        "rows", "statistics",
     )  # fmt: skip
 
     def __init__(self, rows: Mapping[int, float], statistics: Mapping[int, TableStatistics]) -> None:
         self.rows = rows
         self.statistics = statistics
+        self.entries: Mapping[int | None, float] = {}
         self.assumed: Mapping[Test, float] = {}
         self.asked: dict[Test, None] = {}
         self.is_used = False
@@ -129,7 +131,7 @@ class Knowledge:
         """The same knowledge with an empty log, for another variant of the plan."""
         other = Knowledge(self.rows, self.statistics)
         other.assumed, other.computed, other.can_restart = shares, self.computed, self.can_restart
-        other.leaves = self.leaves
+        other.leaves, other.entries = self.leaves, self.entries
         return other
 
     def without_bets(self) -> Knowledge:

@@ -1,9 +1,10 @@
-"""One form for the conditions that a dump spells differently, so that a restored index matches the original query.
+"""One form for the conditions that a dump or a query spells differently, so that an index matches the query.
 
     a NOT BETWEEN 1 AND 5       a < 1 OR a > 5
     a NOT IN (1)                a <> 1
     a SIMILAR TO b              a ~ similar_to_escape(b)
     a LIKE b ESCAPE c           a LIKE like_escape(b, c)
+    1 < a                       a > 1
 
 This form is only compared, never run: binding queries to it would change their plans. Only `negated` also makes plans.
 """
@@ -38,6 +39,7 @@ _OPPOSITES: Final = {
     "=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">", "~": "!~", "!~": "~",
     "enum_lt": ">=", "enum_ge": "<", "enum_gt": "<=", "enum_le": ">",
 }  # fmt: skip
+_MIRRORED: Final = {"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _BACKSLASH: Final = Constant("\\", TEXT)
 
 
@@ -74,6 +76,8 @@ def _respelled(part: Expression) -> Expression | None:
         case And(operands) | Or(operands):
             kind = type(part)
             return kind(tuple(one for each in operands for one in (children(each) if type(each) is kind else (each,))))
+        case Call(Function(name=name, routine=None), (Constant() as value, operand)) if name in _MIRRORED:
+            return None if isinstance(operand, Constant) else _operator(_MIRRORED[name], operand, value)
         case InList(operand, (item,)):
             return _operator("=", operand, item)
         case Call(Function(name="similar to", routine=None), (text, *pattern)):
