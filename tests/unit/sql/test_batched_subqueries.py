@@ -65,6 +65,7 @@ def of_single_runs(database, query):
         "ARRAY(SELECT DISTINCT ON (s) id FROM c WHERE k = x ORDER BY s, v)",
         "ARRAY(SELECT s || sum(v) || doc FROM c WHERE k = x GROUP BY s HAVING count(*) > 1)",
         "ARRAY(SELECT e::text FROM json_array_elements(doc) e ORDER BY 1)",
+        "(SELECT id FROM c WHERE k = x ORDER BY v, id LIMIT 1) > 99 OR id = 1",
         "id > ALL (SELECT v FROM c WHERE k = x)",
         "(id % 9, 's1') IN (SELECT v, s || '' FROM c WHERE k = x ORDER BY -id LIMIT 3)",
         "EXISTS (SELECT FROM c WHERE k = x GROUP BY s HAVING sum(v) > 9)",

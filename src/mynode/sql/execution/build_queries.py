@@ -103,11 +103,11 @@ from mynode.sql.plan.expressions import (
     AggregateCall,
     And,
     Call,
-    Coalesce,
     ColumnValue,
     Constant,
     Expression,
     PlanColumn,
+    children,
     columns_in,
     columns_of,
     conjunction,
@@ -716,18 +716,25 @@ def _tested(node: plan.Filter) -> Expression | None:
 def _lazy_below(project: plan.Project) -> Iterator[int]:
     """The `id()` of the sub-queries that can wait until their values are used, because no row keeps these values."""
     node, used_by_others = project.input, set[PlanColumn]()
-    starts = (value.operands[0] for value in project.values if isinstance(value, Coalesce))
-    always_used = {start.column for start in starts if isinstance(start, ColumnValue)}
+    tested: Sequence[Expression] = project.values
     while isinstance(node, plan.Apply | plan.Filter):
         if node.kept if isinstance(node, plan.Filter) else isinstance(node.question, plan.AnyMatch):
             return  # It can keep rows, or write them to a file.
         if isinstance(node, plan.Filter):
-            always_used.clear()
+            tested = (node.condition,)
         else:
-            if node.column.deferred and node.column not in used_by_others | always_used:
+            if node.column.deferred and node.column not in used_by_others | _always_used(tested):
                 yield id(node)
             used_by_others |= outer_columns(node.subquery)
         node = node.input
+
+
+def _always_used(values: Iterable[Expression]) -> set[PlanColumn]:
+    """The columns with which these expressions begin, so that no row can do without them."""
+    starts = list(values)
+    for start in starts:  # the list grows during the loop
+        starts += children(start)[:1]
+    return {start.column for start in starts if isinstance(start, ColumnValue)}
 
 
 def _match(node: plan.Join, condition: Expression | None, values: Sequence[Expression] | None) -> Match:
