@@ -5,8 +5,9 @@
 | `t, LATERAL (SELECT price - tax AS net) AS amounts` | `SELECT *, price - tax AS net FROM t` |
 | `SELECT (SELECT e FROM (SELECT a, b) e) FROM t` | `SELECT ROW(a, b) FROM t` |
 | `t, unnest(t.ids) i JOIN u ON u.id = i` | `(t CROSS JOIN unnest(t.ids) i) JOIN u ON u.id = i` |
+| `t LEFT JOIN LATERAL (SELECT a FROM u WHERE id = t.u LIMIT 1) ON true` | `t LEFT JOIN u ON id = t.u` |
 
-In the last line, the join binds tighter than the comma.
+In the third line, the join binds tighter than the comma.
 
 The rule comes after those that place conditions and choose joins. So the rows keep their order, and each condition sees
 the same rows as before. Look-ups that meet many rows can now change to a scan while they run. A hash join stays where
@@ -22,10 +23,23 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.functions.records import ROW
-from mynode.sql.optimizer.rewriting import change_expressions
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, as_inner, walk
-from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
-from mynode.values.types import SHORT_TYPES
+from mynode.sql.optimizer.costs import can_batch
+from mynode.sql.optimizer.estimate import finds_single_rows
+from mynode.sql.optimizer.rewriting import change_expressions, new_column
+from mynode.sql.plan.expressions import (
+    Call,
+    Case,
+    ColumnValue,
+    Constant,
+    Expression,
+    IsNull,
+    Not,
+    PlanColumn,
+    as_inner,
+    walk,
+)
+from mynode.sql.plan.parts import below_filter, expressions, is_volatile_plan, nodes, outer_columns
+from mynode.values.types import BOOLEAN, SHORT_TYPES
 
 _CHEAP: Final = frozenset(
     (ROW, "::record", "row_to_json", "to_json", "to_jsonb", "json_build_object", "jsonb_build_object")
@@ -40,10 +54,44 @@ def flatten_laterals(node: plan.QueryNode) -> plan.QueryNode:
         case plan.LookupJoin(plan.JoinKind.LEFT, left, right, stake=None):
             if _has_one_row(right) and _may_move(left, right):
                 return _beside(left, right)
+            if isinstance(right, plan.Project | plan.Limit) and (key := _key_of(right)) and _may_move(left, right):
+                found = new_column("(found)", BOOLEAN, nullable=False)
+                rows, added = _with_partner(left, right, key, found), node.columns[len(left.columns) :]
+                return _projected(rows, left, tuple(map(ColumnValue, added)), added)
         case plan.Apply(left, right, plan.OnlyValue(), column) if not column.deferred:
             if _has_one_row(right) and _may_move(left, right) and _is_cheap(right):
                 return _projected(_beside(left, right), left, (ColumnValue(right.columns[0]),), (column,))
     return node
+
+
+def _key_of(node: plan.QueryNode) -> PlanColumn | None:
+    """A column of the unique key by which it finds its row, if it does no more than to filter and to project that."""
+    match node:
+        case plan.Project(source) | plan.Limit(source, Constant(1), None):
+            return _key_of(source)
+    scan = below_filter(node)
+    if not (isinstance(scan, plan.Scan) and scan.path and can_batch(scan) and finds_single_rows(scan)):
+        return None
+    return None if (key := scan.path.columns[0]).expression else scan.table_columns[key.ordinal]
+
+
+def _with_partner(left: plan.QueryNode, right: plan.QueryNode, key: PlanColumn, found: PlanColumn) -> plan.Project:
+    """The left join with such a node. Its last column says whether there is a partner."""
+    if isinstance(right, plan.Limit):
+        return _with_partner(left, right.input, key, found)
+    if not isinstance(right, plan.Project):
+        join = plan.LookupJoin(plan.JoinKind.LEFT, left, right)
+        return _projected(join, join, (Not(IsNull(ColumnValue(replace(key, nullable=True)))),), (found,))
+    rows, is_found = _with_partner(left, right.input, key, found), ColumnValue(found)
+
+    def if_found(value: Expression) -> Expression:
+        if isinstance(value, ColumnValue):
+            return ColumnValue(replace(value.column, nullable=True))
+        inner = as_inner(value, frozenset(left.columns))
+        return Case(None, 0, ((is_found, inner),), Constant(None, value.type), value.type)
+
+    columns = (replace(each, nullable=True) for each in right.columns)
+    return _projected(rows, left, (*map(if_found, right.values), is_found), (*columns, found))
 
 
 def _has_one_row(node: plan.QueryNode) -> bool:
