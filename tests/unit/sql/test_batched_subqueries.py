@@ -67,6 +67,7 @@ def of_single_runs(database, query):
         "ARRAY(SELECT e::text FROM json_array_elements(doc) e ORDER BY 1)",
         "(SELECT id FROM c WHERE k = x ORDER BY v, id LIMIT 1) > 99 OR id = 1",
         "id > ALL (SELECT v FROM c WHERE k = x)",
+        "EXISTS (SELECT FROM p WHERE k = x AND n = x * 4 + id % 5)",
         "(id % 9, 's1') IN (SELECT v, s || '' FROM c WHERE k = x ORDER BY -id LIMIT 3)",
         "EXISTS (SELECT FROM c WHERE k = x GROUP BY s HAVING sum(v) > 9)",
         "ARRAY(SELECT (SELECT max(n + o.id) FROM p WHERE p.k = c.v) FROM c WHERE k = x)",
@@ -85,7 +86,7 @@ def test_a_value_has_the_result_and_read_set_of_single_runs(database, answered, 
 @pytest.mark.parametrize(
     "query",
     [
-        "SELECT to_json(c) FROM c WHERE id = x LIMIT 1",
+        "SELECT to_json(c) FROM c WHERE k = x",
         "SELECT id FROM c WHERE k = x ORDER BY v, id LIMIT 2",
         "SELECT s, count(*) FROM c WHERE k = x GROUP BY s",
         "SELECT json_agg(l) FROM c, LATERAL (SELECT json_agg(n + x) FROM p WHERE p.k = v) l WHERE c.k = x",

@@ -140,7 +140,7 @@ def _pays(subquery: plan.QueryNode, is_whole: bool) -> bool:
 def _is_slow_to_start(node: plan.QueryNode) -> bool:
     match node:
         case plan.Scan():
-            return can_batch(node) and not node.bare
+            return can_batch(node) and (finds_single_rows(node) or not node.bare)
         case plan.Aggregation(keys=()):
             return any(call.order or call.distinct or call.aggregate.keeps_values for call in node.aggregates)
     return not isinstance(node, plan.Filter | plan.Project | plan.Limit | plan.FunctionRows | plan.ValueRows)
