@@ -306,3 +306,10 @@ def test_a_small_partial_index_is_read_whole(indexed, asked, count):
     )
     assert "using small" in str(database.rows(f"EXPLAIN SELECT * FROM t WHERE {asked}"))
     assert len(database.rows(f"SELECT * FROM t WHERE {asked}")) == count
+
+
+def test_a_partial_index_that_is_empty_for_now_does_not_displace_a_key():
+    database = jobs()
+    database.execute("CREATE INDEX ON job (tenant) WHERE id + tenant < 0")
+    database.execute("ANALYZE job")
+    assert "job_state_idx" in str(database.rows("EXPLAIN SELECT * FROM job WHERE state = 'ready' AND id + tenant < 0"))

@@ -2,8 +2,10 @@
 
 Statistics are replicated, so all nodes make the same plans from them. A table without statistics, or one that has
 outgrown them, is counted from the shape of the node's storage tree (`Tree.estimated_count`) until it is analyzed. No
-exact count is stored: all inserts into a table would have to write it, and so would conflict. The size of a partial
-index also comes from the tree, because statistics cannot tell how many rows pass a condition such as `doc ? 'error'`.
+exact count is stored: all inserts into a table would have to write it, and so would conflict.
+
+The size of a partial index also comes from the node's tree, because statistics cannot tell how many rows pass a
+condition such as `doc ? 'error'`. It can change at any time, so it only decides between that index and the whole table.
 """
 
 from __future__ import annotations

@@ -224,6 +224,9 @@ def reads_most_rows(scan: plan.Scan) -> bool:
         return False
     if not has_statistics(scan) or scan.table_rows < _SMALL_TABLE or outer_columns(scan):
         return False
+    entries = scan.knowledge.entries.get(scan.path.index_id) if scan.knowledge else None
+    if entries is not None and entries < scan.table_rows * _MOST_ROWS:
+        return False
     tested = _cost_of_sifting(scan, scan.access) / _SIFTED if isinstance(scan.access, plan.KeyGrid) else 0
     return max(estimated_rows(scan), tested) >= scan.table_rows * _MOST_ROWS
 

@@ -176,10 +176,9 @@ def _scanned(scan: plan.Scan) -> float:
     if scan.search is not None and scan.path is None:
         return max(1, scan.table_rows * _SEARCHED)
     partial = next((computed.conditions for computed in scan.computed if computed.path == scan.path), ())
-    most = max(1, scan.knowledge.entries.get(scan.path.index_id, rows)) if scan.knowledge and scan.path else rows
     match scan.access:
         case plan.FullScan():
-            return min(most, rows * passing_share(partial if partial and has_statistics(scan) else scan.settled, scan))
+            return rows * passing_share(partial if partial and has_statistics(scan) else scan.settled, scan)
         case plan.KeyPoints(keys) if finds_single_rows(scan):
             return len(keys)
         case plan.KeyPoints():
@@ -196,7 +195,7 @@ def _scanned(scan: plan.Scan) -> float:
             assert_never(scan.access)
     if partial and has_statistics(scan):
         share *= passing_share(partial, scan)
-    return max(1, min(most, rows * min(1, share)))
+    return max(1, rows * min(1, share))
 
 
 def key_column(scan: plan.Scan, number: int) -> KnownColumn | None:
