@@ -86,7 +86,7 @@ def test_a_value_has_the_result_and_read_set_of_single_runs(database, answered, 
 @pytest.mark.parametrize(
     "query",
     [
-        "SELECT to_json(c) FROM c WHERE k = x",
+        "SELECT to_json(c) FROM c WHERE k = x OFFSET 1",
         "SELECT id FROM c WHERE k = x ORDER BY v, id LIMIT 2",
         "SELECT s, count(*) FROM c WHERE k = x GROUP BY s",
         "SELECT json_agg(l) FROM c, LATERAL (SELECT json_agg(n + x) FROM p WHERE p.k = v) l WHERE c.k = x",
@@ -132,8 +132,23 @@ def test_an_error_is_raised_by_a_single_run(database, answered, value, error):
     assert answered
 
 
-def test_long_computed_values_are_not_all_held_together(database, answered):
-    texts = "SELECT DISTINCT rpad(id::text, 9999) AS long FROM c WHERE id BETWEEN o.id AND o.id + 15"
-    query = f"SELECT sum(length(long)) FROM (SELECT id FROM o LIMIT 64) o, LATERAL ({texts}) l"
-    assert database.rows(query) == [(64 * 16 * 9999,)]
-    assert 0 < answered[0][1] < 64
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT DISTINCT rpad(id::text, 9999) FROM {}",
+        "SELECT id FROM {} ORDER BY rpad(id::text, 9999) LIMIT 1",
+        "SELECT length(string_agg(rpad(s, 9999), ',')) FROM {}",
+    ],
+)
+def test_long_computed_values_are_not_all_held_together(database, answered, query):
+    query = f"SELECT l.* FROM (SELECT id FROM o LIMIT 64) o, LATERAL ({query}) l"
+    query = query.format("c WHERE id BETWEEN o.id AND o.id + 15")
+    assert outcome(database, query) == of_single_runs(database, query)
+    assert answered == [(64, 0)]
+
+
+def test_a_volatile_query_runs_with_the_rest_of_its_row(database):
+    database = database.copy()
+    database.execute("CREATE SEQUENCE s")
+    query = "SELECT coalesce((SELECT nextval('s') FROM c WHERE id = o.id), 0), currval('s') FROM o"
+    assert database.rows(query) == [(number, number) for number in range(1, 71)]

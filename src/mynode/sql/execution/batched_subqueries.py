@@ -11,8 +11,8 @@ values, and that number is the first key of every sort and group:
     1  u.id = 9    0 7  Jam, Sunday      0 7  Tea, Monday
     2  u.id = 4    2 4  Ink, Friday      2 4  Ink, Friday      2 4  Ink, Friday
 
-Unlike a join, this reads only the rows that single runs would read. It answers only the first outer rows if they have
-many rows, and none if one of them fails. Single runs take over from there, and decide which error is raised.
+Unlike a join, this reads only the rows that single runs would read. It stops at the outer row where the rows become too
+many, and answers nothing if they are long or fail. Single runs take over from there, and decide which error is raised.
 
 Invariant: between two steps, the rows are in the order of their numbers, and those of each outer row are complete.
 """
@@ -40,9 +40,10 @@ from mynode.sql.execution.operators import checked_counts
 from mynode.sql.functions.series import returning
 from mynode.sql.optimizer.costs import can_batch
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
-from mynode.sql.optimizer.rewriting import change_expressions, new_column, with_first_input
+from mynode.sql.optimizer.rewriting import change_expressions, column_for, new_column, with_first_input
 from mynode.sql.plan.expressions import (
     ColumnValue,
+    Constant,
     Expression,
     OuterValue,
     PlanColumn,
@@ -53,7 +54,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import are_read_whole, calls_volatile, expressions, inputs, nodes, outer_columns
 from mynode.values.sizes import estimated_bytes
-from mynode.values.types import INTEGER, RECORD, Row
+from mynode.values.types import INTEGER, RECORD, SHORT_TYPES, Row
 
 Build: TypeAlias = Callable[[plan.QueryNode], Batches]
 Answers: TypeAlias = Callable[[Sequence[Row], ExecutionContext], Iterator[list[list[Row]]]]
@@ -161,7 +162,9 @@ def _suits(node: plan.QueryNode) -> bool:
             return not outer_columns_of(expressions(node))
         case plan.Sort():
             return not outer_columns_of(filter(None, node.first or ()))
-        case plan.Filter(kept=False) | plan.Project() | plan.Aggregation(more_keys=()) | plan.LookupJoin(stake=None):
+        case plan.Aggregation(more_keys=()):
+            return not any(call.aggregate.takes_context for call in node.aggregates)
+        case plan.Filter(kept=False) | plan.Project() | plan.LookupJoin(stake=None):
             return True
     return isinstance(node, plan.ValueRows | plan.Distinct | plan.FirstOfEach)
 
@@ -194,11 +197,16 @@ class _Steps:
         steps: list[_Step] = []
         begun: plan.QueryNode | None = plan.LookupJoin(plan.JoinKind.INNER, self._given(()), path.pop())
         for node in reversed(path):
-            own = change_expressions(node, partial(as_inner, outer=set(self._outer)))
-            if begun is not None and isinstance(own, plan.Sort | plan.Limit | plan.Aggregation):
-                steps.append(self._bounded(begun))
-                begun = None
-            source = begun or self._given(inputs(node)[0].columns)
+            own, columns = change_expressions(node, partial(as_inner, outer=set(self._outer))), inputs(node)[0].columns
+            if not isinstance(own, plan.Sort | plan.Limit | plan.Aggregation):
+                begun = self._numbered(own, begun or self._given(columns))
+                continue
+            own, long = _without_long_values(own)
+            if long:  # Then they count towards the bound.
+                rows = begun or self._given(columns)
+                begun = plan.Project(rows, (*map(ColumnValue, rows.columns), *long), (*rows.columns, *long.values()))
+            steps += () if begun is None else (self._bounded(begun),)
+            begun, source = None, self._given((*columns, *long.values()))
             match own:
                 case plan.Limit():
                     steps.append(_limited((own.limit, own.offset)))
@@ -206,8 +214,6 @@ class _Steps:
                     steps += self._sorted(own, source)
                 case plan.Aggregation():
                     steps.append(self._aggregated(own, source))
-                case _:
-                    begun = self._numbered(own, source)
         return steps if begun is None else [*steps, self._bounded(begun)]
 
     def _given(self, columns: Sequence[PlanColumn]) -> plan.QueryNode:
@@ -243,7 +249,7 @@ class _Steps:
         return run
 
     def _bounded(self, node: plan.QueryNode) -> _Step:
-        """A step that ends early if it finds many rows or long ones."""
+        """A step that ends early if it finds many rows, and drops them all if they are long."""
         operator = self._operator(node)
 
         def run(rows: list[Row], numbered: list[Row], context: ExecutionContext) -> list[Row]:
@@ -252,8 +258,8 @@ class _Steps:
             for batch in operator(rows, context):
                 found += batch
                 limit -= estimated_bytes(batch)
-                if batch and (len(found) > most or intake.read_bytes > limit):
-                    del numbered[_NUMBER(found[-1]) :]
+                if (is_long := intake.read_bytes > limit) or len(found) > most:
+                    del numbered[0 if is_long else _NUMBER(found[-1]) :]
                     return found[: bisect_left(found, len(numbered), key=_NUMBER)]
             return found
 
@@ -262,7 +268,10 @@ class _Steps:
     def _sorted(self, node: plan.Sort, source: plan.QueryNode) -> list[_Step]:
         by_number = SortKey(ColumnValue(self._number), descending=False, nulls_first=False)
         operator = self._operator(plan.Sort(source, (by_number, *node.keys)))
-        steps: list[_Step] = [lambda rows, _, context: list(chain.from_iterable(operator(rows, context)))]
+        width = 1 + len(self._outer) + len(node.columns)
+        steps: list[_Step] = [
+            lambda rows, _, context: [row[:width] for batch in operator(rows, context) for row in batch]
+        ]
         return steps if node.first is None else [*steps, _limited(node.first, skips=False)]
 
     def _aggregated(self, node: plan.Aggregation, source: plan.QueryNode) -> _Step:
@@ -280,6 +289,18 @@ class _Steps:
             return [row + found.get(row[0], of_nothing) for row in numbered]
 
         return run
+
+
+def _without_long_values(node: plan.QueryNode) -> tuple[plan.QueryNode, dict[Expression, PlanColumn]]:
+    """The node with a new column for each key or argument that it computes and that can be long; and these columns."""
+    long: dict[Expression, PlanColumn] = {}
+
+    def change(value: Expression) -> Expression:
+        if value.type.base in SHORT_TYPES or isinstance(value, ColumnValue | Constant):
+            return value
+        return ColumnValue(long.setdefault(value, column_for(value)))
+
+    return change_expressions(node, change), long
 
 
 def _limited(counts: _Counts, *, skips: bool = True) -> _Step:

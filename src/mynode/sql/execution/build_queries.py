@@ -118,6 +118,7 @@ from mynode.sql.plan.expressions import (
     walk,
 )
 from mynode.sql.plan.parts import (
+    calls_volatile,
     expressions,
     inputs,
     is_volatile_plan,
@@ -714,7 +715,10 @@ def _tested(node: plan.Filter) -> Expression | None:
 
 
 def _lazy_below(project: plan.Project) -> Iterator[int]:
-    """The `id()` of the sub-queries that can wait until their values are used, because no row keeps these values."""
+    """The `id()` of the sub-queries that can wait until their values are used, because no row keeps these values.
+
+    One that every row needs does not wait, so that it can run for many rows at once; unless the order of calls matters.
+    """
     node, used_by_others = project.input, set[PlanColumn]()
     tested: Sequence[Expression] = project.values
     while isinstance(node, plan.Apply | plan.Filter):
@@ -723,7 +727,8 @@ def _lazy_below(project: plan.Project) -> Iterator[int]:
         if isinstance(node, plan.Filter):
             tested = (node.condition,)
         else:
-            if node.column.deferred and node.column not in used_by_others | _always_used(tested):
+            may_wait = node.column.deferred and node.column not in used_by_others
+            if may_wait and (node.column not in _always_used(tested) or calls_volatile(project)):
                 yield id(node)
             used_by_others |= outer_columns(node.subquery)
         node = node.input

@@ -417,7 +417,7 @@ def with_subquery(
 def _digest_together(
     rows: dict[Hashable, Row], answers: Answers, asking: Asking, digests: _Digests, context: ExecutionContext
 ) -> None:
-    """Add the missing digests for these outer rows, as far as that is quick."""
+    """Add the missing digests for these outer rows, until `answers` stops or a batch's worth of bytes was read."""
     missing = [key for key in rows if digests.get(key) is _MISSING]
     waiting, limit = iter(missing), intake.batch_limit()
     for found in answers([rows[key] for key in missing], context) if len(missing) >= FEWEST_OUTER_ROWS else ():
