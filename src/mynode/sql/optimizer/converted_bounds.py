@@ -4,8 +4,8 @@
 |---|---|
 | `at > now()`, where `at` is a TIMESTAMP or a DATE and so is cast for each row | `at >= earliest_local(now())` |
 | `at::date = $1`, where `at` is a timestamp | `at >= earliest_time($1) AND at <= latest_time($1)` |
-| `weight > 1.5`, where `weight` is a REAL, likewise | `weight >= nearest_real(1.5)` |
-| `(doc ->> 'id')::int = $1` with a BIGINT, likewise | the same comparison without that cast |
+| `weight > 1.5`, where `weight` is a REAL and so is cast | `weight >= nearest_real(1.5)` |
+| `(doc ->> 'id')::int = $1` with a BIGINT, which adds a cast | the same comparison without that cast |
 | `level > 'low'`, of an enumerated type | `level IN ('middle', 'high')` |
 | `host << '10.3/16'` | the range from the network's first address to its last |
 """
@@ -25,7 +25,7 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import Comparison, comparison
 from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.plan.expressions import Call, Case, Constant, Expression, is_fixed
+from mynode.sql.plan.expressions import Call, Case, Constant, Expression, is_built_in, is_fixed
 from mynode.values.inet import Inet
 from mynode.values.infinite_times import Infinite, infinite_timestamp
 from mynode.values.reals import to_real
@@ -62,12 +62,12 @@ def _of_cast(keys: Sequence[Expression], condition: Expression) -> Iterator[Comp
 
 
 def _of_labels(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
-    """An index sorts labels as texts, so it looks up each one that passes. The others become NULL."""
+    """An index sorts labels as texts, so it gets a list of them. In it, NULL replaces each label that does not pass."""
     function, arguments = condition.function, condition.arguments
     if function.name not in ENUM_ORDERS.values() or function.routine is not None:
         return
     for key, other in (arguments, arguments[::-1]):
-        if key in keys and is_fixed(other) and len(key.type.labels) <= MOST_LABELS:
+        if key in keys and is_fixed(other) and is_built_in(other) and len(key.type.labels) <= MOST_LABELS:
             values = [_if_passing(Constant(label, key.type), key, condition) for label in key.type.labels]
             if passing := tuple(each for each in values if each != Constant(None, key.type)):
                 yield Comparison(key, "IN", passing, condition)

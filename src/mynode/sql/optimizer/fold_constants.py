@@ -111,7 +111,7 @@ def _fold(expression: Expression) -> Expression | None:
 
 
 def _hides_key(test: Expression) -> bool:
-    """Whether an index could answer a part of its negation."""
+    """Whether a part of it becomes `=` or a range when it is negated."""
     if isinstance(test, And | Or):
         return any(map(_hides_key, test.operands))
     return isinstance(test, Call) and test.function.name in _NEGATED and test.function.routine is None

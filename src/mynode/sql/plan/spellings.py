@@ -6,7 +6,7 @@
     a LIKE b ESCAPE c           a LIKE like_escape(b, c)
     1 < a                       a > 1
 
-This form is only compared, never run: binding queries to it would change their plans. Only `negated` also makes plans.
+This form is only compared, because binding queries to it would change their plans. `fold_constants` uses `negated`.
 """
 
 from __future__ import annotations
