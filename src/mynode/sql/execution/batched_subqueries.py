@@ -58,7 +58,7 @@ from mynode.values.types import INTEGER, RECORD, SHORT_TYPES, Row
 
 Build: TypeAlias = Callable[[plan.QueryNode], Batches]
 Answers: TypeAlias = Callable[[Sequence[Row], ExecutionContext], Iterator[list[list[Row]]]]
-"""The rows of the sub-query for each of the first of these outer rows, for some of them at a time."""
+"""Yields the sub-query's rows for each outer row, for several outer rows at a time. It can stop before the last."""
 _Step: TypeAlias = Callable[[list[Row], list[Row], ExecutionContext], list[Row]]
 """Takes the rows so far, and the numbered outer rows. It removes the last outer rows if it cannot finish them."""
 _Counts: TypeAlias = tuple[Expression | None, Expression | None]
@@ -292,7 +292,7 @@ class _Steps:
 
 
 def _without_long_values(node: plan.QueryNode) -> tuple[plan.QueryNode, dict[Expression, PlanColumn]]:
-    """The node with a new column for each key or argument that it computes and that can be long; and these columns."""
+    """Replaces each computed key or argument that can be long by a new column. Returns the node and these columns."""
     long: dict[Expression, PlanColumn] = {}
 
     def change(value: Expression) -> Expression:

@@ -717,7 +717,7 @@ def _tested(node: plan.Filter) -> Expression | None:
 def _lazy_below(project: plan.Project) -> Iterator[int]:
     """The `id()` of the sub-queries that can wait until their values are used, because no row keeps these values.
 
-    One that every row needs does not wait, so that it can run for many rows at once; unless the order of calls matters.
+    A sub-query that every row needs can instead run for many rows at once, unless the plan has volatile calls.
     """
     node, used_by_others = project.input, set[PlanColumn]()
     tested: Sequence[Expression] = project.values
