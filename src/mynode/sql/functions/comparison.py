@@ -69,6 +69,8 @@ _WITH_NAN: Final = {
     NUMERIC: _of_nan(numeric_equal, numeric_less, numeric_less_or_equal),
 }
 
+MIRRORED: Final = {"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
+"""Operators that mean the same with swapped operands: `5 < a` is `a > 5`."""
 ENUM_ORDERS: Final = {"<": "enum_lt", "<=": "enum_le", ">": "enum_gt", ">=": "enum_ge"}
 
 

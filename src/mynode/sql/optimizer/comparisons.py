@@ -7,6 +7,7 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
+from mynode.sql.functions.comparison import MIRRORED
 from mynode.sql.plan.expressions import (
     Call,
     Constant,
@@ -19,8 +20,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 
-_MIRRORED: Final = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
-"""Operators that mean the same with swapped operands: `5 < a` is `a > 5`."""
+_ANSWERED: Final = MIRRORED.keys() - {"<>"}
 EQUALITIES: Final = ("=", "IN")
 IS_NULL: Final = "IS NULL"
 IS_NOT_NULL: Final = "IS NOT NULL"
@@ -45,11 +45,11 @@ def comparison(condition: Expression) -> Comparison | None:
     """The condition as a comparison, if it is one."""
     pause_if_due()
     match condition:
-        case Call(function, (left, right)) if function.is_operator and function.name in _MIRRORED:
+        case Call(function, (left, right)) if function.is_operator and function.name in _ANSWERED:
             if is_fixed(right):
                 return Comparison(left, function.name, (right,), condition)
             if is_fixed(left):
-                return Comparison(right, _MIRRORED[function.name], (left,), condition)
+                return Comparison(right, MIRRORED[function.name], (left,), condition)
         case InList(operand, items) if all(map(is_fixed, items)):
             return Comparison(operand, "IN", items, condition)
         case IsNull(operand):

@@ -25,7 +25,8 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import Comparison, comparison
 from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.plan.expressions import Call, Case, Constant, Expression, is_built_in, is_fixed
+from mynode.sql.optimizer.implied_conditions import is_widening
+from mynode.sql.plan.expressions import Call, Constant, Expression, is_built_in, is_fixed, only_if
 from mynode.values.inet import Inet
 from mynode.values.infinite_times import Infinite, infinite_timestamp
 from mynode.values.reals import to_real
@@ -49,12 +50,10 @@ def implied(keys: Sequence[Expression], condition: Expression) -> Iterator[Compa
 
 def _of_cast(keys: Sequence[Expression], condition: Expression) -> Iterator[Comparison]:
     match comparison(condition):
-        case Comparison(Call(cast, (key,)), operator, values) if key in keys and cast.routine is None:
-            if cast.name != f"{CAST_SYMBOL}{cast.result}":
-                return
-            if key.type in INTEGERS and cast.result in INTEGERS and key.type.length < cast.result.length:
+        case Comparison(Call(cast, (key,)) as operand, operator, values) if key in keys and cast.routine is None:
+            if cast.result in INTEGERS and is_widening(operand):
                 yield Comparison(key, operator, values, condition)
-            elif (key.type, cast.result) in _CASTS and operator != "IN":
+            elif (key.type, cast.result) in _CASTS and cast.name == f"{CAST_SYMBOL}{cast.result}" and operator != "IN":
                 for sign, own, opposite in ((-1, ">=", "<"), (1, "<=", ">")):
                     if operator[0] != opposite:
                         bound = folded(Call(_bound(key.type, cast.result, sign), values))
@@ -75,7 +74,7 @@ def _of_labels(keys: Sequence[Expression], condition: Call) -> Iterator[Comparis
 
 def _if_passing(label: Constant, key: Expression, condition: Call) -> Expression:
     test = Call(condition.function, tuple(label if each == key else each for each in condition.arguments))
-    return folded(Case(None, 0, ((test, label),), Constant(None, label.type), label.type))
+    return folded(only_if(test, label))
 
 
 def _of_network(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:

@@ -28,7 +28,6 @@ from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.rewriting import change_expressions, new_column
 from mynode.sql.plan.expressions import (
     Call,
-    Case,
     ColumnValue,
     Constant,
     Expression,
@@ -36,6 +35,7 @@ from mynode.sql.plan.expressions import (
     Not,
     PlanColumn,
     as_inner,
+    only_if,
     walk,
 )
 from mynode.sql.plan.parts import below_filter, expressions, is_volatile_plan, nodes, outer_columns
@@ -87,8 +87,7 @@ def _with_partner(left: plan.QueryNode, right: plan.QueryNode, key: PlanColumn, 
     def if_found(value: Expression) -> Expression:
         if isinstance(value, ColumnValue):
             return ColumnValue(replace(value.column, nullable=True))
-        inner = as_inner(value, frozenset(left.columns))
-        return Case(None, 0, ((is_found, inner),), Constant(None, value.type), value.type)
+        return only_if(is_found, as_inner(value, frozenset(left.columns)))
 
     columns = (replace(each, nullable=True) for each in right.columns)
     return _projected(rows, left, (*map(if_found, right.values), is_found), (*columns, found))

@@ -50,7 +50,7 @@ from mynode.sql.plan.expressions import (
 from mynode.values.types import BOOLEAN, TEXT, VARCHAR
 
 _TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
-_NEGATED: Final = ("<>", *ENUM_ORDERS, *ENUM_ORDERS.values())
+_NEGATED: Final = ("<>", "<", "<=", ">", ">=", *ENUM_ORDERS.values())
 _LONGEST: Final = 100
 """The longest computed value that a plan may hold, in characters or bytes."""
 

@@ -16,6 +16,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.relation.keys import ABOVE
 from mynode.sql.binding.index_expressions import bound_index
+from mynode.sql.functions.comparison import MIRRORED
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.partitions.tree import Node, Span
 from mynode.sql.plan.expressions import (
@@ -37,7 +38,6 @@ from mynode.values.types import BOOLEAN, UNKNOWN, Row, SqlType, holds_the_same
 Evaluate: TypeAlias = Callable[[Expression], Row]
 """Returns the value of an expression that does not depend on the row, in a tuple; () if it is not known yet."""
 
-_MIRRORED: Final = {"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _MOST_KEYS: Final = 10_000
 
 
@@ -122,7 +122,7 @@ class Pruning:
         for test in tests:
             if test.operator == "IS NOT NULL":
                 allowed = [(start, null)]
-            elif test.operator not in _MIRRORED or len(test.values) > 1 or not (value := evaluate(test.values[0])):
+            elif test.operator not in MIRRORED or len(test.values) > 1 or not (value := evaluate(test.values[0])):
                 continue
             elif value == (None,):
                 return []
@@ -139,11 +139,11 @@ class Pruning:
 
 def _test(condition: Expression, key: Expression) -> _Test | None:
     match condition:
-        case Call(function, (left, right)) if function.is_operator and function.name in _MIRRORED:
+        case Call(function, (left, right)) if function.is_operator and function.name in MIRRORED:
             if left == key and is_fixed(right):
                 found = _Test(function.name, (right,))
             elif right == key and is_fixed(left):
-                found = _Test(_MIRRORED[function.name], (left,))
+                found = _Test(MIRRORED[function.name], (left,))
             else:
                 return None
             return found if _have_one_order(key.type, found.values[0].type) else None

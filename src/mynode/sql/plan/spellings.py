@@ -17,6 +17,7 @@ from typing import Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
+from mynode.sql.functions.comparison import MIRRORED
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_function, resolve_operator
 from mynode.sql.plan.expressions import (
@@ -39,7 +40,6 @@ _OPPOSITES: Final = {
     "=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">", "~": "!~", "!~": "~",
     "enum_lt": ">=", "enum_ge": "<", "enum_gt": "<=", "enum_le": ">",
 }  # fmt: skip
-_MIRRORED: Final = {"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _BACKSLASH: Final = Constant("\\", TEXT)
 
 
@@ -76,8 +76,8 @@ def _respelled(part: Expression) -> Expression | None:
         case And(operands) | Or(operands):
             kind = type(part)
             return kind(tuple(one for each in operands for one in (children(each) if type(each) is kind else (each,))))
-        case Call(Function(name=name, routine=None), (Constant() as value, operand)) if name in _MIRRORED:
-            return None if isinstance(operand, Constant) else _operator(_MIRRORED[name], operand, value)
+        case Call(Function(name=name, routine=None), (Constant() as value, operand)) if name in MIRRORED:
+            return None if isinstance(operand, Constant) else _operator(MIRRORED[name], operand, value)
         case InList(operand, (item,)):
             return _operator("=", operand, item)
         case Call(Function(name="similar to", routine=None), (text, *pattern)):
