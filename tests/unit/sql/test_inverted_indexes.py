@@ -15,7 +15,7 @@ from mynode.relation.counters import Numbers
 from mynode.relation.index_check import check_indexes
 from mynode.sql.functions.late import MEMBERS, functions_in, names_in
 from mynode.sql.text_search import documents as text_documents
-from mynode.sql.text_search.parser import tokens
+from mynode.sql.text_search.parser import pieces
 from mynode.values.late.api import BINARY, PARSERS
 from mynode.values.late.tsvector import Vector, written
 from mynode.values.types import HSTORE, TSQUERY, TSVECTOR
@@ -201,7 +201,7 @@ def documents():
 @pytest.mark.parametrize(("query", "parsed"), [("all & w7:*", 0), ("all & !w13", 0), ("all <-> w13", 1)])
 def test_only_a_phrase_needs_the_documents_again(documents, monkeypatch, query, parsed):
     texts = []
-    monkeypatch.setattr(text_documents, "tokens", lambda text: texts.append(text) or tokens(text))
+    monkeypatch.setattr(text_documents, "pieces", lambda text: texts.append(text) or pieces(text))
     assert documents.rows("SELECT id FROM t WHERE to_tsvector('simple', s) @@ $1::tsquery AND owner = 3", (query,))
     assert len(texts) == parsed
 
@@ -215,11 +215,13 @@ def test_a_common_term_leaves_the_search_to_another_index(documents, tag, reads_
     assert documents.commit(transaction) != reads_other_owners
 
 
-@given(st.lists(st.text("ab '\\:1", min_size=1, max_size=4), max_size=6), st.text("ab '\\:1", min_size=1, max_size=3))
+@given(st.lists(st.text("ab '\\:1,", min_size=1, max_size=4), max_size=6), st.text("ab '\\:1", min_size=1, max_size=3))
 def test_a_lexeme_is_found_in_the_text_of_a_vector(lexemes, wanted):
     occurrences = {lexeme: [1] * (len(lexeme) % 2) for lexeme in sorted(lexemes)}
+    lists = {lexeme: "1" * len(found) for lexeme, found in occurrences.items()}
+    assert len(Vector(written(occurrences))) == Vector(written(occurrences)).count_words() == len(lists)
     for word in (wanted, *lexemes):
-        exact = {word: occurrences[word]} if word in occurrences else {}
-        prefixed = {lexeme: found for lexeme, found in occurrences.items() if lexeme.startswith(word)}
+        exact = {word: lists[word]} if word in lists else {}
+        prefixed = {lexeme: found for lexeme, found in lists.items() if lexeme.startswith(word)}
         assert Vector(written(occurrences)).find(word, is_prefix=False) == exact
         assert Vector(written(occurrences)).find(word, is_prefix=True) == prefixed

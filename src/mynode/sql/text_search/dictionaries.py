@@ -37,8 +37,6 @@ _OPTIONS: Final = {"simple": ("stopwords", "accept"), "snowball": ("language", "
 STOP_WORD: Final = ""
 _LONGEST_STEMMED: Final = 1_000
 """In bytes."""
-_KEPT_STEMS: Final = 20_000
-_LONGEST_KEPT: Final = 40
 _KEPT_DICTIONARIES: Final = 256
 
 Lexize: TypeAlias = Callable[[str], str | None]
@@ -63,14 +61,7 @@ def _stemmer(language: str) -> Callable[[str], str]:
     return stem
 
 
-@lru_cache(_KEPT_STEMS)
-def _kept_stem(language: str, word: str) -> str:
-    return _stemmer(language)(word)
-
-
 def _stem(language: str, word: str) -> str:
-    if len(word) <= _LONGEST_KEPT:
-        return _kept_stem(language, word) or word
     return (_stemmer(language)(word) or word) if len(word.encode()) <= _LONGEST_STEMMED else word
 
 

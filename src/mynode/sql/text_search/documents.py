@@ -4,43 +4,72 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Set
 from functools import lru_cache
-from typing import Final
+from itertools import repeat
+from operator import itemgetter
+from typing import Final, TypeAlias
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.relation.extensions import Configuration
 from mynode.sql.text_search.dictionaries import Lexize, first_lexeme
-from mynode.sql.text_search.parser import Kind, tokens
+from mynode.sql.text_search.parser import LONGEST_PLAIN, Kind, pieces, plain_tokens, plain_words, tokens
 from mynode.values import json_texts
 from mynode.values.documents import Json
 from mynode.values.late import tsvector
 from mynode.values.late.tsvector import MAX_BYTES, MAX_LEXEME_BYTES, MAX_POSITION
 
 _KEPT_CONFIGURATIONS: Final = 64
+_KEPT_LEXEMES: Final = 30_000
 _MOST_POSITIONS: Final = 255
+_MOST_LEXEMES: Final = MAX_BYTES // 4
+"""A vector with more is certainly too long."""
 _PARTS: Final = ("string", "numeric", "boolean", "key")
+
+Analyzed: TypeAlias = tuple[Kind, str, str | None]
 
 
 @lru_cache(_KEPT_CONFIGURATIONS)
 def _lexizers(configuration: Configuration) -> Mapping[int, Lexize]:
-    return {kind: first_lexeme(dictionaries) for kind, dictionaries in configuration.mapping}
+    """Kinds with the same dictionaries share a function, and so the lexemes that are kept."""
+    shared = {dictionaries: first_lexeme(dictionaries) for _, dictionaries in configuration.mapping}
+    return {kind: shared[dictionaries] for kind, dictionaries in configuration.mapping}
 
 
-def analyzed(configuration: Configuration, text: str) -> Iterator[tuple[Kind, str, str | None]]:
+@lru_cache(_KEPT_LEXEMES)
+def _kept(lexize: Lexize, token: str) -> str | None:
+    return lexize(token)
+
+
+def _analyzed(lexizers: Mapping[int, Lexize], found: Iterable[tuple[Kind, str]]) -> Iterator[Analyzed]:
+    for kind, token in found:
+        lexize = lexizers.get(kind)
+        if len(token) <= LONGEST_PLAIN:
+            yield kind, token, lexize and _kept(lexize, token)
+        elif len(token.encode()) <= MAX_LEXEME_BYTES:
+            yield kind, token, lexize and lexize(token)
+
+
+def analyzed(configuration: Configuration, text: str) -> Iterator[Analyzed]:
     """Each token with its kind and its lexeme, which is empty for a stop word and None if the token is not indexed.
 
     Every token with a lexeme, even an empty one, takes a position. Tokens that are too long are left out.
     """
-    lexizers = _lexizers(configuration)
-    for kind, token in tokens(text):
-        if len(token) <= MAX_LEXEME_BYTES // 4 or len(token.encode()) <= MAX_LEXEME_BYTES:
-            lexize = lexizers.get(kind)
-            yield kind, token, None if lexize is None else lexize(token)
+    return _analyzed(_lexizers(configuration), tokens(text))
 
 
 def lexemes_of(configuration: Configuration, text: str) -> Iterator[str]:
     """The lexeme at each position, which is empty for a stop word."""
-    return (lexeme for _, _, lexeme in analyzed(configuration, text) if lexeme is not None)
+    return (each for part in _lexemes_by_piece(_lexizers(configuration), text) for each in part if each is not None)
+
+
+def _lexemes_by_piece(lexizers: Mapping[int, Lexize], text: str) -> Iterator[Iterable[str | None]]:
+    of_word = lexizers.get(Kind.WORD)
+    is_usual = of_word is lexizers.get(Kind.ASCIIWORD) and Kind.BLANK not in lexizers
+    for kind, piece in pieces(text):
+        if kind is None and of_word and is_usual:
+            yield map(_kept, repeat(of_word), plain_words(piece))
+        elif kind is None or kind in lexizers:
+            yield map(itemgetter(2), _analyzed(lexizers, plain_tokens(piece) if kind is None else ((kind, piece),)))
 
 
 def to_vector(configuration: Configuration, *texts: str, gap: int = 1) -> str:
@@ -53,11 +82,12 @@ def to_vector(configuration: Configuration, *texts: str, gap: int = 1) -> str:
             position += 1
             if lexeme:
                 has_words = True
-                positions = lexemes.setdefault(tsvector.checked(lexeme), [])
+                if (positions := lexemes.get(lexeme)) is None:
+                    positions = lexemes[tsvector.checked(lexeme)] = []
                 if len(positions) < _MOST_POSITIONS:
-                    positions.append(min(position, MAX_POSITION))
-            if len(lexemes) > MAX_BYTES // 4:  # It is too long already.
-                return tsvector.written(lexemes)
+                    positions.append(position if position < MAX_POSITION else MAX_POSITION)
+                if len(lexemes) > _MOST_LEXEMES:
+                    return tsvector.written(lexemes)
         position += gap * has_words
     return tsvector.written(lexemes)
 

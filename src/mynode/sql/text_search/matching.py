@@ -10,18 +10,19 @@ which its matches end, and their common width:
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Set
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.sql.text_search.queries import parsed
 from mynode.values.late.tsquery import AND, NOT, OR, PHRASE, Query, Word
-from mynode.values.late.tsvector import MAX_POSITION, WEIGHT_SHIFT, Vector
+from mynode.values.late.tsvector import MAX_POSITION, WEIGHT_SHIFT, Vector, occurrences_in
 
 Positions: TypeAlias = Callable[[Word], Collection[int] | None]
 """Where a document has a word; None if it has the word without positions, so that no phrase with it can match."""
 
 
-class _Matches(NamedTuple):
+class _Matches(Frozen):
     """The ends of matches. If `is_negated`, they are the positions at which no match ends."""
 
     ends: Set[int]
@@ -36,18 +37,26 @@ class _Matches(NamedTuple):
 _NONE: Final = _Matches(frozenset())
 
 
-def holds(query: Query, positions: Positions) -> bool:
-    """Whether the document with these positions matches."""
-    pause_if_due()
+def holds(query: Query, positions: Positions, has: Callable[[Word], bool] | None = None) -> bool:
+    """Whether the document with these positions matches. `has` is a quicker way to tell whether it has a word."""
     if isinstance(query, Word):
-        found = positions(query)
-        return found is None or bool(found)
+        return has(query) if has else (found := positions(query)) is None or bool(found)
     if query.operator == NOT:
-        return not holds(query.parts[0], positions)
+        return not holds(query.parts[0], positions, has)
     if query.operator == PHRASE:
         matches = _in_phrase(query, positions)
         return matches is not None and matches.exist
-    return (all if query.operator == AND else any)(holds(part, positions) for part in query.parts)
+    decisive = query.operator == OR
+    for part in query.parts:
+        pause_if_due()
+        if holds(part, positions, has) is decisive:
+            return decisive
+    return not decisive
+
+
+def has_phrase(query: Query) -> bool:
+    """Whether a match depends on positions."""
+    return not isinstance(query, Word) and (query.operator == PHRASE or any(map(has_phrase, query.parts)))
 
 
 def _in_phrase(query: Query, positions: Positions) -> _Matches | None:
@@ -61,8 +70,7 @@ def _in_phrase(query: Query, positions: Positions) -> _Matches | None:
         return None if left is None else _negated(left)
     for ordinal, part in enumerate(query.parts[1:]):
         right = _in_phrase(part, positions)
-        known = [each for each in (left, right) if each is not None]
-        if query.operator != OR and not all(each.exist for each in known):
+        if query.operator != OR and ((left and not left.exist) or (right and not right.exist)):
             left = _NONE
         elif left is None or right is None:
             left = None
@@ -79,10 +87,14 @@ def _in_phrase(query: Query, positions: Positions) -> _Matches | None:
 
 
 def _both(left: _Matches, left_shift: int, right: _Matches, right_shift: int, width: int) -> _Matches:
-    one, other = {end + left_shift for end in left.ends}, {end + right_shift for end in right.ends}
+    one, other = _shifted(left.ends, left_shift), _shifted(right.ends, right_shift)
     if left.is_negated and right.is_negated:
         return _Matches(one | other, True, width)
     return _Matches(other - one if left.is_negated else one - other if right.is_negated else one & other, False, width)
+
+
+def _shifted(ends: Set[int], shift: int) -> Set[int]:
+    return {end + shift for end in ends} if shift else ends
 
 
 def _either(left: _Matches, left_shift: int, right: _Matches, right_shift: int, width: int) -> _Matches:
@@ -91,7 +103,7 @@ def _either(left: _Matches, left_shift: int, right: _Matches, right_shift: int, 
 
 
 def _negated(matches: _Matches) -> _Matches:
-    return matches._replace(is_negated=not matches.is_negated)
+    return _Matches(matches.ends, not matches.is_negated, matches.width)
 
 
 def has_weight(word: Word, occurrence: int) -> bool:
@@ -105,10 +117,21 @@ def matches(vector_text: str, query_text: str) -> bool:
 
     def positions(word: Word) -> Collection[int] | None:
         found: list[int] = []
-        for occurrences in vector.find(word.lexeme, is_prefix=word.is_prefix).values():
-            if not occurrences:
+        for listed in vector.find(word.lexeme, is_prefix=word.is_prefix).values():
+            if not listed:
                 return None
-            found += [each & MAX_POSITION for each in occurrences if has_weight(word, each)]
+            found += [
+                each & MAX_POSITION for each in occurrences_in(listed) if not word.weights or has_weight(word, each)
+            ]
         return found
 
-    return query is not None and holds(query, positions)
+    def has(word: Word) -> bool:
+        if word.weights:
+            return positions(word) != []
+        return (
+            bool(vector.find(word.lexeme, is_prefix=True))
+            if word.is_prefix
+            else vector.list_of(word.lexeme) is not None
+        )
+
+    return query is not None and holds(query, positions, has)

@@ -67,6 +67,9 @@ _NOT_SPACES: Final = "\x85\xa0\u2007\u202f"
 _MOST_SHAPES: Final = 20_000
 _LONGEST: Final = 64 * KIB
 """How far a pattern looks ahead, so that it never runs long. Only the pattern of tags looks further."""
+LONGEST_PLAIN: Final = 40
+_MOST_PLAIN: Final = 32
+"""The limits for the letters of a word in a piece without a kind (see `pieces`), and for its words."""
 
 
 def is_letter(character: str) -> bool:
@@ -101,7 +104,10 @@ _NAME: Final = r"[A-Za-z0-9_][-A-Za-z0-9_]*+(?:\.[A-Za-z0-9_][-A-Za-z0-9_]*+)*"
 _STEP: Final = rf"(?:(?:\.\.?|~)/)*(?:[.~]?{_NAME}|\.\.(?=[/{_S}]|\Z))"
 _STEPS: Final = f"(?:/{_STEP})"
 _BLANKS: Final = f"[^-+&/<{_ALPHA}0-9]*+"
+_PLAIN_END: Final = r"""(?:[\t\n\r !"'(),;?]|[.:](?=[\n\r ]))"""
+_PLAIN_WORD: Final = f"[{_ALPHA}]{{1,{LONGEST_PLAIN}}}+(?={_PLAIN_END})"
 _PATTERNS: Final = (
+    ("plain", rf"{_PLAIN_WORD}(?:(?s:.)[^-+&/<A-Za-z0-9\x80-\xff]*+{_PLAIN_WORD}){{1,{_MOST_PLAIN - 1}}}"),
     ("ASCIIWORD", f"[A-Za-z]++(?![-_.@:/0-9{_LETTER}{_MARK}])"),
     ("space", f"[ ,]{_BLANKS}"),
     ("SFLOAT", rf"[-+]?[0-9]++{_EXPONENT}"),
@@ -124,13 +130,14 @@ _PATTERNS: Final = (
     ("BLANK", f"(?s:.){_BLANKS}"),
 )
 _TOKEN: Final = re.compile("|".join(f"(?P<{name}>{pattern})" for name, pattern in _PATTERNS))
-_KINDS: Final = {**Kind.__members__, "space": Kind.BLANK, "sign": Kind.BLANK, "decimal": Kind.SFLOAT}
+_KINDS: Final = {**Kind.__members__, "plain": None, "space": Kind.BLANK, "sign": Kind.BLANK, "decimal": Kind.SFLOAT}
 _IN_TAG: Final = rf"""(?>(?:[-A-Za-z0-9=_#/:.&?%~{_S}]++|'(?>(?:[^'\\]++|\\.)*)'|"(?>(?:[^"\\]++|\\.)*)")*)>"""
 _TAG: Final = re.compile(
     rf"<(?:(?:/[A-Za-z]|[A-Za-z:_])[-{_ALPHA}0-9:_.]*+(?:/?>|[{_S}]{_IN_TAG})|(?:\?x|![dD]){_IN_TAG}|!--.*?-->)", re.S
 )
 _SCRIPT: Final = re.compile(rf"<(/?)(?:script|style)[>{_S}]", re.IGNORECASE)
 _UP_TO_TAG: Final = re.compile(".[^<]*+", re.DOTALL)
+_PLAIN_BLANKS: Final = re.compile(r"([\0-@\[-`{-\x7f]++)")
 _DIGIT: Final = re.compile("[0-9]")
 _LAST_HYPHEN: Final = re.compile(f"-[0-9{_MARK}]")
 _WORDS: Final = (Kind.ASCIIWORD, Kind.WORD, Kind.NUMWORD)
@@ -140,6 +147,29 @@ _PARTS: Final = (Kind.HWORD_ASCIIPART, Kind.HWORD_PART, Kind.HWORD_NUMPART)
 
 def tokens(text: str) -> Iterator[tuple[Kind, str]]:
     """The tokens of a text. The content of HTML scripts and styles counts as blank."""
+    for kind, piece in pieces(text):
+        if kind is None:
+            yield from plain_tokens(piece)
+        else:
+            yield kind, piece
+
+
+def plain_tokens(piece: str) -> Iterator[tuple[Kind, str]]:
+    """The tokens of a piece without a kind. Words and blanks take turns."""
+    parts = _PLAIN_BLANKS.split(piece)
+    kinds = [Kind.ASCIIWORD, Kind.BLANK] * (len(parts) // 2 + 1)
+    if not piece.isascii():
+        kinds[::2] = [_WORDS[not word.isascii()] for word in parts[::2]]
+    return zip(kinds, parts, strict=False)
+
+
+def plain_words(piece: str) -> list[str]:
+    """The words of a piece without a kind."""
+    return _PLAIN_BLANKS.split(piece)[::2]
+
+
+def pieces(text: str) -> Iterator[tuple[Kind | None, str]]:
+    """Like `tokens`, but several words of letters, with the blanks between them, come as one piece without a kind."""
     shape = text if text.isascii() else change(text, lambda part: part.translate(_SHAPES), "")
     start, in_script = 0, False
     while start < len(text):

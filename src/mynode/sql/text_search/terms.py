@@ -12,9 +12,9 @@ from mynode.base.pausing import with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.postings import EVERYTHING, NOTHING, Search, all_of, any_of
 from mynode.sql.inverted.terms import LONGEST, Column, Terms
-from mynode.sql.text_search.matching import holds
+from mynode.sql.text_search.matching import has_phrase, holds
 from mynode.sql.text_search.queries import parsed
-from mynode.values.late.tsquery import NOT, OR, PHRASE, Query, Word, words
+from mynode.values.late.tsquery import NOT, OR, Query, Word, words
 from mynode.values.late.tsvector import Vector
 
 _MOST_WORDS: Final = 32
@@ -58,15 +58,11 @@ def _exactly(column: Column, text: str) -> Search:
     if (query := parsed(text)) is None:
         return NOTHING
     found = list(islice(words(query), _MOST_WORDS + 1))
-    if len(found) > _MOST_WORDS or _has_phrase(query):
+    if len(found) > _MOST_WORDS or has_phrase(query):
         return EVERYTHING
     if any(word.weights or len(word.lexeme.encode()) > LONGEST for word in found):
         return EVERYTHING
     return _Matching(_search(column, query), query, {word: _search(column, word) for word in found})
-
-
-def _has_phrase(query: Query) -> bool:
-    return not isinstance(query, Word) and (query.operator == PHRASE or any(map(_has_phrase, query.parts)))
 
 
 TERMS: Final = Terms(

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import starmap
 from typing import Any
 
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     InvalidParameterValueError,
     NullValueNotAllowedError,
     ZeroLengthStringError,
 )
 from mynode.values.arrays import elements
-from mynode.values.late.tsvector import MAX_POSITION, WEIGHT_SHIFT, WEIGHTS, Vector, checked, written
+from mynode.values.late.tsvector import MAX_POSITION, WEIGHT_SHIFT, WEIGHTS, Vector, checked, quoted, written
 from mynode.values.types import Row
 
 
@@ -36,13 +38,14 @@ def concatenated(left: str, right: str) -> str:
 
 def weighted(vector: str, letter: str, only: tuple[Any, ...] | None = None) -> str:
     """`setweight`, for all lexemes or for those in an array."""
-    bits, wanted = weight_of(letter) << WEIGHT_SHIFT, None if only is None else set(elements(only))
-    return written(
-        {
-            lexeme: [each & MAX_POSITION | bits for each in found] if wanted is None or lexeme in wanted else found
-            for lexeme, found in Vector(vector).items()
-        }
-    )
+    suffix, wanted = WEIGHTS[weight_of(letter)].removesuffix("D"), None if only is None else set(elements(only))
+
+    def entry(lexeme: str, listed: str) -> str:
+        if listed and (wanted is None or lexeme in wanted):
+            listed = listed.replace("A", "").replace("B", "").replace("C", "").replace(",", f"{suffix},") + suffix
+        return f"{quoted(lexeme)}:{listed}" if listed else quoted(lexeme)
+
+    return " ".join(starmap(entry, with_pauses(Vector(vector).lists.items())))
 
 
 def without(vector: str, lexemes: tuple[Any, ...]) -> str:

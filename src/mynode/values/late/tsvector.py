@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
 from typing import Final, TypeAlias
 
 from mynode.base.limits import MIB
@@ -29,6 +30,8 @@ MAX_BYTES: Final = MIB - 1
 MAX_TEXT_CHARS: Final = 8 * MIB
 """The longest text that is read as a vector or a query, so that the parsed form fits in memory."""
 _MOST_OCCURRENCES: Final = 256
+_ALWAYS_FIT: Final = MAX_BYTES // (MAX_LEXEME_BYTES + 2 * _MOST_OCCURRENCES + 2)
+_KEPT_OCCURRENCES: Final = 8_192
 
 QUOTED: Final = r"'(?>(?:[^'\\]++|''|\\.)+)'"
 SPACES: Final = re.compile(r"\s*+")
@@ -112,7 +115,7 @@ def _invalid(text: str) -> SqlSyntaxError:
 def written(lexemes: Lexemes) -> str:
     """The canonical text. Of equal positions, the greatest weight stays. Raises `ProgramLimitExceededError`."""
     size = 0
-    for lexeme, occurrences in with_pauses(lexemes.items()):
+    for lexeme, occurrences in with_pauses(lexemes.items()) if len(lexemes) > _ALWAYS_FIT else ():
         size += len(lexeme.encode()) + 2 * min(len(occurrences), _MOST_OCCURRENCES) + 2 * bool(occurrences)
         if size > MAX_BYTES:
             raise ProgramLimitExceededError(f"string is too long for tsvector (max {MAX_BYTES} bytes)")
@@ -120,18 +123,33 @@ def written(lexemes: Lexemes) -> str:
 
 
 def _written(occurrences: Sequence[int]) -> str:
-    if len(occurrences) == 1 and occurrences[0] <= MAX_POSITION:
-        return f":{occurrences[0]}"
-    weights: dict[int, int] = {}
-    for each in with_pauses(occurrences) if len(occurrences) > _MOST_OCCURRENCES else occurrences:
-        position = each & MAX_POSITION
-        weights[position] = max(each >> WEIGHT_SHIFT, weights.get(position, 0))
-    kept = sorted(weights)[:_MOST_OCCURRENCES]
-    return ":" + ",".join([f"{each}{WEIGHTS[weights[each]]}".removesuffix("D") for each in kept]) if kept else ""
+    if len(occurrences) <= 1:
+        return ":" + _text_of(occurrences[0]) if occurrences else ""
+    by_weight = sorted(set(with_pauses(occurrences)) if len(occurrences) > _MOST_OCCURRENCES else occurrences)
+    heaviest = {each & MAX_POSITION: each for each in by_weight}
+    return ":" + ",".join(map(_text_of, map(heaviest.__getitem__, sorted(heaviest)[:_MOST_OCCURRENCES])))
+
+
+@lru_cache(_KEPT_OCCURRENCES)
+def _text_of(occurrence: int) -> str:
+    return f"{occurrence & MAX_POSITION}{WEIGHTS[occurrence >> WEIGHT_SHIFT]}".removesuffix("D")
+
+
+@lru_cache(_KEPT_OCCURRENCES)
+def _occurrence_of(text: str) -> int:
+    return int(text) if text[-1] <= "9" else WEIGHTS.index(text[-1]) << WEIGHT_SHIFT | int(text[:-1])
+
+
+def occurrences_in(listed: str) -> list[int]:
+    """The occurrences in a list such as `2A,7`."""
+    return list(map(_occurrence_of, listed.split(","))) if listed else []
 
 
 class Vector(Mapping[str, Sequence[int]]):
-    """The lexemes of a canonical text, in order. They are parsed on demand, because a query needs few."""
+    """The lexemes of a canonical text, in order. They are parsed on demand, because a query needs few.
+
+    Much work needs no numbers, and takes the *list* of a lexeme's occurrences as it is written: `2A,7`, or nothing.
+    """
 
     __slots__ = ("_parsed", "_searches", "_text")
 
@@ -140,7 +158,8 @@ class Vector(Mapping[str, Sequence[int]]):
         self._parsed: dict[str, str] | None = None
 
     @property
-    def _occurrences(self) -> dict[str, str]:
+    def lists(self) -> Mapping[str, str]:
+        """The list of each lexeme."""
         if self._parsed is None:
             text = self._text
             pairs: Iterable[tuple[str, str]]
@@ -153,44 +172,55 @@ class Vector(Mapping[str, Sequence[int]]):
             self._parsed = dict(pairs)
         return self._parsed
 
-    def find(self, wanted: str, *, is_prefix: bool) -> Lexemes:
-        """The lexeme `wanted`, or all that begin with it. The first few calls only search the text."""
+    def list_of(self, wanted: str) -> str | None:
+        """The list of this lexeme; None if it is missing. The first few calls only search the text."""
         self._searches += 1
         if self._searches > _MOST_SEARCHES or not _IS_SEARCHABLE(wanted):
-            if is_prefix:
-                return {each: self[each] for each in self if each.startswith(wanted)}
-            return {wanted: self[wanted]} if wanted in self else {}
+            return self.lists.get(wanted)
+        text, head = self._text, f" '{wanted}'"
+        if text.startswith(head[1:]):
+            start = len(head) - 1
+        elif (start := text.find(head) + len(head)) < len(head):
+            return None
+        if not text.startswith(":", start):
+            return None if text.startswith("'", start) else ""  # `'it'` would come before `'it''s'`.
+        end = text.find(" ", start)
+        return text[start + 1 : end] if end > 0 else text[start + 1 :]
+
+    def find(self, wanted: str, *, is_prefix: bool) -> dict[str, str]:
+        """The list of the lexeme `wanted`, or of each that begins with it."""
+        if not is_prefix:
+            return {} if (listed := self.list_of(wanted)) is None else {wanted: listed}
+        self._searches += 1
+        if self._searches > _MOST_SEARCHES or not _IS_SEARCHABLE(wanted):
+            return {each: listed for each, listed in with_pauses(self.lists.items()) if each.startswith(wanted)}
         text, head, found = self._text, f"'{wanted}", {}
         start = 0 if text.startswith(head) else text.find(f" {head}") + 1
         while text.startswith(head, start) and (each := _CANONICAL.match(text, start)):
-            if not is_prefix:
-                return {wanted: _parsed(each[2] or "")} if each[1] == wanted else {}
             pause_if_due()
-            found[_ESCAPE_IN_QUOTES.sub(r"\1", each[1])], start = _parsed(each[2] or ""), each.end() + 1
+            lexeme = _ESCAPE_IN_QUOTES.sub(r"\1", each[1]) if "'" in each[1] or "\\" in each[1] else each[1]
+            found[lexeme], start = each[2] or "", each.end() + 1
         return found
 
+    def count_words(self) -> int:
+        """The number of occurrences. A stripped lexeme counts as one."""
+        lists = self._text.split("'")[::2] if len(self._text) < _SHORT else with_pauses(self.lists.values())
+        return len(self) + "".join(lists).count(",")
+
     def __getitem__(self, lexeme: str) -> Sequence[int]:
-        return _parsed(self._occurrences[lexeme])
+        return occurrences_in(self.lists[lexeme])
 
     def __contains__(self, lexeme: object) -> bool:
-        return lexeme in self._occurrences
+        return lexeme in self.lists
 
     def __iter__(self) -> Iterator[str]:
-        return iter(with_pauses(self._occurrences))
+        return iter(with_pauses(self.lists))
 
     def __len__(self) -> int:
-        return len(self._occurrences)
+        return len(self.lists) if "''" in self._text else self._text.count("'") // 2
 
     def __bool__(self) -> bool:
         return bool(self._text)
-
-
-def _parsed(occurrences: str) -> list[int]:
-    return [
-        int(each) if each[-1] <= "9" else WEIGHTS.index(each[-1]) << WEIGHT_SHIFT | int(each[:-1])
-        for each in occurrences.split(",")
-        if each
-    ]
 
 
 def send(text: str) -> bytes:
