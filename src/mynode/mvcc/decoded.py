@@ -6,6 +6,8 @@ it.
 
 A leaf gets them once readers have spent about as much on decoding its rows as keeping all would cost. So an export
 uses no memory here, and a leaf that changes all the time, or of which only one row is wanted, wastes little work.
+Long values are kept too, unless the rows of their leaf are longer than `_LONGEST_MEAN_BYTES` on average. They count for
+`base.intake` as if they were read.
 """
 
 from __future__ import annotations
@@ -18,7 +20,8 @@ from operator import countOf, itemgetter
 from typing import Any, Final, TypeAlias
 from weakref import ref
 
-from mynode.base.limits import DECODED_ROWS_BYTES
+from mynode.base import intake
+from mynode.base.limits import DECODED_ROWS_BYTES, KIB
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import TABLE_BYTES
 from mynode.storage.nodes import MAX_PART_BYTES, Leaf, Record
@@ -36,6 +39,7 @@ _FULL_COST: Final = 3
 """The cost of decoding all columns, relative to decoding only the used ones."""
 _MANY_LOOKUPS: Final = _FULL_COST * FAN_OUT
 _UNSEARCHED_ROWS: Final = 200
+_LONGEST_MEAN_BYTES: Final = 16 * KIB
 _REFUSALS_PER_EVICTION: Final = 8
 """A full cache changes slowly. Otherwise, scans of a larger table would evict all rows before using them again."""
 
@@ -90,22 +94,26 @@ class Decoder:
         table, cost = keys[0][:TABLE_BYTES], 1 if self.is_slow else 0
         encoded, size_bytes, may_admit = 0, 0, True
         for key, leaf in zip(keys, tree.leaves_at(keys), strict=True):
-            if leaf is None or (leaf.long and key in leaf.long):
+            if leaf is None:
                 record = tree.get(key)
             else:
-                known = leaf.decoded
+                known, long = leaf.decoded, leaf.long and leaf.long.get(key)
                 kept = known.get(table) if type(known) is dict else None
                 if type(known) is int and known < _MANY_LOOKUPS:
-                    leaf.decoded = known + cost
+                    leaf.decoded = known + (_FULL_COST if long else cost)
                 elif may_admit and not kept:
                     kept, may_admit = self.cache.after_lookups(leaf, table), False
                 if kept:
                     near, rows = kept
                     slot = bisect_right(near, key) - 1
                     items.append(rows[slot] if near and near[slot] == key else None)
+                    if long:
+                        intake.read_bytes += long.length
+                        if (size_bytes := size_bytes + long.length) > MAX_PART_BYTES:
+                            return self.decode_remaining(items)
                     continue
                 slot = bisect_right(near := leaf.keys, key) - 1
-                record = leaf.records[slot] if near and near[slot] == key else None
+                record = tree.get(key) if long else leaf.records[slot] if near and near[slot] == key else None
             items.append(value := record and record[1])
             if value is not None:
                 encoded += 1
@@ -123,22 +131,24 @@ class Decoder:
         for leaf, first, end in leaves:
             if begin and wanted > begins_at:
                 search, begin = begin(), None
-            if leaf.long:
-                step = -1 if reverse else 1
-                for each in leaf.parts_with_long_values(leaf.keys[first:end][::step], leaf.records[first:end][::step]):
-                    yield *_live(*each), False
-            elif search and first < end and (spent := search(leaf)):
+            if search and first < end and not leaf.long and (spent := search(leaf)):
                 self.cache.rows_of(leaf, leaf.keys[first][:TABLE_BYTES], spent)
                 yield [], [], True
             elif first < end:
                 count, low = end - first, leaf.keys[first]
                 kept = self.cache.rows_of(leaf, low[:TABLE_BYTES], cost * (count if count < wanted else wanted))
+                if leaf.long and not kept:
+                    wanted += count
+                    yield from _with_long_values(leaf, first, end, -1 if reverse else 1)
+                    continue
                 keys, items = kept or _live(leaf.keys[first:end], leaf.records[first:end])
                 if kept and count < len(leaf.keys):
                     start, stop = first, end
                     if len(keys) < len(leaf.keys):  # The leaf also has deleted rows, or those of other tables.
                         start, stop = bisect_left(keys, low), bisect_right(keys, leaf.keys[end - 1])
                     keys, items = keys[start:stop], items[start:stop]
+                if leaf.long:
+                    intake.read_bytes += _long_bytes(leaf, keys)
                 wanted += len(keys)
                 yield (keys[::-1], items[::-1], kept is not None) if reverse else (keys, items, kept is not None)
 
@@ -169,6 +179,16 @@ class Decoder:
                     yield keys, rows
                     keys, rows, long_bytes = [], [], 0
         yield keys, rows
+
+
+def _with_long_values(leaf: Leaf, first: int, end: int, step: int) -> Iterator[Part]:
+    for each in leaf.parts_with_long_values(leaf.keys[first:end][::step], leaf.records[first:end][::step]):
+        yield *_live(*each), False
+
+
+def _long_bytes(leaf: Leaf, keys: Sequence[bytes]) -> int:
+    long = leaf.long
+    return sum([long[key].length for key in keys if key in long]) if long else 0
 
 
 def _live(keys: list[bytes], records: list[Record]) -> Run:
@@ -210,7 +230,7 @@ class RowCache:
         if not isinstance(known := leaf.decoded, int):
             return self._admit(leaf, table, known) if self.kept_bytes < self.limit_bytes else None
         leaf.decoded = 0
-        return None if leaf.long else self._admit(leaf, table, {})
+        return self._admit(leaf, table, {})
 
     def _admit(self, leaf: Leaf, table: bytes, others: dict[bytes, Run]) -> Run | None:
         if self.kept_bytes >= self.limit_bytes:
@@ -220,8 +240,15 @@ class RowCache:
             return None
         own = slice(bisect_left(leaf.keys, table), bisect_right(leaf.keys, table, key=itemgetter(slice(TABLE_BYTES))))
         keys, values = _live(leaf.keys[own], leaf.records[own])
+        if long := leaf.long:
+            if _long_bytes(leaf, keys) > _LONGEST_MEAN_BYTES * len(keys):
+                return None
+            values = [long[key].read() if key in long else value for key, value in zip(keys, values, strict=True)]
         leaf.decoded = known = {**others, table: (keys, self.decode(values))}
-        size, entry = sum(self._size_of(rows) for _, rows in known.values()), ref(leaf, self._forget)
+        measured = [rows for _, rows in known.values()]
+        if long:  # A sample could miss the long ones.
+            measured = [[row] for rows in measured for row in rows]
+        size, entry = sum(map(self._size_of, measured)), ref(leaf, self._forget)
         self._forget(entry)  # It may be there for another table, or from another thread.
         self._sizes[entry] = size
         self.kept_bytes += size

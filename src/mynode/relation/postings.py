@@ -13,6 +13,7 @@ either gets a new entry in a list that was walked or at a key that was looked up
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import partial
 from heapq import merge
 from itertools import groupby
 from math import prod
@@ -54,6 +55,7 @@ class _Term(Frozen):
         return (row for _, row in transaction.scan(self.key, self.key + ABOVE))
 
     def allows(self, transaction: Transaction, row: bytes) -> bool:
+        pause_if_due()
         return transaction.get(self.key + row[ROW_PREFIX_BYTES:]) is not None
 
 
@@ -85,8 +87,10 @@ class _AllOf(Frozen):
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
         sizes = [part.size(transaction) for part in with_pauses(self.parts)]
         first, *others = sorted(range(len(sizes)), key=sizes.__getitem__)
-        rest = _AllOf(tuple(self.parts[ordinal] for ordinal in others[:_MOST_PROBES]))
-        return (row for row in self.parts[first].rows(transaction) if rest.allows(transaction, row))
+        rows = self.parts[first].rows(transaction)
+        for ordinal in others[:_MOST_PROBES]:
+            rows = filter(partial(self.parts[ordinal].allows, transaction), rows)
+        return rows
 
     def allows(self, transaction: Transaction, row: bytes) -> bool:
         pause_if_due()

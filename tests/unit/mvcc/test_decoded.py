@@ -6,11 +6,13 @@ from unittest.mock import Mock
 
 import pytest
 
+from mynode.base import intake
 from mynode.mvcc.decoded import Decoder, RowCache
 from mynode.mvcc.gaps import Gaps
 from mynode.mvcc.keyspace import ROWS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.storage.nodes import MAX_PART_BYTES, LongValue
 from mynode.storage.tree import Tree
 
 SIZES = (5, 600, 20, 90)
@@ -37,11 +39,13 @@ def test_runs_and_read_sets_are_the_same_with_kept_rows(seed):
     random, editor, gaps, views = Random(seed), filled(), Gaps(), []
     cache = RowCache(decode, len)
     cache.limit_bytes = random.choice((200, 10_000))
+    lengths = (0, 0, 2_100) if seed % 2 else (0,)
     for version in range(2, 40):
         table, is_deleted = random.choice((0, 1, 1, 2, 3)), random.random() < 0.6
         start = random.choice((0, random.randrange(SIZES[table])))
         for number in range(start, min(SIZES[table], start + random.choice((1, 300)))):
-            editor.put(key(table, number), version, None if is_deleted else b"%d" % random.randrange(999))
+            value = b"%d" % random.randrange(999)
+            editor.put(key(table, number), version, None if is_deleted else value.ljust(random.choice(lengths)))
         views.append(ReadView(version, editor.commit(), gaps=gaps))
         for _ in range(40):
             view, table, count = random.choice(views[-3:]), random.randrange(len(SIZES)), random.choice((1, 2, 99))
@@ -99,3 +103,35 @@ def test_a_repeated_lookup_keeps_one_more_leaf_at_a_time():
         view.rows_at(decoder, [key(1, number) for number in (100, 300, 500)])
         counts.add(decoder.cache.kept_bytes)
     assert counts == {0, 1, 2, 3}
+
+
+def with_lengths(lengths):
+    editor = Tree.empty().edit()
+    for number, length in enumerate(lengths):
+        editor.put(key(1, number), 1, (b"%d" % number).ljust(length))
+    return ReadView(1, editor.commit())
+
+
+@pytest.mark.parametrize(("length", "is_kept"), [(3_000, True), (20_000, False)])
+@pytest.mark.parametrize("scans", [True, False])
+def test_long_rows_are_kept_up_to_a_limit_and_still_count_as_read(monkeypatch, length, is_kept, scans):
+    view, decoder = with_lengths([length] * 100), Decoder(RowCache(decode, len), decode, is_slow=False)
+    reads, read = [], LongValue.read
+    monkeypatch.setattr(LongValue, "read", lambda value: reads.append(value) or read(value))
+    for _ in range(8):
+        reads.clear()
+        before, rows = intake.read_bytes, []
+        if scans:
+            runs = Transaction(view).scan_runs(key(1, 0), key(1, 999), first=256, longest=256, decoder=decoder)
+            rows = [row for _, run in runs for row in run]
+        while len(rows) < 100:
+            rows += view.rows_at(decoder, [key(1, number) for number in range(len(rows), 100)])
+        assert rows == [(number,) for number in range(100)]
+    assert (len(reads), intake.read_bytes - before) == (0 if is_kept else 100, 100 * length)
+
+
+def test_kept_long_rows_end_a_lookup_early():
+    view, decoder = with_lengths([0] * 40 + [300_000]), Decoder(RowCache(decode, len), decode)
+    for _ in range(30):
+        assert view.rows_at(decoder, [key(1, 40)] * 50) == [(40,)] * (MAX_PART_BYTES // 300_000 + 1)
+    assert decoder.cache.kept_bytes == 41

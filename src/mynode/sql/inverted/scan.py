@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from math import inf, sqrt
 from typing import Final
 
+from msgspec.structs import replace
+
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import index_prefix
-from mynode.relation.paths import records_at
 from mynode.relation.postings import Search, matching_share
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
@@ -36,8 +37,10 @@ def searched(rows: TableRows, scan: plan.Scan, node: plan.IndexSearch, whole_tab
     if len(prefixes) < len(node.indexes):  # The search was planned for a parent of this table.
         return lambda context: tested(whole_table(context), context)
 
+    fetch = replace(give, fetches=True, is_direct=False)
+
     def found_by(search: Search, transaction: Transaction) -> Iterator[list[Row]]:
-        return rows_of(rows, records_at(transaction, search.rows(transaction)), give, transaction, later=1)
+        return rows_of(rows, ((key, key) for key in search.rows(transaction)), fetch, transaction, later=1)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         transaction, given = context.transaction.for_scan(is_locked=give.is_locked), values(context)
