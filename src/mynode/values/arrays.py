@@ -16,6 +16,7 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from datetime import date, datetime
 from decimal import Decimal
+from itertools import chain
 from math import prod
 from typing import Any, Final, TypeAlias
 from uuid import UUID
@@ -88,11 +89,9 @@ def dimensions(array: Array) -> tuple[int, ...]:
 
 def elements(array: Array) -> Iterator[Any]:
     """The elements of all dimensions, in their order."""
-    for element in with_pauses(array):
-        if isinstance(element, tuple):
-            yield from elements(element)
-        else:
-            yield element
+    if not array or (array[0] is not None and not isinstance(array[0], tuple)):
+        return with_pauses(array)
+    return chain.from_iterable(elements(each) if isinstance(each, tuple) else (each,) for each in with_pauses(array))
 
 
 def within_limits(array: Array) -> Array:

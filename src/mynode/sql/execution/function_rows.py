@@ -44,9 +44,10 @@ def function_rows(calls: Sequence[_Call], *, is_numbered: bool) -> Batches:
 
 def _joined(missing: Sequence[Row]) -> Callable[[tuple[Row | None, ...]], Row]:
     def join(parts: tuple[Row | None, ...]) -> Row:
-        return tuple(
-            [value for part, nulls in zip(parts, missing, strict=True) for value in (nulls if part is None else part)]
-        )
+        whole: Row = ()
+        for at, part in enumerate(parts):
+            whole += missing[at] if part is None else part
+        return whole
 
     return join
 

@@ -47,7 +47,8 @@ def _keys(array: Array) -> Set[object]:
     kept = _kept(id(array)) if len(array) > _FEW_ELEMENTS else None
     if kept:
         return kept[0][1]
-    keys = set(map(canonical, elements(array)))
+    found = elements(array)
+    keys = set(found if array and type(array[0]) in _PLAIN else map(canonical, found))
     if kept is not None and value_bytes(array) <= LONG_BYTES:
         kept.append((array, keys))
     return keys
