@@ -148,10 +148,10 @@ class HistoricView(ReadView):
         return None if record is None else self.record_at(key, record)[1]
 
     def scan_leaves(
-        self, low: bytes, high: bytes | None, *, reverse: bool = False
+        self, low: bytes, high: bytes | None, *, reverse: bool = False, reads_long: bool = True
     ) -> Iterator[tuple[list[bytes], list[bytes]]]:
         """Like `Tree.scan_leaves`, at this version."""
-        for keys, records in self.tree.scan_leaves(low, high, reverse=reverse):
+        for keys, records in self.tree.scan_leaves(low, high, reverse=reverse, reads_long=reads_long):
             pause_if_due()
             found = [(key, self.record_at(key, record)[1]) for key, record in zip(keys, records, strict=True)]
             yield [key for key, value in found if value is not None], [value for _, value in found if value is not None]

@@ -51,14 +51,14 @@ class ReadView:
         return dict(chain.from_iterable(starmap(zip, self.scan_leaves(low, high))))
 
     def scan_leaves(
-        self, low: bytes, high: bytes | None, *, reverse: bool = False
+        self, low: bytes, high: bytes | None, *, reverse: bool = False, reads_long: bool = True
     ) -> Iterator[tuple[list[bytes], list[bytes]]]:
         """Like `scan`, but a leaf at a time: parallel lists, perhaps empty, which the caller must not change."""
         start, end = self._past_gap(low, high, reverse)
         if end is not None and end <= ROWS and not reverse:
             leaves = self.gaps.scan_catalog(self.tree, start, end)
         else:
-            leaves = self.tree.scan_leaves(start, end, reverse=reverse)
+            leaves = self.tree.scan_leaves(start, end, reverse=reverse, reads_long=reads_long)
         deleted, has_begun = 0, False
         for all_keys, records in leaves:
             keys, values = all_keys, list(map(_value_of, records))

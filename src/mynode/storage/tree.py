@@ -319,12 +319,12 @@ class Tree(TreeReader):
             yield from zip(keys, records, strict=True)
 
     def scan_leaves(
-        self, low: bytes, high: bytes | None, *, reverse: bool = False
+        self, low: bytes, high: bytes | None, *, reverse: bool = False, reads_long: bool = True
     ) -> Iterator[tuple[list[bytes], list[Record]]]:
         """Like `scan`, but a leaf at a time: parallel lists, never empty, in descending order if `reverse`.
 
         A leaf with long values comes in parts, so that at most about `MAX_PART_BYTES` of them are in memory. The lists
-        may belong to the tree, so the caller must not change them.
+        may belong to the tree, so the caller must not change them. For `reads_long`, see `get`.
         """
         for leaf, first, end in self.leaves(low, high, reverse=reverse):
             keys, records = leaf.keys, leaf.records
@@ -332,7 +332,7 @@ class Tree(TreeReader):
                 keys, records = keys[first:end], records[first:end]
             if reverse:
                 keys, records = keys[::-1], records[::-1]
-            if leaf.long:
+            if leaf.long and reads_long:
                 yield from leaf.parts_with_long_values(keys, records)
             elif keys:
                 yield keys, records

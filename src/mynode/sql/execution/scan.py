@@ -153,6 +153,7 @@ def rows_between(
         longest=ROWS_PER_BATCH,
         decoder=None if give.from_entries else decoder,
         all_keys=give.with_key,
+        reads_long=give.from_entries is not without_columns,
         sift=steps,
     )
     return _batches(rows, runs, give, transaction)
