@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import chain
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -41,7 +42,15 @@ def _words(text: str) -> Iterator[str]:
 @text_cache(entries=64, chars=12_800)
 def trigrams(text: str) -> frozenset[str]:
     """The trigrams of a text. They are kept, because one side is often the same for all rows."""
+    if len(text) <= _SHORT_CHARS:
+        pause_if_due()
+        return frozenset(chain.from_iterable(map(_of_word, WORD.findall(lower(text)))))
     return frozenset(trigram for word in _words(text) for trigram in of_padded(word))
+
+
+@text_cache(entries=4_096, chars=24_000)
+def _of_word(word: str) -> tuple[str, ...]:
+    return tuple(of_padded(f"  {word} "))
 
 
 def _similarity(left: str, right: str) -> float:
