@@ -248,8 +248,8 @@ class _Overlapping(Frozen):
         heapify(found)
         return (heappop(found) for _ in range(len(found)))
 
-    def allows(self, transaction: Transaction, row: bytes) -> bool:
-        return True
+    def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
+        return rows
 
     def is_near(self, key: bytes, row_key: bytes | None) -> bool:
         """Whether the entry exists, and has numbers in common with the interval."""

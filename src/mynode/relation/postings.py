@@ -6,23 +6,29 @@ others, so the caller checks its condition on each. With the lists
     red    1, 4, 7, 9          all_of(red, round)    walks `round`, the shorter list, and looks up red 4 and red 5: 4
     round  4, 5                any_of(red, round)    merges the lists: 1, 4, 5, 7, 9
 
+A row with at least 5 of 7 terms has one of the 3 rarest. So `at_least` merges these lists, and looks up the rest.
+Look-ups come in batches. If the rows of a batch are close together in a list, that part of it is walked instead.
+
 Everything is read through the transaction, so serializable validation needs nothing else. A row that begins to match
 either gets a new entry in a list that was walked or at a key that was looked up, or it was a candidate and was read.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from functools import partial
+from collections.abc import Iterable, Iterator, Sequence
 from heapq import merge
-from itertools import groupby
+from itertools import chain, groupby, islice
 from math import prod
-from typing import Final, Protocol
+from operator import itemgetter
+from typing import Final, Protocol, TypeVar
 
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.pausing import pause_if_due, portions_of, with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES
+
+T = TypeVar("T")
 
 _MOST_SORTED: Final = 200_000
 """The most entries that a search for a prefix sorts in memory. With more, it does not narrow the search."""
@@ -30,6 +36,10 @@ _MOST_LISTS: Final = 1_000
 """The most lists that are merged."""
 _MOST_PROBES: Final = 4
 """How many other parts an `_AllOf` asks about each row of its rarest part. The commoner ones rarely rule a row out."""
+_SORTED_AT_ONCE: Final = 4_096
+_FEW_ROWS: Final = 8
+_ENTRIES_PER_LOOKUP: Final = 16
+"""Walking so many entries takes about as long as looking up one."""
 
 
 class Search(Protocol):
@@ -41,8 +51,28 @@ class Search(Protocol):
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
         """The keys of the candidates, in order, each once."""
 
-    def allows(self, transaction: Transaction, row: bytes) -> bool:
-        """False if the row with this key does not match."""
+    def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
+        """Those of these keys, which are in order, whose rows may match."""
+
+
+def in_batches(transaction: Transaction, rows: Iterator[T]) -> Iterator[list[T]]:
+    """Batches that grow, so that a LIMIT reads at most twice what it needs."""
+    size, longest = 1, _longest(transaction)
+    while batch := list(islice(rows, size)):
+        pause_if_due()
+        yield batch
+        size = min(2 * size, longest)
+
+
+def _longest(transaction: Transaction) -> int:
+    return 1 if transaction.notes.reads_exactly and transaction.record_reads else ROWS_PER_BATCH
+
+
+def _listed(transaction: Transaction, low: bytes, high: bytes, first: int) -> Iterator[list[bytes]]:
+    """The rows of the entries in this range, in runs."""
+    for _, rows in transaction.scan_runs(low, high, first=first, longest=_longest(transaction)):
+        pause_if_due()
+        yield rows
 
 
 class _Term(Frozen):
@@ -52,11 +82,19 @@ class _Term(Frozen):
         return transaction.view.tree.estimated_count(self.key, self.key + ABOVE)
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
-        return (row for _, row in transaction.scan(self.key, self.key + ABOVE))
+        return chain.from_iterable(_listed(transaction, self.key, self.key + ABOVE, 1))
 
-    def allows(self, transaction: Transaction, row: bytes) -> bool:
+    def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
         pause_if_due()
-        return transaction.get(self.key + row[ROW_PREFIX_BYTES:]) is not None
+        key = self.key
+        if len(rows) > _FEW_ROWS:
+            low, high = key + rows[0][ROW_PREFIX_BYTES:], key + rows[-1][ROW_PREFIX_BYTES:] + b"\0"
+            if transaction.view.tree.estimated_count(low, high) <= _ENTRIES_PER_LOOKUP * len(rows):
+                if transaction.record_reads:  # The range would conflict with more writers.
+                    transaction.rely_on([key + row[ROW_PREFIX_BYTES:] for row in rows])
+                listed = _listed(transaction.unrecorded(), low, high, ROWS_PER_BATCH)
+                return list(filter(set(rows).__contains__, chain.from_iterable(listed)))
+        return [row for row in rows if transaction.get(key + row[ROW_PREFIX_BYTES:]) is not None]
 
 
 class _Prefix(Frozen):
@@ -67,15 +105,16 @@ class _Prefix(Frozen):
         return size if size <= _MOST_SORTED else float("inf")
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
-        runs: list[list[bytes]] = []
-        for _, row in with_pauses(transaction.scan(self.key, self.key + ABOVE)):
-            if not runs or len(runs[-1]) == _MOST_LISTS:
-                runs.append([])
-            runs[-1].append(row)
-        return (row for row, _ in groupby(merge(*map(sorted, with_pauses(runs)))))
+        listed = chain.from_iterable(_listed(transaction, self.key, self.key + ABOVE, _longest(transaction)))
+        return map(itemgetter(0), groupby(merge(*map(sorted, portions_of(listed, _SORTED_AT_ONCE)))))
 
-    def allows(self, transaction: Transaction, row: bytes) -> bool:
-        return True
+    def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
+        return rows
+
+
+def _rarest_first(transaction: Transaction, parts: Sequence[Search]) -> list[Search]:
+    sizes = [part.size(transaction) for part in with_pauses(parts)]
+    return [parts[ordinal] for ordinal in sorted(range(len(sizes)), key=sizes.__getitem__)]
 
 
 class _AllOf(Frozen):
@@ -85,16 +124,15 @@ class _AllOf(Frozen):
         return min((part.size(transaction) for part in with_pauses(self.parts)), default=float("inf"))
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
-        sizes = [part.size(transaction) for part in with_pauses(self.parts)]
-        first, *others = sorted(range(len(sizes)), key=sizes.__getitem__)
-        rows = self.parts[first].rows(transaction)
-        for ordinal in others[:_MOST_PROBES]:
-            rows = filter(partial(self.parts[ordinal].allows, transaction), rows)
-        return rows
+        first, *others = _rarest_first(transaction, self.parts)
+        rest = _AllOf(tuple(others))
+        for batch in in_batches(transaction, first.rows(transaction)):
+            yield from rest.keep(transaction, batch)
 
-    def allows(self, transaction: Transaction, row: bytes) -> bool:
-        pause_if_due()
-        return all(part.allows(transaction, row) for part in self.parts[:_MOST_PROBES])
+    def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
+        for part in self.parts[:_MOST_PROBES]:
+            rows = rows and part.keep(transaction, rows)
+        return rows
 
 
 class _AtLeast(Frozen):
@@ -107,15 +145,33 @@ class _AtLeast(Frozen):
         return sum(part.size(transaction) for part in with_pauses(self.parts))
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
-        for row, found in groupby(merge(*(part.rows(transaction) for part in self.parts))):
-            pause_if_due()
-            if len(list(found)) >= self.count:
-                yield row
+        parts = _rarest_first(transaction, self.parts) if self.count > 1 else self.parts
+        merged = max(len(parts) - self.count + 1, 0)
+        found = groupby(merge(*(part.rows(transaction) for part in with_pauses(parts[:merged]))))
+        if self.count == 1:
+            yield from map(itemgetter(0), found)
+            return
+        for batch in in_batches(transaction, ((row, len(list(same))) for row, same in found)):
+            yield from _with_enough(transaction, dict(batch), parts[merged:], self.count)
 
-    def allows(self, transaction: Transaction, row: bytes) -> bool:
+    def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
         if len(self.parts) > _MOST_PROBES:
-            return True
-        return sum(part.allows(transaction, row) for part in self.parts) >= self.count
+            return rows
+        return _with_enough(transaction, dict.fromkeys(rows, 0), self.parts, self.count)
+
+
+def _with_enough(
+    transaction: Transaction, counts: dict[bytes, int], parts: Sequence[Search], least: int
+) -> list[bytes]:
+    """The rows whose count reaches `least`, if each part that they match adds one."""
+    rows = list(counts)
+    for ordinal, part in enumerate(parts):
+        needed = least - (len(parts) - ordinal)
+        if not (rows := [row for row in rows if needed <= counts[row] < least]):
+            break
+        for row in part.keep(transaction, rows):
+            counts[row] += 1
+    return [row for row, count in counts.items() if count >= least]
 
 
 def matching_share(search: Search, transaction: Transaction, rows: float) -> float:

@@ -8,6 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from mynode.base.limits import ROWS_PER_BATCH
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import index_prefix
 from mynode.relation.postings import Search, matching_share
@@ -37,10 +38,10 @@ def searched(rows: TableRows, scan: plan.Scan, node: plan.IndexSearch, whole_tab
     if len(prefixes) < len(node.indexes):  # The search was planned for a parent of this table.
         return lambda context: tested(whole_table(context), context)
 
-    fetch = replace(give, fetches=True, is_direct=False)
+    fetch, later = replace(give, fetches=True, is_direct=False), ROWS_PER_BATCH if give.is_read_whole else 1
 
     def found_by(search: Search, transaction: Transaction) -> Iterator[list[Row]]:
-        return rows_of(rows, ((key, key) for key in search.rows(transaction)), fetch, transaction, later=1)
+        return rows_of(rows, ((key, key) for key in search.rows(transaction)), fetch, transaction, later=later)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         transaction, given = context.transaction.for_scan(is_locked=give.is_locked), values(context)

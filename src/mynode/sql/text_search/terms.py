@@ -10,7 +10,7 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.postings import EVERYTHING, NOTHING, Search, all_of, any_of
+from mynode.relation.postings import EVERYTHING, NOTHING, Search, all_of, any_of, in_batches
 from mynode.sql.inverted.terms import LONGEST, Column, Terms
 from mynode.sql.text_search.matching import has_phrase, holds
 from mynode.sql.text_search.queries import parsed
@@ -45,13 +45,16 @@ class _Matching(Frozen):
         listed = {word: set(with_pauses(each.rows(transaction))) for word, each in self.words.items() if word.is_prefix}
 
         def positions(row: bytes, word: Word) -> tuple[()] | None:
-            is_there = row in listed[word] if word.is_prefix else self.words[word].allows(transaction, row)
-            return None if is_there else ()
+            return None if row in listed[word] else ()
 
-        return (row for row in self.candidates.rows(transaction) if holds(self.query, partial(positions, row)))
+        for batch in in_batches(transaction, self.candidates.rows(transaction)):
+            listed |= {
+                word: set(each.keep(transaction, batch)) for word, each in self.words.items() if not word.is_prefix
+            }
+            yield from (row for row in batch if holds(self.query, partial(positions, row)))
 
-    def allows(self, transaction: Transaction, row: bytes) -> bool:
-        return self.candidates.allows(transaction, row)
+    def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
+        return self.candidates.keep(transaction, rows)
 
 
 def _exactly(column: Column, text: str) -> Search:
@@ -62,6 +65,8 @@ def _exactly(column: Column, text: str) -> Search:
         return EVERYTHING
     if any(word.weights or len(word.lexeme.encode()) > LONGEST for word in found):
         return EVERYTHING
+    if isinstance(query, Word):
+        return _search(column, query)
     return _Matching(_search(column, query), query, {word: _search(column, word) for word in found})
 
 
