@@ -38,12 +38,11 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_TRANSACTION_BYTES, ROWS_INDEXED_AT_ONCE
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
-from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc.keyspace import TABLE_BYTES
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.catalog import discard, new_id, put_table
-from mynode.relation.indexes import IndexEntries, entries_of
+from mynode.relation.indexes import IndexEntries, IndexTooBigError, entries_of
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Index, Table
 
@@ -52,20 +51,6 @@ LOADING: Final = "building index: loading tuples in tree"
 """The phases of a build, with PostgreSQL's names."""
 _ROWS_AT_ONCE: Final = 2_048
 _MOST_BYTES: Final = MAX_TRANSACTION_BYTES // 4
-
-
-class IndexTooBigError(ProgramLimitExceededError):
-    """Asks the session to build the index `draft`, which has no id yet, online. Elsewhere it is an error."""
-
-    sqlstate = "25001"
-
-    def __init__(self, table: Table, draft: Index) -> None:
-        super().__init__(
-            f'the unfinished index "{draft.name}" cannot be completed inside a transaction block',
-            hint="Run CREATE INDEX outside of the transaction block, or drop the index first.",
-        )
-        self.table = table
-        self.draft = draft
 
 
 def add_index(transaction: Transaction, table: Table, draft: Index) -> Table:

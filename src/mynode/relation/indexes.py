@@ -38,6 +38,20 @@ from mynode.values.types import Row, Value
 _interval_index: Final = LateModule("mynode.relation.interval_index", "indexes of ranges")
 
 
+class IndexTooBigError(ProgramLimitExceededError):
+    """Asks the session to build the index `draft`, which has no id yet, online. Elsewhere it is an error."""
+
+    sqlstate = "25001"
+
+    def __init__(self, table: Table, draft: Index) -> None:
+        super().__init__(
+            f'the unfinished index "{draft.name}" cannot be completed inside a transaction block',
+            hint="Run CREATE INDEX outside of the transaction block, or drop the index first.",
+        )
+        self.table = table
+        self.draft = draft
+
+
 class EntryBatch(NamedTuple):
     """The keys of some entries, and those of their rows."""
 

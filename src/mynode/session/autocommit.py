@@ -56,7 +56,7 @@ from mynode.machine.outcomes import Committed, Refused, is_forgotten, stored_out
 from mynode.mvcc.keyspace import CATALOG, COUNTERS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.index_build import IndexTooBigError
+from mynode.relation.indexes import IndexTooBigError
 from mynode.relation.keys import routines_range, shared_schemas_ranges
 from mynode.session import as_of as old_views
 from mynode.session import index_build

@@ -31,7 +31,6 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, changes_catalog, current_table, read_catalog
 from mynode.relation.index_build import (
     LOADING,
-    IndexTooBigError,
     add_batch,
     add_index,
     building,
@@ -40,6 +39,7 @@ from mynode.relation.index_build import (
     progress,
     unfinished,
 )
+from mynode.relation.indexes import IndexTooBigError
 from mynode.relation.keys import ABOVE, index_prefix, table_record_key
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Index, Table

@@ -27,7 +27,7 @@ from mynode.base.sql_errors import (
     SqlError,
     SqlSyntaxError,
 )
-from mynode.relation.index_build import IndexTooBigError
+from mynode.relation.indexes import IndexTooBigError
 from mynode.relation.known_catalog import lasting_plans
 from mynode.relation.roles import viewer
 from mynode.sql.binding.session_context import session_context
