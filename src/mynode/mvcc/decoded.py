@@ -6,25 +6,26 @@ it.
 
 A leaf gets them once readers have spent about as much on decoding its rows as keeping all would cost. So an export
 uses no memory here, and a leaf that changes all the time, or of which only one row is wanted, wastes little work.
-Long values are kept too, unless the rows of their leaf are longer than `_LONGEST_MEAN_BYTES` on average. They count for
-`base.intake` as if they were read.
+
+Long values are kept too, and count for `base.intake` as if they were read. But if the rows of a leaf are longer than
+`_LONGEST_MEAN_BYTES` on average, they are kept without their long columns, for the scans that do not use these.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import OrderedDict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 from operator import countOf, itemgetter
 from typing import Any, Final, TypeAlias
 from weakref import ref
 
 from mynode.base import intake
-from mynode.base.limits import DECODED_ROWS_BYTES, KIB
+from mynode.base.limits import DECODED_ROWS_BYTES, KIB, MIB
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import TABLE_BYTES
-from mynode.storage.nodes import MAX_PART_BYTES, Leaf, Record
+from mynode.storage.nodes import MAX_PART_BYTES, KeptRows, Leaf, Record
 from mynode.storage.tree import FAN_OUT, MIN_FILL, Tree
 
 Decode: TypeAlias = Callable[[Sequence[bytes]], list[Any]]
@@ -40,6 +41,9 @@ _FULL_COST: Final = 3
 _MANY_LOOKUPS: Final = _FULL_COST * FAN_OUT
 _UNSEARCHED_ROWS: Final = 200
 _LONGEST_MEAN_BYTES: Final = 16 * KIB
+_MOST_LEAF_BYTES: Final = 16 * MIB
+"""Few look-ups can make a leaf due, so reading its long values must not take long."""
+_SHORT_BYTES: Final = 256
 _REFUSALS_PER_EVICTION: Final = 8
 """A full cache changes slowly. Otherwise, scans of a larger table would evict all rows before using them again."""
 
@@ -51,16 +55,18 @@ class Decoder:
     Attributes:
         is_slow: decoding a row takes about as long as finding it, or longer. Only then do look-ups fill the cache.
         search: called only once a scan has returned rows, since empty parts before these are taken for deleted rows.
+        ignored: the slots that may be NULL instead of their values.
     """
 
     cache: RowCache
     decode_used: Decode
     is_slow: bool = True
     search: Callable[[], Search | None] | None = None
+    ignored: Set[int] = frozenset()
 
     def searching(self, search: Callable[[], Search | None] | None) -> Decoder:
         """The same with this `search`."""
-        return Decoder(self.cache, self.decode_used, self.is_slow, search)
+        return Decoder(self.cache, self.decode_used, self.is_slow, search, self.ignored)
 
     def decode(self, values: Sequence[bytes]) -> list[Any]:
         """The rows for values of any length."""
@@ -88,7 +94,7 @@ class Decoder:
     def rows_at(self, tree: Tree, keys: Sequence[bytes]) -> list[Any]:
         """Like `rows_by` with the tree's `get`, but faster. The keys belong to one table.
 
-        It decodes at most one whole leaf. The leaves of a repeated query are all due at once, and it does not pause.
+        It decodes at most one whole leaf. The leaves of a repeated query are all due at once, and it seldom pauses.
         """
         items: list[Any] = []
         table, cost = keys[0][:TABLE_BYTES], 1 if self.is_slow else 0
@@ -103,11 +109,11 @@ class Decoder:
                     leaf.decoded = known + (_FULL_COST if long else cost)
                 elif may_admit and not kept:
                     kept, may_admit = self.cache.after_lookups(leaf, table), False
-                if kept:
-                    near, rows = kept
+                if kept and (not kept[2] or kept[2] <= self.ignored):
+                    near, rows, missing = kept
                     slot = bisect_right(near, key) - 1
                     items.append(rows[slot] if near and near[slot] == key else None)
-                    if long:
+                    if long and not missing:
                         intake.read_bytes += long.length
                         if (size_bytes := size_bytes + long.length) > MAX_PART_BYTES:
                             return self.decode_remaining(items)
@@ -137,17 +143,17 @@ class Decoder:
             elif first < end:
                 count, low = end - first, leaf.keys[first]
                 kept = self.cache.rows_of(leaf, low[:TABLE_BYTES], cost * (count if count < wanted else wanted))
-                if leaf.long and not kept:
+                if leaf.long and not (kept and kept[2] <= self.ignored):
                     wanted += count
                     yield from _with_long_values(leaf, first, end, -1 if reverse else 1)
                     continue
-                keys, items = kept or _live(leaf.keys[first:end], leaf.records[first:end])
+                keys, items = kept[:2] if kept else _live(leaf.keys[first:end], leaf.records[first:end])
                 if kept and count < len(leaf.keys):
                     start, stop = first, end
                     if len(keys) < len(leaf.keys):  # The leaf also has deleted rows, or those of other tables.
                         start, stop = bisect_left(keys, low), bisect_right(keys, leaf.keys[end - 1])
                     keys, items = keys[start:stop], items[start:stop]
-                if leaf.long:
+                if leaf.long and kept and not kept[2]:
                     intake.read_bytes += _long_bytes(leaf, keys)
                 wanted += len(keys)
                 yield (keys[::-1], items[::-1], kept is not None) if reverse else (keys, items, kept is not None)
@@ -199,10 +205,10 @@ def _live(keys: list[bytes], records: list[Record]) -> Run:
 
 
 class RowCache:
-    """Decides which leaves keep their rows. Kept rows have all their columns decoded.
+    """Decides which leaves keep their rows. Kept rows have all their columns decoded, or left out.
 
     Attributes:
-        decode: converts values to immutable rows. A row must depend only on the bytes of its value.
+        decode: converts values to tuples of immutable slots. A row must depend only on the bytes of its value.
         limit_bytes: how much memory the kept rows may take, as `size_of` estimates it.
         kept_bytes: how much they take.
     """
@@ -215,7 +221,7 @@ class RowCache:
         self._sizes: OrderedDict[ref[Leaf], int] = OrderedDict()
         self._refusals = 0
 
-    def rows_of(self, leaf: Leaf, table: bytes, cost: int) -> Run | None:
+    def rows_of(self, leaf: Leaf, table: bytes, cost: int) -> KeptRows | None:
         """The kept rows of the leaf with this prefix. If None, the scan decodes some by itself, at this cost."""
         known = leaf.decoded
         if not isinstance(known, int):
@@ -225,14 +231,15 @@ class RowCache:
         leaf.decoded = known + cost
         return None
 
-    def after_lookups(self, leaf: Leaf, table: bytes) -> Run | None:
+    def after_lookups(self, leaf: Leaf, table: bytes) -> KeptRows | None:
         """Like `rows_of`, for a leaf that look-ups have paid for. If it is refused, they must pay again."""
         if not isinstance(known := leaf.decoded, int):
             return self._admit(leaf, table, known) if self.kept_bytes < self.limit_bytes else None
-        leaf.decoded = 0
-        return self._admit(leaf, table, {})
+        if (kept := self._admit(leaf, table, {})) is None:
+            leaf.decoded = 0
+        return kept
 
-    def _admit(self, leaf: Leaf, table: bytes, others: dict[bytes, Run]) -> Run | None:
+    def _admit(self, leaf: Leaf, table: bytes, others: dict[bytes, KeptRows]) -> KeptRows | None:
         if self.kept_bytes >= self.limit_bytes:
             self._refusals += 1
             if self._refusals % _REFUSALS_PER_EVICTION == 0:
@@ -240,19 +247,35 @@ class RowCache:
             return None
         own = slice(bisect_left(leaf.keys, table), bisect_right(leaf.keys, table, key=itemgetter(slice(TABLE_BYTES))))
         keys, values = _live(leaf.keys[own], leaf.records[own])
-        if long := leaf.long:
-            if _long_bytes(leaf, keys) > _LONGEST_MEAN_BYTES * len(keys):
-                return None
-            values = [long[key].read() if key in long else value for key, value in zip(keys, values, strict=True)]
-        leaf.decoded = known = {**others, table: (keys, self.decode(values))}
-        measured = [rows for _, rows in known.values()]
+        kept: KeptRows
+        if not (long := leaf.long):
+            kept = keys, self.decode(values), frozenset()
+        elif (long_bytes := _long_bytes(leaf, keys)) <= _MOST_LEAF_BYTES:
+            whole = (long[key].read() if key in long else value for key, value in zip(keys, values, strict=True))
+            is_whole = long_bytes <= _LONGEST_MEAN_BYTES * len(keys)
+            kept = (keys, self.decode(list(whole)), frozenset()) if is_whole else (keys, *self._shortened(whole))
+        else:
+            return None
+        leaf.decoded = known = {**others, table: kept}
+        measured = [rows for _, rows, _ in known.values()]
         if long:  # A sample could miss the long ones.
             measured = [[row] for rows in measured for row in rows]
         size, entry = sum(map(self._size_of, measured)), ref(leaf, self._forget)
         self._forget(entry)  # It may be there for another table, or from another thread.
         self._sizes[entry] = size
         self.kept_bytes += size
-        return known[table]
+        return kept
+
+    def _shortened(self, values: Iterable[bytes]) -> tuple[list[Any], frozenset[int]]:
+        """The rows with NULL in place of their long parts, and the slots of these."""
+        rows, missing = [], set[int]()
+        for value in values:
+            pause_if_due()
+            (row,) = self.decode((value,))
+            most_bytes = max(_LONGEST_MEAN_BYTES // (len(row) or 1), _SHORT_BYTES)
+            missing.update([slot for slot, part in enumerate(row) if self._size_of([(part,)]) > most_bytes])
+            rows.append(tuple([None if slot in missing else part for slot, part in enumerate(row)]))
+        return rows, frozenset(missing)
 
     def _evict_oldest(self) -> None:
         try:

@@ -117,12 +117,17 @@ ROW_CACHE: Final = RowCache(decode_records, estimated_bytes)
 """Keeps decoded rows for all scans in this process."""
 
 
-def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
+def scan_decoder(table: Table, unused: Set[int], dropped: Set[int] = frozenset()) -> Decoder:
     """Decodes the records of a scan that does not use the columns at these ordinals.
 
     Creating a NUMERIC or a TIMESTAMP takes as long as decoding dozens of integers, so unused values of such types stay
     encoded. msgspec can do this for single columns.
+
+    Args:
+        dropped: the ordinals of those that may also become NULL, because they are not even stored again.
     """
+    needed = [column.slot for ordinal, column in enumerate(table.columns) if ordinal not in dropped]
+    ignored = frozenset(range(table.slots)).difference(needed)
     slots: list[object] = [Any] * table.slots
     is_slow = any(column.type.base in _SLOW_TYPES for at, column in enumerate(table.columns) if at not in unused)
     for ordinal, column in enumerate(table.columns):
@@ -132,7 +137,7 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
             slots[column.slot] = _PLAIN_ARRAY
     padding = () if table.shortest_record >= table.slots else _padding(table)
     if _SKIPPED not in slots or (padding and estimated_bytes([padding]) > _MOST_PADDING_BYTES):
-        return Decoder(ROW_CACHE, decode_records, is_slow)
+        return Decoder(ROW_CACHE, decode_records, is_slow, ignored=ignored)
     typed = _typed_decoder(tuple(slots), pack(padding) if padding else None)
     may_fail = _PLAIN_ARRAY in slots
 
@@ -144,7 +149,7 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
         except msgspec.ValidationError:  # An array is not plain.
             return decode_records(records)
 
-    return Decoder(ROW_CACHE, decode, is_slow)
+    return Decoder(ROW_CACHE, decode, is_slow, ignored=ignored)
 
 
 @lru_cache(256)

@@ -25,7 +25,7 @@ from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import count, pairwise
 from operator import itemgetter
-from typing import Final, Protocol, TypeAlias, final
+from typing import Any, Final, Protocol, TypeAlias, final
 
 import msgspec
 
@@ -38,6 +38,9 @@ from mynode.base.process.untracked import untrack
 
 Record: TypeAlias = tuple[Version, bytes | None]
 """The version that wrote the record, and the value; a value of None is a tombstone."""
+
+KeptRows: TypeAlias = tuple[list[bytes], list[Any], frozenset[int]]
+"""For `mvcc.decoded`: keys, their decoded rows, and the slots that these may lack."""
 
 Ref: TypeAlias = int
 """Refers to a node or value in a page file, by its page number and its checksum. Never 0. The lowest bit,
@@ -175,7 +178,7 @@ class Leaf:
         self.keys = keys
         self.records = records
         self.long = long
-        self.decoded: int | dict[bytes, tuple[list[bytes], list[object]]] = 0
+        self.decoded: int | dict[bytes, KeptRows] = 0
         self.location: Location | None = None
         self.packed: Packed | None = None
 

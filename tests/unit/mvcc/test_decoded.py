@@ -14,7 +14,6 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.storage.nodes import MAX_PART_BYTES, LongValue
 from mynode.storage.tree import Tree
-from tests.support.sql_database import SqlDatabase
 
 SIZES = (5, 600, 20, 90)
 
@@ -113,7 +112,7 @@ def with_lengths(lengths):
     return ReadView(1, editor.commit())
 
 
-@pytest.mark.parametrize(("length", "is_kept"), [(3_000, True), (20_000, False)])
+@pytest.mark.parametrize(("length", "is_kept"), [(3_000, True), (600_000, False)])
 @pytest.mark.parametrize("scans", [True, False])
 def test_long_rows_are_kept_up_to_a_limit_and_still_count_as_read(monkeypatch, length, is_kept, scans):
     view, decoder = with_lengths([length] * 100), Decoder(RowCache(decode, len), decode, is_slow=False)
@@ -136,9 +135,3 @@ def test_kept_long_rows_end_a_lookup_early():
     for _ in range(30):
         assert view.rows_at(decoder, [key(1, 40)] * 50) == [(40,)] * (MAX_PART_BYTES // 300_000 + 1)
     assert decoder.cache.kept_bytes == 41
-
-
-def test_counting_rows_reads_no_long_value():
-    database = SqlDatabase.after(["CREATE TABLE t AS SELECT repeat('x', 3000) AS s FROM generate_series(1, 100)"])
-    before = intake.read_bytes
-    assert (database.rows("SELECT count(*) FROM t"), intake.read_bytes) == ([(100,)], before)

@@ -20,13 +20,12 @@ from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.keys import ABOVE
 from mynode.relation.names import RelationKey
 from mynode.relation.paths import AccessPath
-from mynode.relation.records import scan_decoder
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.joins import Joining, Probed, inner_match, tested_match
-from mynode.sql.execution.scan import FEW_IN_LEAF, existing, rechecked, without_records
+from mynode.sql.execution.scan import FEW_IN_LEAF, decoder_of, existing, rechecked, without_records
 from mynode.sql.execution.vectors.choice import Lookup, lookup_of
 from mynode.sql.optimizer.costs import can_batch
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
@@ -128,7 +127,7 @@ def _most_partners(scan: plan.Scan, path: AccessPath) -> int:
 
 
 def _by_primary_key(rows: TableRows, scan: plan.Scan, encoded: Set[int]) -> _Find:
-    decoder = scan_decoder(scan.table, encoded)
+    decoder = decoder_of(scan, encoded)
     arrange = (lambda found: [()] * len(found)) if scan.bare else rows.arrange
 
     def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
@@ -149,7 +148,7 @@ def _by_primary_key(rows: TableRows, scan: plan.Scan, encoded: Set[int]) -> _Fin
 
 def _by_items(rows: TableRows, scan: plan.Scan, path: AccessPath, is_unique: bool) -> _Find:
     """Through an index, or by the first columns of the primary key."""
-    decoder, arrange = scan_decoder(scan.table, scan.unused), rows.arrange
+    decoder, arrange = decoder_of(scan, scan.unused), rows.arrange
     covered = without_records(scan)
     most = _most_partners(scan, path)
 

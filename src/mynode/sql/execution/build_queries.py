@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Final, ParamSpec, Self, TypeGuard, TypeVar, as
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LargeLateModule, LateModule
 from mynode.relation.paths import AccessPath
-from mynode.relation.records import scan_decoder
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
@@ -63,6 +62,7 @@ from mynode.sql.execution.scan import (
     Limits,
     Ranges,
     Sieve,
+    decoder_of,
     key_points,
     key_range,
     key_ranges,
@@ -658,7 +658,7 @@ def _aggregate_step(call: AggregateCall, columns: Sequence[PlanColumn]) -> group
 
 
 def _given(node: plan.Scan, encoded: Set[int] | None = None, *, is_read_whole: bool = False) -> Given:
-    decoder, with_key = scan_decoder(node.table, encoded or node.unused), node.key is not None
+    decoder, with_key = decoder_of(node, encoded or node.unused), node.key is not None
     return Given(
         reverse=node.reverse,
         with_key=with_key,

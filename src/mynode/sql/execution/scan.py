@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import suppress
 from functools import partial
 from itertools import chain, compress, islice
@@ -22,7 +22,7 @@ from mynode.relation import covering
 from mynode.relation.covering import FromEntries
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits, check_deleted
-from mynode.relation.records import record_decoder
+from mynode.relation.records import record_decoder, scan_decoder
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
@@ -104,6 +104,11 @@ def usual_first_rows(_: ExecutionContext) -> int:
 def without_columns(keys: Sequence[bytes], _: Sequence[bytes]) -> list[Row]:
     """The `FromEntries` of a scan whose rows are only counted. It suits any path."""
     return [()] * len(keys)
+
+
+def decoder_of(node: plan.Scan, encoded: Set[int]) -> Decoder:
+    """It need not decode the columns at these ordinals. A scan without keys changes no row, so it may drop some."""
+    return scan_decoder(node.table, encoded, node.unused if node.key is None else frozenset())
 
 
 def without_records(node: plan.Scan) -> FromEntries | None:
