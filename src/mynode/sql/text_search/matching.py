@@ -118,6 +118,7 @@ def matches(vector_text: str, query_text: str) -> bool:
     def positions(word: Word) -> Collection[int] | None:
         found: list[int] = []
         for listed in vector.find(word.lexeme, is_prefix=word.is_prefix).values():
+            pause_if_due()
             if not listed:
                 return None
             found += [

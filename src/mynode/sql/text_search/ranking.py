@@ -10,13 +10,14 @@ from array import array
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
+from heapq import merge
 from itertools import pairwise
 from math import exp, inf, log, log2, sqrt
 from struct import Struct
 from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.pausing import pause_if_due, portions_of, with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, NullValueNotAllowedError
 from mynode.base.text_cache import text_cache
 from mynode.sql.text_search.matching import has_phrase, has_weight, holds
@@ -33,6 +34,7 @@ _FARTHEST: Final = 100
 _BY_LOG_LENGTH, _BY_LENGTH, _BY_DISTANCE, _BY_LEXEMES, _BY_LOG_LEXEMES, _BY_ITSELF = 1, 2, 4, 8, 16, 32
 """The bits of the argument `normalization`."""
 
+_SORTED_AT_ONCE: Final = 4_096
 _KEPT_RESULTS: Final = 2_048
 
 _Weights: TypeAlias = tuple[float, ...]
@@ -109,6 +111,7 @@ def _by_frequency(weights: _Weights, found: Sequence[Sequence[str]]) -> float:
     result = 0.0
     for lists in found:
         for listed in lists:
+            pause_if_due()
             result = _real(result + _frequency(weights, listed.encode().translate(None, b"0123456789")))
     return _real(result / len(found))
 
@@ -116,7 +119,6 @@ def _by_frequency(weights: _Weights, found: Sequence[Sequence[str]]) -> float:
 @lru_cache(_KEPT_RESULTS)
 def _frequency(weights: _Weights, letters: bytes) -> float:
     """The nth occurrence of a word counts 1/n² of its weight, but the heaviest counts in full."""
-    pause_if_due()
     own = [weights[WEIGHTS.index(letter)] for letter in letters.decode().split(",")]
     total, heaviest = 0.0, max(own)
     for number, weight in enumerate(own, 1):
@@ -132,6 +134,7 @@ def _by_nearness(weights: _Weights, found: Sequence[Sequence[str]]) -> float:
     for lists in found:
         own: list[int] | None = None
         for listed in lists:
+            pause_if_due()
             own = occurrences_in(listed)
             for other in earlier:
                 for first in own or (MAX_POSITION,):
@@ -194,7 +197,8 @@ def _hits(query: _Prepared, vector: Vector) -> list[_Hit]:
             for each in occurrences_in(listed):
                 if not word.weights or has_weight(word, each):
                     found[each & MAX_POSITION, each >> WEIGHT_SHIFT, lexeme].append(word)
-    return [(key[0], key[1], found[key]) for key in with_pauses(sorted(found))]
+    runs = list(map(sorted, portions_of(found, _SORTED_AT_ONCE)))
+    return [(key[0], key[1], found[key]) for key in (runs[0] if len(runs) == 1 else with_pauses(merge(*runs)))]
 
 
 def _covers(prepared: _Prepared, hits: Sequence[_Hit]) -> Iterator[tuple[int, int]]:
@@ -204,9 +208,9 @@ def _covers(prepared: _Prepared, hits: Sequence[_Hit]) -> Iterator[tuple[int, in
     positions, has = seen.__getitem__, None if prepared.has_phrase else seen.__contains__
 
     def reach(ordinals: range) -> int | None:
-        pause_if_due()
         seen.clear()
         for ordinal in ordinals:
+            pause_if_due()
             (position, _, meant), known = hits[ordinal], len(seen)
             for word in meant:
                 seen[word].append(position)

@@ -135,14 +135,13 @@ def _text_of(occurrence: int) -> str:
     return f"{occurrence & MAX_POSITION}{WEIGHTS[occurrence >> WEIGHT_SHIFT]}".removesuffix("D")
 
 
-@lru_cache(_KEPT_OCCURRENCES)
-def _occurrence_of(text: str) -> int:
-    return int(text) if text[-1] <= "9" else WEIGHTS.index(text[-1]) << WEIGHT_SHIFT | int(text[:-1])
-
-
 def occurrences_in(listed: str) -> list[int]:
     """The occurrences in a list such as `2A,7`."""
-    return list(map(_occurrence_of, listed.split(","))) if listed else []
+    return [
+        int(each) if each[-1] <= "9" else WEIGHTS.index(each[-1]) << WEIGHT_SHIFT | int(each[:-1])
+        for each in listed.split(",")
+        if each
+    ]
 
 
 class Vector(Mapping[str, Sequence[int]]):
