@@ -33,6 +33,8 @@ Run: TypeAlias = tuple[list[bytes], list[Any]]
 """Keys and their values, in parallel lists."""
 Part: TypeAlias = tuple[list[bytes], list[Any], bool]
 """A `Run` from one leaf, and whether it is decoded."""
+Shorten: TypeAlias = Callable[[bytes, int], tuple[bytes, Iterable[int]]]
+"""Cuts a value down to about so many bytes, by putting NULL into its long slots. Also returns these slots."""
 Search: TypeAlias = Callable[[Leaf], int]
 """Returns 0 if a scan must read the leaf. Otherwise it is skipped, at this cost; see `relation.needles`."""
 
@@ -43,7 +45,6 @@ _UNSEARCHED_ROWS: Final = 200
 _LONGEST_MEAN_BYTES: Final = 16 * KIB
 _MOST_LEAF_BYTES: Final = 16 * MIB
 """Few look-ups can make a leaf due, so reading its long values must not take long."""
-_SHORT_BYTES: Final = 256
 _REFUSALS_PER_EVICTION: Final = 8
 """A full cache changes slowly. Otherwise, scans of a larger table would evict all rows before using them again."""
 
@@ -204,20 +205,25 @@ def _live(keys: list[bytes], records: list[Record]) -> Run:
     return keys, values
 
 
+def _whole(value: bytes, _most_bytes: int) -> tuple[bytes, Iterable[int]]:
+    return value, ()
+
+
 class RowCache:
     """Decides which leaves keep their rows. Kept rows have all their columns decoded, or left out.
 
     Attributes:
-        decode: converts values to tuples of immutable slots. A row must depend only on the bytes of its value.
+        decode: converts values to immutable rows. A row must depend only on the bytes of its value.
         limit_bytes: how much memory the kept rows may take, as `size_of` estimates it.
         kept_bytes: how much they take.
     """
 
-    def __init__(self, decode: Decode, size_of: Callable[[list[Any]], int]) -> None:
+    def __init__(self, decode: Decode, size_of: Callable[[list[Any]], int], shorten: Shorten = _whole) -> None:
         self.decode = decode
         self.limit_bytes = DECODED_ROWS_BYTES
         self.kept_bytes = 0
         self._size_of = size_of
+        self._shorten = shorten
         self._sizes: OrderedDict[ref[Leaf], int] = OrderedDict()
         self._refusals = 0
 
@@ -247,35 +253,39 @@ class RowCache:
             return None
         own = slice(bisect_left(leaf.keys, table), bisect_right(leaf.keys, table, key=itemgetter(slice(TABLE_BYTES))))
         keys, values = _live(leaf.keys[own], leaf.records[own])
-        kept: KeptRows
-        if not (long := leaf.long):
-            kept = keys, self.decode(values), frozenset()
-        elif (long_bytes := _long_bytes(leaf, keys)) <= _MOST_LEAF_BYTES:
-            whole = (long[key].read() if key in long else value for key, value in zip(keys, values, strict=True))
-            is_whole = long_bytes <= _LONGEST_MEAN_BYTES * len(keys)
-            kept = (keys, self.decode(list(whole)), frozenset()) if is_whole else (keys, *self._shortened(whole))
+        long_bytes = _long_bytes(leaf, keys)
+        if not long_bytes:
+            rows, missing = self.decode(values), frozenset[int]()
+        elif long_bytes <= _LONGEST_MEAN_BYTES * len(keys):
+            rows, missing = self._one_by_one(leaf, keys, values, _whole)
+        elif long_bytes <= _MOST_LEAF_BYTES:
+            rows, missing = self._one_by_one(leaf, keys, values, self._shorten)
         else:
             return None
-        leaf.decoded = known = {**others, table: kept}
-        measured = [rows for _, rows, _ in known.values()]
-        if long:  # A sample could miss the long ones.
-            measured = [[row] for rows in measured for row in rows]
-        size, entry = sum(map(self._size_of, measured)), ref(leaf, self._forget)
+        leaf.decoded = known = {**others, table: (keys, rows, missing)}
+        size, entry = sum(self._size_in(leaf, kept) for kept in known.values()), ref(leaf, self._forget)
         self._forget(entry)  # It may be there for another table, or from another thread.
         self._sizes[entry] = size
         self.kept_bytes += size
-        return kept
+        return known[table]
 
-    def _shortened(self, values: Iterable[bytes]) -> tuple[list[Any], frozenset[int]]:
-        """The rows with NULL in place of their long parts, and the slots of these."""
-        rows, missing = [], set[int]()
-        for value in values:
+    def _one_by_one(
+        self, leaf: Leaf, keys: list[bytes], values: list[bytes], shorten: Shorten
+    ) -> tuple[list[Any], frozenset[int]]:
+        long, rows, missing = leaf.long or {}, [], set[int]()
+        for key, value in zip(keys, values, strict=True):
             pause_if_due()
-            (row,) = self.decode((value,))
-            most_bytes = max(_LONGEST_MEAN_BYTES // (len(row) or 1), _SHORT_BYTES)
-            missing.update([slot for slot, part in enumerate(row) if self._size_of([(part,)]) > most_bytes])
-            rows.append(tuple([None if slot in missing else part for slot, part in enumerate(row)]))
+            short, slots = shorten(long[key].read() if key in long else value, _LONGEST_MEAN_BYTES)
+            rows += self.decode((short,))
+            missing.update(slots)
         return rows, frozenset(missing)
+
+    def _size_in(self, leaf: Leaf, kept: KeptRows) -> int:
+        keys, rows, missing = kept
+        if not leaf.long:
+            return self._size_of(rows)
+        # A sample could miss the long rows, or the long elements of an array.
+        return max(sum(self._size_of([row]) for row in rows), 0 if missing else _long_bytes(leaf, keys))
 
     def _evict_oldest(self) -> None:
         try:

@@ -63,6 +63,9 @@ _SLOW_TYPES: Final = frozenset(
 )
 _FEW_ROWS: Final = 4
 _MOST_PADDING_BYTES: Final = 32_768
+_SHORT_BYTES: Final = 64
+_NULL: Final = msgspec.Raw(pack(None))
+_decode_slots: Final = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
 _SKIPPED: Final = Ext | None
 _PLAIN_ARRAY: Final = tuple[str | int | None, ...] | None
 """Without a type, msgspec would make a list."""
@@ -113,7 +116,16 @@ class StoredRows(Sequence[Row]):
         return iter(self[:])
 
 
-ROW_CACHE: Final = RowCache(decode_records, estimated_bytes)
+def _shortened(record: bytes, most_bytes: int) -> tuple[bytes, list[int]]:
+    """See `decoded.Shorten`."""
+    parts = _decode_slots(record)
+    slots = [slot for slot, part in enumerate(parts) if len(part) > max(most_bytes // len(parts), _SHORT_BYTES)]
+    for slot in slots:
+        parts[slot] = _NULL
+    return msgspec.msgpack.encode(parts), slots
+
+
+ROW_CACHE: Final = RowCache(decode_records, estimated_bytes, _shortened)
 """Keeps decoded rows for all scans in this process."""
 
 

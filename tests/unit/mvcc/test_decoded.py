@@ -134,4 +134,4 @@ def test_kept_long_rows_end_a_lookup_early():
     view, decoder = with_lengths([0] * 40 + [300_000]), Decoder(RowCache(decode, len), decode)
     for _ in range(30):
         assert view.rows_at(decoder, [key(1, 40)] * 50) == [(40,)] * (MAX_PART_BYTES // 300_000 + 1)
-    assert decoder.cache.kept_bytes == 41
+    assert decoder.cache.kept_bytes == 300_000

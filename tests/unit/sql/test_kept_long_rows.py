@@ -1,8 +1,11 @@
 """Statements on rows that are kept without their long columns."""
 
+from weakref import ref
+
 import pytest
 
 from mynode.base import intake
+from mynode.relation.records import ROW_CACHE
 from tests.support.sql_database import SqlDatabase
 
 ROWS, CHARS = 40, 30_000
@@ -68,3 +71,13 @@ def test_a_query_of_long_columns_gets_them(database, query):
 def test_a_change_keeps_the_long_columns(database, change, table):
     database.execute(change)
     assert database.rows(f"SELECT sum(length(body)), max(length(doc::text)) FROM {table}") == [(ROWS * CHARS, 9002)]
+
+
+@pytest.mark.parametrize(("chars", "least", "most"), [(10_000, 10_000, 12_000), (30_000, 100, 1_000)])
+def test_a_long_element_in_the_middle_of_an_array_is_counted_or_left_out(chars, least, most):
+    array = f"ARRAY['a', repeat('x', {chars}), 'b']"
+    database = SqlDatabase.after([f"CREATE TABLE t AS SELECT g, {array} FROM generate_series(1, {ROWS}) AS g"])
+    for _ in range(5):
+        database.rows("SELECT sum(g) FROM t")
+    leaves = [leaf for leaf, _, _ in database.view.tree.leaves(b"", None) if leaf.long and leaf.decoded]
+    assert ROWS * least <= sum(ROW_CACHE._sizes.get(ref(leaf), 0) for leaf in leaves) <= ROWS * most
