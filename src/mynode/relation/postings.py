@@ -16,6 +16,7 @@ either gets a new entry in a list that was walked or at a key that was looked up
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from heapq import merge
 from itertools import chain, groupby, islice
 from math import prod
@@ -55,22 +56,39 @@ class Search(Protocol):
         """Those of these keys, which are in order, whose rows may match."""
 
 
-def in_batches(transaction: Transaction, rows: Iterator[T]) -> Iterator[list[T]]:
-    """Batches that grow, so that a LIMIT reads at most twice what it needs."""
-    size, longest = 1, _longest(transaction)
-    while batch := list(islice(rows, size)):
+def batches_of(search: Search, transaction: Transaction) -> Iterator[list[bytes]]:
+    """The `rows` in batches, which may be empty. No batch reads more entries than all before it."""
+    if isinstance(search, _AllOf):
+        first, *others = _rarest_first(transaction, search.parts)
+        return map(partial(_AllOf(tuple(others)).keep, transaction), batches_of(first, transaction))
+    rows = search.rows(transaction)
+    return _in_batches(transaction, rows) if _is_dense(search) else ([row] for row in rows)
+
+
+def _is_dense(search: Search) -> bool:
+    """Whether each entry that it reads gives a row. Otherwise the search for the next row can be long."""
+    if isinstance(search, _AtLeast):
+        return search.count == 1 and all(map(_is_dense, search.parts))
+    return isinstance(search, _Term | _Prefix)
+
+
+def _in_batches(transaction: Transaction, rows: Iterator[T]) -> Iterator[list[T]]:
+    """They grow slowly if what they read ahead can conflict."""
+    count, divisor = 0, 3 if transaction.record_reads else 1
+    longest = 1 if transaction.notes.reads_exactly and transaction.record_reads else ROWS_PER_BATCH
+    while batch := list(islice(rows, min(count // divisor or 1, longest))):
         pause_if_due()
         yield batch
-        size = min(2 * size, longest)
+        count += len(batch)
 
 
-def _longest(transaction: Transaction) -> int:
-    return 1 if transaction.notes.reads_exactly and transaction.record_reads else ROWS_PER_BATCH
+def _listed(transaction: Transaction, low: bytes, high: bytes) -> Iterator[bytes]:
+    """The rows of the entries in this range, for a caller that reads them all."""
+    return chain.from_iterable(_runs(transaction, low, high))
 
 
-def _listed(transaction: Transaction, low: bytes, high: bytes, first: int) -> Iterator[list[bytes]]:
-    """The rows of the entries in this range, in runs."""
-    for _, rows in transaction.scan_runs(low, high, first=first, longest=_longest(transaction)):
+def _runs(transaction: Transaction, low: bytes, high: bytes) -> Iterator[list[bytes]]:
+    for _, rows in transaction.scan_runs(low, high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH):
         pause_if_due()
         yield rows
 
@@ -82,18 +100,18 @@ class _Term(Frozen):
         return transaction.view.tree.estimated_count(self.key, self.key + ABOVE)
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
-        return chain.from_iterable(_listed(transaction, self.key, self.key + ABOVE, 1))
+        return map(itemgetter(1), transaction.scan(self.key, self.key + ABOVE))
 
     def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
         pause_if_due()
         key = self.key
         if len(rows) > _FEW_ROWS:
             low, high = key + rows[0][ROW_PREFIX_BYTES:], key + rows[-1][ROW_PREFIX_BYTES:] + b"\0"
-            if transaction.view.tree.estimated_count(low, high) <= _ENTRIES_PER_LOOKUP * len(rows):
+            is_short = transaction.view.tree.estimated_count(low, high) <= _ENTRIES_PER_LOOKUP * len(rows)
+            if is_short and not transaction.has_written_in(low, high):
                 if transaction.record_reads:  # The range would conflict with more writers.
                     transaction.rely_on([key + row[ROW_PREFIX_BYTES:] for row in rows])
-                listed = _listed(transaction.unrecorded(), low, high, ROWS_PER_BATCH)
-                return list(filter(set(rows).__contains__, chain.from_iterable(listed)))
+                return list(filter(set(rows).__contains__, _listed(transaction.unrecorded(), low, high)))
         return [row for row in rows if transaction.get(key + row[ROW_PREFIX_BYTES:]) is not None]
 
 
@@ -105,7 +123,7 @@ class _Prefix(Frozen):
         return size if size <= _MOST_SORTED else float("inf")
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
-        listed = chain.from_iterable(_listed(transaction, self.key, self.key + ABOVE, _longest(transaction)))
+        listed = _listed(transaction, self.key, self.key + ABOVE)
         return map(itemgetter(0), groupby(merge(*map(sorted, portions_of(listed, _SORTED_AT_ONCE)))))
 
     def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
@@ -124,10 +142,7 @@ class _AllOf(Frozen):
         return min((part.size(transaction) for part in with_pauses(self.parts)), default=float("inf"))
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
-        first, *others = _rarest_first(transaction, self.parts)
-        rest = _AllOf(tuple(others))
-        for batch in in_batches(transaction, first.rows(transaction)):
-            yield from rest.keep(transaction, batch)
+        return chain.from_iterable(batches_of(self, transaction))
 
     def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
         for part in self.parts[:_MOST_PROBES]:
@@ -147,17 +162,23 @@ class _AtLeast(Frozen):
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
         parts = _rarest_first(transaction, self.parts) if self.count > 1 else self.parts
         merged = max(len(parts) - self.count + 1, 0)
-        found = groupby(merge(*(part.rows(transaction) for part in with_pauses(parts[:merged]))))
+        found = _counted(merge(*(part.rows(transaction) for part in parts[:merged])))
         if self.count == 1:
             yield from map(itemgetter(0), found)
             return
-        for batch in in_batches(transaction, ((row, len(list(same))) for row, same in found)):
+        for batch in _in_batches(transaction, found):
             yield from _with_enough(transaction, dict(batch), parts[merged:], self.count)
 
     def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
         if len(self.parts) > _MOST_PROBES:
             return rows
         return _with_enough(transaction, dict.fromkeys(rows, 0), self.parts, self.count)
+
+
+def _counted(rows: Iterable[bytes]) -> Iterator[tuple[bytes, int]]:
+    for row, same in groupby(rows):
+        pause_if_due()
+        yield row, len(list(same))
 
 
 def _with_enough(

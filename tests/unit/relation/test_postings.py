@@ -8,7 +8,7 @@ from mynode.mvcc.keyspace import ROWS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ROW_PREFIX_BYTES
-from mynode.relation.postings import all_of, at_least, with_term
+from mynode.relation.postings import all_of, any_of, at_least, batches_of, with_term
 from mynode.storage.tree import Tree
 
 SHARES = (0.01, 0.03, 0.2, 0.5, 0.5, 0.9)
@@ -84,4 +84,17 @@ def test_a_search_that_stops_early_reads_little_ahead(is_exact):
     rows = search_for(2, (3, 5)).rows(transaction)
     last = [next(rows) for _ in range(20)][-1]
     furthest = max(number for number in NUMBERS if was_read(transaction, entry(3, number)))
-    assert row(furthest) == last if is_exact else last < row(furthest) < row(150)
+    assert row(furthest) == last if is_exact else last <= row(furthest) < row(80)
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+def test_a_batch_does_not_wait_for_a_distant_row(is_nested):
+    editor = Tree.empty().edit()
+    for number in NUMBERS:
+        for ordinal in (0, 1) if number < 10 else (number % 2,):
+            editor.put(entry(ordinal, number), 1, row(number))
+    transaction, both, found = Transaction(ReadView(1, editor.commit())), search_for(2, (0, 1)), []
+    batches = batches_of(any_of([both, with_term(term(2))]) if is_nested else both, transaction)
+    while len(found) < 9:
+        found += next(batches)
+    assert not any(was_read(transaction, entry(ordinal, 100 + ordinal)) for ordinal in (0, 1))

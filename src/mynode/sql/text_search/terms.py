@@ -10,7 +10,7 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.postings import EVERYTHING, NOTHING, Search, all_of, any_of, in_batches
+from mynode.relation.postings import EVERYTHING, NOTHING, Search, all_of, any_of, batches_of
 from mynode.sql.inverted.terms import LONGEST, Column, Terms
 from mynode.sql.text_search.matching import has_phrase, holds
 from mynode.sql.text_search.queries import parsed
@@ -44,14 +44,14 @@ class _Matching(Frozen):
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
         listed = {word: set(with_pauses(each.rows(transaction))) for word, each in self.words.items() if word.is_prefix}
 
-        def positions(row: bytes, word: Word) -> tuple[()] | None:
-            return None if row in listed[word] else ()
+        def positions(batch: list[bytes], known: dict[Word, set[bytes]], row: bytes, word: Word) -> tuple[()] | None:
+            if word not in known:
+                known[word] = set(self.words[word].keep(transaction, batch))
+            return None if row in known[word] else ()
 
-        for batch in in_batches(transaction, self.candidates.rows(transaction)):
-            listed |= {
-                word: set(each.keep(transaction, batch)) for word, each in self.words.items() if not word.is_prefix
-            }
-            yield from (row for row in batch if holds(self.query, partial(positions, row)))
+        for batch in batches_of(self.candidates, transaction):
+            known = listed.copy()
+            yield from [row for row in batch if holds(self.query, partial(positions, batch, known, row))]
 
     def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
         return self.candidates.keep(transaction, rows)
