@@ -17,6 +17,7 @@ its callers are not generators.
 from __future__ import annotations
 
 import threading
+from bisect import bisect_left
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from itertools import chain, count, islice
@@ -32,6 +33,7 @@ from mynode.base.invariant import invariant
 Effect = TypeVar("Effect")
 Answer = TypeVar("Answer")
 T = TypeVar("T")
+Key = TypeVar("Key", bound=bytes | tuple[Any, ...])
 Arguments = TypeVarTuple("Arguments")
 Value = TypeVar("Value")
 
@@ -39,6 +41,7 @@ TURN_S: Final = 0.002
 """How long work runs before it pauses."""
 _FEW_ITEMS: Final = 4
 MOST_AT_ONCE: Final = 16
+_SORTED_AT_ONCE: Final = 8_192
 _QUICK_ITEMS: Final = 256
 _FREED_AT_ONCE: Final = 4_096
 """Freeing this many rows, or other objects, takes less than a millisecond."""
@@ -210,6 +213,23 @@ def portions_of(items: Iterable[T], most: int) -> Iterator[list[T]]:
     while portion := list(islice(rest, most)):
         pause_if_due()
         yield portion
+
+
+def sorted_with_pauses(keys: Iterable[Key]) -> list[Key]:
+    """Like `sorted`, but with pauses: it sorts portions, and merges them range by range."""
+    portions = list(map(sorted, portions_of(keys, _SORTED_AT_ONCE)))
+    if len(portions) <= 1:
+        return portions[0] if portions else []
+    step = _SORTED_AT_ONCE // len(portions) + 1
+    limits = sorted(chain.from_iterable(portion[::step] for portion in portions))[len(portions) :: len(portions)]
+    cuts = [[0, *[bisect_left(portion, limit) for limit in limits], len(portion)] for portion in portions]
+    found: list[Key] = []
+    for at in range(len(limits) + 1):
+        pause_if_due()
+        found += sorted(
+            chain.from_iterable(each[cut[at] : cut[at + 1]] for each, cut in zip(portions, cuts, strict=True))
+        )
+    return found
 
 
 def between_pauses(items: Iterator[T]) -> Iterator[tuple[T, ...]]:

@@ -11,7 +11,7 @@ from typing import Final, TypeAlias
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_ROW_LOCKS, MAX_UNDO_BYTES, MAX_WRITES_BYTES, SPILLED_WRITES_BYTES, UNSTAGED_WRITES
-from mynode.base.pausing import pause_if_due, portions_of
+from mynode.base.pausing import pause_if_due, portions_of, sorted_with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc import spill as spilling
 from mynode.mvcc.chunks import Part, WriteChunk, bytes_of, in_parts, is_ascending, merged
@@ -204,7 +204,7 @@ class WriteSet:
     def _spill(self, files: TemporaryFiles) -> None:
         """Move the writes of tables to the file: a run for each savepoint. If this raises, nothing has changed."""
         spill = self.spill or spilling.Spill(files)
-        values, keys = self.values, _sorted(self.values)
+        values, keys = self.values, sorted_with_pauses(self.values)
         first, end = bisect_left(keys, ROWS), bisect_left(keys, COUNTERS)
         others, keys = {key: values[key] for key in keys[:first] + keys[end:]}, keys[first:end]
         count, runs = len(keys), list[tuple[int, spilling.Run]]()
@@ -212,7 +212,7 @@ class WriteSet:
             undo = self._undo[savepoints - 1] if savepoints else None
             pause_if_due()
             is_all = undo is None or len(undo) - len(undo.keys() & others.keys()) == len(keys)
-            own = keys if undo is None or is_all else _sorted(filterfalse(others.__contains__, undo))
+            own = keys if undo is None or is_all else sorted_with_pauses(filterfalse(others.__contains__, undo))
             if own:
                 chunks = ((part, list(map(values.__getitem__, part))) for part in portions_of(own, _KEYS_AT_ONCE))
                 runs.append((savepoints, spill.write(chunks)))
@@ -266,7 +266,7 @@ class WriteSet:
         values = self.values
         if self.spill is None:
             return {key: values[key] for undo in self._undo[savepoint:] for key in undo}
-        keys, written = _sorted(chain.from_iterable(self._undo[savepoint:])), dict[bytes, bytes | None]()
+        keys, written = sorted_with_pauses(chain.from_iterable(self._undo[savepoint:])), dict[bytes, bytes | None]()
         for table in sorted(large):
             if (first := bisect_left(keys, table)) < (end := bisect_left(keys, after_prefix(table))):
                 written[table] = b""
@@ -349,7 +349,7 @@ class WriteSet:
 
     def _ordered(self) -> OrderedWrites:
         if self._order is None:
-            self._order = OrderedWrites(self.values, sorted if self.spill is None else _sorted)
+            self._order = OrderedWrites(self.values, sorted if self.spill is None else sorted_with_pauses)
         return self._order
 
     def _abandon_order(self) -> None:
@@ -437,25 +437,8 @@ class KeySet:
     def ascending(self, most: int) -> Iterator[list[bytes]]:
         """The keys, in lists of at most so many. Can pause."""
         if self._keys.spill is None:
-            return portions_of(_sorted(self._keys.values), most)
+            return portions_of(sorted_with_pauses(self._keys.values), most)
         return portions_of(chain.from_iterable(keys for keys, _ in self._keys.chunks(b"", None) or ()), most)
-
-
-def _sorted(keys: Iterable[bytes]) -> list[bytes]:
-    """Like `sorted`, but with pauses: it sorts portions, and merges them range by range."""
-    portions = list(map(sorted, portions_of(keys, _KEYS_AT_ONCE)))
-    if len(portions) <= 1:
-        return portions[0] if portions else []
-    step = _KEYS_AT_ONCE // len(portions) + 1
-    limits = sorted(chain.from_iterable(portion[::step] for portion in portions))[len(portions) :: len(portions)]
-    cuts = [[0, *[bisect_left(portion, limit) for limit in limits], len(portion)] for portion in portions]
-    found: list[bytes] = []
-    for at in range(len(limits) + 1):
-        pause_if_due()
-        found += sorted(
-            chain.from_iterable(each[cut[at] : cut[at + 1]] for each, cut in zip(portions, cuts, strict=True))
-        )
-    return found
 
 
 def _length(before: Before) -> int:

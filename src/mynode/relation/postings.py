@@ -25,7 +25,7 @@ from typing import Final, Protocol, TypeVar
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
-from mynode.base.pausing import pause_if_due, portions_of, with_pauses
+from mynode.base.pausing import pause_if_due, sorted_with_pauses, with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES
 
@@ -37,7 +37,6 @@ _MOST_LISTS: Final = 1_000
 """The most lists that are merged."""
 _MOST_PROBES: Final = 4
 """How many other parts an `_AllOf` asks about each row of its rarest part. The commoner ones rarely rule a row out."""
-_SORTED_AT_ONCE: Final = 4_096
 _FEW_ROWS: Final = 8
 _ENTRIES_PER_LOOKUP: Final = 16
 """Walking so many entries takes about as long as looking up one."""
@@ -124,7 +123,7 @@ class _Prefix(Frozen):
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
         listed = _listed(transaction, self.key, self.key + ABOVE)
-        return map(itemgetter(0), groupby(merge(*map(sorted, portions_of(listed, _SORTED_AT_ONCE)))))
+        return map(itemgetter(0), groupby(sorted_with_pauses(listed)))
 
     def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
         return rows

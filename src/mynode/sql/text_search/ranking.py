@@ -10,14 +10,13 @@ from array import array
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from heapq import merge
 from itertools import pairwise
 from math import exp, inf, log, log2, sqrt
 from struct import Struct
 from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import pause_if_due, portions_of, with_pauses
+from mynode.base.pausing import pause_if_due, sorted_with_pauses, with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, NullValueNotAllowedError
 from mynode.base.text_cache import text_cache
 from mynode.sql.text_search.matching import has_phrase, has_weight, holds
@@ -34,7 +33,6 @@ _FARTHEST: Final = 100
 _BY_LOG_LENGTH, _BY_LENGTH, _BY_DISTANCE, _BY_LEXEMES, _BY_LOG_LEXEMES, _BY_ITSELF = 1, 2, 4, 8, 16, 32
 """The bits of the argument `normalization`."""
 
-_SORTED_AT_ONCE: Final = 4_096
 _KEPT_RESULTS: Final = 2_048
 
 _Weights: TypeAlias = tuple[float, ...]
@@ -197,8 +195,7 @@ def _hits(query: _Prepared, vector: Vector) -> list[_Hit]:
             for each in occurrences_in(listed):
                 if not word.weights or has_weight(word, each):
                     found[each & MAX_POSITION, each >> WEIGHT_SHIFT, lexeme].append(word)
-    runs = list(map(sorted, portions_of(found, _SORTED_AT_ONCE)))
-    return [(key[0], key[1], found[key]) for key in (runs[0] if len(runs) == 1 else with_pauses(merge(*runs)))]
+    return [(key[0], key[1], found[key]) for key in with_pauses(sorted_with_pauses(found))]
 
 
 def _covers(prepared: _Prepared, hits: Sequence[_Hit]) -> Iterator[tuple[int, int]]:
