@@ -17,7 +17,7 @@ from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.indexes import index_draft
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
-from mynode.values.types import INET, SqlType
+from mynode.values.types import CIDR, INET, SqlType
 
 
 def exclusion_index(
@@ -63,7 +63,7 @@ def _check_operator(operator: str, type_: SqlType, method: str) -> None:
         raise WrongObjectTypeError(
             f"{shown} is not commutative", detail="Only commutative operators can be used in exclusion constraints."
         )
-    is_known = operator in ("=", "<>") or type_.subtype is not None or (operator == "&&" and type_ is INET)
+    is_known = operator in ("=", "<>") or type_.subtype is not None or (operator == "&&" and type_ in (INET, CIDR))
     if not is_known or (method == "btree" and operator != "="):
         raise WrongObjectTypeError(
             f'{shown} is not a member of an operator family of access method "{method}"',

@@ -11,7 +11,7 @@ from mynode.relation.extensions import Additions
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import column_types
 from mynode.sql.catalog.index_methods import CLASSES, OperatorClass, inverted_classes
-from mynode.values.types import INET, TEXTS, TSQUERY, SqlType, has_rows, is_comparable
+from mynode.values.types import CIDR, INET, TEXTS, TSQUERY, SqlType, has_rows, is_comparable
 
 _OF_VALUES: Final = re.compile(
     "(?:array|bool|bpchar|bytea|char|citext|date|enum|float[48]|inet|int[248]|interval|jsonb|name|numeric|oid|range|"
@@ -55,7 +55,7 @@ def _check_whole_values(method: str, type_: SqlType, declared: str | None, addit
             hint=owner and f"Run CREATE EXTENSION {owner}.",
         )
     if method not in ("gin", "gist") or (
-        method == "gist" and (type_ in (INET, TSQUERY) or type_.category.value == "R")
+        method == "gist" and (type_ in (INET, CIDR, TSQUERY) or type_.category.value == "R")
     ):
         return
     is_plain = is_comparable(type_) and type_.element is None and not has_rows(type_)
