@@ -62,11 +62,9 @@ class Inet:
 
     def is_within(self, other: Inet) -> bool:
         """Whether this network is the other one, or a part of it."""
-        return (
-            self.size == other.size
-            and self.bits >= other.bits
-            and Inet.of(self.address, other.bits).network == other.network
-        )
+        if self.size != other.size or self.bits < other.bits:
+            return False
+        return not (int.from_bytes(self.address) ^ int.from_bytes(other.address)) >> 8 * self.size - other.bits
 
     def __str__(self) -> str:
         return self.host() if self.bits == 8 * self.size else self.with_prefix()

@@ -233,3 +233,22 @@ def test_labels_are_looked_up_in_their_declared_order(condition):
     check_against_scan(database, condition, "level", "plain")
     for label in ("low", "high", None):
         check_against_scan(database, "{} >= $1::text::level", "level", "plain", (label,))
+
+
+@pytest.mark.parametrize(
+    "index", ["ALTER TABLE t ADD PRIMARY KEY (net)", "CREATE INDEX ON t USING gist (net inet_ops)"]
+)
+def test_the_networks_around_an_address_are_those_of_a_scan(index):
+    database, hosts = (
+        SqlDatabase(),
+        "'{0.0.0.0, 10.1.2.3, 10.1.3.4, 255.255.255.255, ::, 2001:db8::1, ff02::1}'::inet[]",
+    )
+    networks = f"network(set_masklen(host, bits)) FROM unnest({hosts}) host, generate_series(0, masklen(host)) bits"
+    database.execute(f"CREATE TABLE t AS SELECT net, net AS plain FROM (SELECT DISTINCT {networks}) q (net)")
+    database.execute(index)
+    database.execute("ANALYZE")
+    values = f"SELECT unnest({hosts} || '{{10.1.2.3/23, 10.1.2.0/24, 10.1.2.9, 2001:db8::1/64, ::/0, NULL}}'::inet[])"
+    for condition in ("{} >>= v", "{} >> v", "v <<= {}", "v << {}", "{} <<= v", "v >> {}", "{} = v", "v = {}"):
+        query = f"SELECT ARRAY(SELECT net FROM t WHERE {condition} ORDER BY plain) FROM ({values}) q (v)".replace
+        assert "Index Cond" in str(database.rows(f"EXPLAIN {query('{}', 'net')}")), condition
+        assert database.rows(query("{}", "net")) == database.rows(query("{}", "plain")), condition

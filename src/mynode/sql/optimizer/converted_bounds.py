@@ -8,6 +8,7 @@
 | `(doc ->> 'id')::int = $1` with a BIGINT, which adds a cast | the same comparison without that cast |
 | `level > 'low'`, of an enumerated type | `level IN ('middle', 'high')` |
 | `host << '10.3/16'` | the range from the network's first address to its last |
+| `net >>= '10.3.0.1'`, where `net` is a CIDR | `net IN ('0/0', '0/1', …, '10.3.0.0/31', '10.3.0.1/32')` |
 """
 
 from __future__ import annotations
@@ -20,10 +21,12 @@ from typing import Final
 
 from mynode.base.interned import interned
 from mynode.base.sql_errors import NumericOutOfRangeError, SqlError
+from mynode.sql import plan
 from mynode.sql.functions.comparison import ENUM_ORDERS
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import Comparison, comparison
+from mynode.sql.optimizer.estimate import table_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.plan.expressions import Call, Constant, Expression, is_built_in, is_fixed, only_if
@@ -31,21 +34,26 @@ from mynode.values.inet import Inet
 from mynode.values.infinite_times import Infinite, infinite_timestamp
 from mynode.values.reals import to_real
 from mynode.values.time_zones import offset_at
-from mynode.values.types import CIDR, DATE, FLOAT, INET, INTEGERS, REAL, TIMESTAMP, TIMESTAMPTZ, SqlType
+from mynode.values.types import CIDR, DATE, FLOAT, INET, INTEGER, INTEGERS, REAL, TIMESTAMP, TIMESTAMPTZ, SqlType
 
 MOST_LABELS: Final = 16
 """An index is searched label by label only for an enumerated type with at most so many."""
 _WIDENED: Final = ((DATE, TIMESTAMP), (DATE, TIMESTAMPTZ), (TIMESTAMP, TIMESTAMPTZ), (REAL, FLOAT))
 _CASTS: Final = (*_WIDENED, (TIMESTAMP, DATE), (TIMESTAMPTZ, DATE))
 _NEARBY: Final = tuple(timedelta(days) for days in range(-2, 3))
+_NESTING: Final = {"<<": ">>", "<<=": ">>=", ">>": "<<", ">>=": "<<=", "=": "="}
+"""The operators on networks, and their mirror images."""
+_MOST_BITS: Final = 128
+_FEW_NETWORKS: Final = 300
+"""Testing so many rows takes about as long as looking up all networks around an address."""
 
 
-def implied(keys: Sequence[Expression], condition: Expression) -> Iterator[Comparison]:
+def implied(scan: plan.Scan, keys: Sequence[Expression], condition: Expression) -> Iterator[Comparison]:
     """The comparisons of these keys that follow from the condition."""
     yield from _of_cast(keys, condition)
     if isinstance(condition, Call):
         yield from _of_labels(keys, condition)
-        yield from _of_network(keys, condition)
+        yield from _of_network(scan, keys, condition)
 
 
 def _of_cast(keys: Sequence[Expression], condition: Expression) -> Iterator[Comparison]:
@@ -68,8 +76,12 @@ def _of_labels(keys: Sequence[Expression], condition: Call) -> Iterator[Comparis
     for key, other in (arguments, arguments[::-1]):
         if key in keys and is_fixed(other) and is_built_in(other) and len(key.type.labels) <= MOST_LABELS:
             values = [_if_passing(Constant(label, key.type), key, condition) for label in key.type.labels]
-            if passing := tuple(each for each in values if each != Constant(None, key.type)):
-                yield Comparison(key, "IN", passing, condition)
+            yield from _listed(key, values, condition)
+
+
+def _listed(key: Expression, values: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
+    if possible := tuple(each for each in values if each != Constant(None, key.type)):
+        yield Comparison(key, "IN", possible, condition)
 
 
 def _if_passing(label: Constant, key: Expression, condition: Call) -> Expression:
@@ -77,14 +89,39 @@ def _if_passing(label: Constant, key: Expression, condition: Call) -> Expression
     return folded(only_if(test, label))
 
 
-def _of_network(keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
+def _of_network(scan: plan.Scan, keys: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
     function = condition.function
-    if function.name in ("<<", "<<=", ">>", ">>=") and function.parameters == (INET, INET) and function.routine is None:
-        key, network = condition.arguments[:: 1 if function.name[0] == "<" else -1]
-        if isinstance(key, Call) and key.function.name == f"{CAST_SYMBOL}{INET}" and key.arguments[0].type is CIDR:
-            (key,) = key.arguments
-        for operator, end in _NETWORK_ENDS.items() if key in keys and is_fixed(network) else ():
-            yield Comparison(key, operator, (folded(Call(end, (network,))),), condition)
+    if function.name not in _NESTING or function.parameters != (INET, INET) or function.routine is not None:
+        return
+    left, right = condition.arguments
+    for key, name, other in ((_uncast(left), function.name, right), (_uncast(right), _NESTING[function.name], left)):
+        if key not in keys or not is_fixed(other):
+            continue
+        if name[0] == "<":
+            for operator, end in _NETWORK_ENDS.items():
+                yield Comparison(key, operator, (folded(Call(end, (other,))),), condition)
+        elif key.type is CIDR and name == "=":
+            yield Comparison(key, name, (folded(Call(_NETWORK, (other,))),), condition)
+        elif key.type is CIDR and is_built_in(other) and table_rows(scan) > _FEW_NETWORKS:
+            around = [folded(Call(_SUPERNET, (other, Constant(bits, INTEGER)))) for bits in range(_MOST_BITS + 1)]
+            yield from _listed(key, around, condition)
+
+
+def _uncast(value: Expression) -> Expression:
+    match value:
+        case Call(cast, (network,)) if (
+            cast.name == f"{CAST_SYMBOL}{INET}" and network.type is CIDR and not cast.routine
+        ):
+            return network
+    return value
+
+
+def _supernet(address: Inet, bits: int) -> Inet | None:
+    if bits > address.bits:
+        return None
+    rest = 8 * address.size - bits
+    network = (address.number >> rest << rest).to_bytes(address.size)
+    return Inet(address.size, network, bits, network)
 
 
 def _last_address(network: Inet) -> Inet:
@@ -92,6 +129,8 @@ def _last_address(network: Inet) -> Inet:
     return Inet.of((network.number | (1 << bits - network.bits) - 1).to_bytes(network.size), bits)
 
 
+_NETWORK: Final = Function("network", (INET,), CIDR, Inet.as_network)
+_SUPERNET: Final = Function("supernet", (INET, INTEGER), CIDR, _supernet, nullable=True)
 _NETWORK_ENDS: Final = {
     ">=": Function("first_address", (INET,), INET, Inet.as_network),
     "<=": Function("last_address", (INET,), INET, _last_address),

@@ -42,7 +42,7 @@ def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Ex
         match part:
             case Call() | InList() if part not in keys:
                 yield from prefix_range(scan, keys, part)
-                yield from converted_bounds.implied(keys, part) if _may_convert(keys, part) else ()
+                yield from converted_bounds.implied(scan, keys, part) if _may_convert(keys, part) else ()
             case Not(IsNull(operand)) if operand in keys and has_statistics(scan):
                 if (column := known(operand, (scan,))) and 1 - column.statistics.values.null_share < NARROW:
                     yield Comparison(operand, IS_NOT_NULL, (), part)

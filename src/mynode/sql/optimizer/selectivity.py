@@ -50,6 +50,9 @@ FILTERED: Final = 0.25
 """The share of rows that pass a condition of unknown form."""
 RANGE: Final = 0.1
 """The share of rows that pass one bound of a range in an index, or an equality without an index."""
+_CONTAINING: Final = ("@>", "<@", "&&", "@@", ">>", ">>=", "<<", "<<=")
+_CONTAINED: Final = 0.005
+"""The share of pairs in which one value contains the other, or overlaps it."""
 _MOST_VALUES: Final = 32
 """More parameters than this in an IN are not looked at in each execution."""
 _MOST_TRIED: Final = 24
@@ -157,6 +160,12 @@ def _share_of_other(condition: Expression, nodes: Sequence[plan.QueryNode]) -> f
     if is_fixed(condition) and calls_query(condition):
         return 1  # It keeps all rows or none, and then any plan is quick.
     columns = columns_in(condition)
+    if (
+        isinstance(condition, Call)
+        and condition.function.name in _CONTAINING
+        and all(map(columns_in, condition.arguments))
+    ):
+        return _CONTAINED
     found = [column for each in columns if (column := known(ColumnValue(each), nodes)) is not None]
     if not found:
         return RANGE if equated(condition) or isinstance(condition, InList) else FILTERED
