@@ -68,6 +68,13 @@ class Node(Frozen):
         """Whether this is a condition, which is true, false or unknown. With steps after it, it is a value."""
         return self.kind in _PREDICATES and not self.steps
 
+    @property
+    def literal(self) -> str | None:
+        """The JSON text of a constant, before its steps."""
+        if self.kind == "string":
+            return quoted(self.text or "")
+        return self.text if self.kind in ("number", "word") else None
+
 
 class JsonPath(NamedTuple):
     """A path, and whether its mode is `strict` rather than `lax`."""

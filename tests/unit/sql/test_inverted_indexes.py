@@ -1,5 +1,6 @@
 """Inverted indexes: what they find, how they conflict, and those of older versions."""
 
+import json
 from dataclasses import replace
 from random import Random
 
@@ -33,6 +34,7 @@ CONDITIONS = (
     "s ~* replace($1, ' ', '+|^')",
     "s ILIKE ANY (string_to_array($1 || '%', ' ', 'a'))",
     "body @> ANY (ARRAY[jsonb_build_object('k', ARRAY[$1]), NULL])",
+    "words @@ ANY (string_to_array($1, ' ')::tsquery[])",
     "s % $1",
     "left($1, 9) <% s",
 )
@@ -65,6 +67,86 @@ def test_a_search_finds_what_a_scan_finds():
         for wanted in (text(random) for _ in range(8)):
             scanned = database.rows(f"SELECT id FROM t WHERE coalesce({condition}, false)", (wanted,))
             assert database.rows(f"SELECT id FROM t WHERE {condition}", (wanted,)) == scanned, (condition, wanted)
+
+
+SCALARS = (1, 1.0, -2.5, "1", "é\n", True, None)
+STEPS = (".a", ".a", ".b", ".b", "[*]", "[0]", "[last]", ".*", ".**", ".size()")
+
+
+def document(random, depth):
+    if not depth or random.random() < 0.2:
+        return random.choice(SCALARS)
+    if random.random() < 0.3:
+        return [document(random, depth - 1) for _ in range(random.randrange(3))]
+    return {key: document(random, depth - 1) for key in "ab"}
+
+
+def place(random, starts, depth):
+    steps = random.choices(STEPS, k=random.randrange(3))
+    if depth and random.random() < 0.5:
+        steps.insert(random.randint(0, len(steps)), f"?({predicate(random, '@@@$', depth - 1)})")
+    return random.choice(starts) + "".join(steps)
+
+
+def predicate(random, starts, depth):
+    form = random.choice(("{0} && {1}", "{0} || {1}", "!({0})", "({0}) is unknown", "exists", *["=="] * 4, "!="))
+    if form == "exists":
+        return f"exists({place(random, starts, depth)})"
+    if "{" in form and depth:
+        return f"({form.format(predicate(random, starts, depth - 1), predicate(random, starts, depth - 1))})"
+    sides = [place(random, starts, depth), json.dumps(random.choice(SCALARS))]
+    return (" != " if form == "!=" else " == ").join(random.sample(sides, 2))
+
+
+@pytest.mark.parametrize("operator_class", ["jsonb_ops", "jsonb_path_ops"])
+def test_a_json_path_finds_what_a_scan_finds(operator_class):
+    random, database = Random(operator_class), SqlDatabase(counts_rows=False)
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, body JSONB)")
+    database.execute(f"CREATE INDEX ON t USING gin (body {operator_class})")
+    for number in range(40):
+        database.execute("INSERT INTO t VALUES ($1, $2::text::jsonb)", (number, json.dumps(document(random, 3))))
+    for _ in range(150):
+        operator, make = random.choice((("@@", predicate), ("@?", place), ("@?", predicate), ("@@", place)))
+        condition, path = f"body {operator} $1::text::jsonpath", random.choice(("", "strict ")) + make(random, "$", 2)
+        scanned = database.rows(f"SELECT id FROM t WHERE coalesce({condition}, false)", (path,))
+        assert database.rows(f"SELECT id FROM t WHERE {condition}", (path,)) == scanned, (operator, path)
+
+
+@pytest.fixture(scope="module")
+def numbered():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, body JSONB, tags INT[], span INT4RANGE)")
+    database.execute("CREATE INDEX ON t USING gin (body, tags)")
+    database.execute("CREATE INDEX ON t USING gist (span)")
+    body = "jsonb_build_object('n', n, 'items', jsonb_build_array(jsonb_build_object('n', n, 'odd', n % 2 = 1)))"
+    database.execute(
+        f"INSERT INTO t SELECT n, {body}, ARRAY[n + 1], int4range(n, n + 2) FROM generate_series(1, 500) n"
+    )
+    database.execute("ANALYZE")
+    return database
+
+
+@pytest.mark.parametrize(
+    ("condition", "found"),
+    [
+        ("body @@ '$.n == 7 || 9 == $.n'", [7, 9]),
+        ("body @@ '$.n == 7 && $.n > 1'", [7]),
+        ("body @@ 'exists($.items[0] ? (@.n == 7))'", [7]),
+        ("body @? '$.items[*] ? (@.odd == true && (@.n == 7 || @.n == 8)).n.type()'", [7]),
+        ("span = '[7,9)'", [7]),
+        ("span && '{[7,8), [490,491)}'::int4multirange", [6, 7, 489, 490]),
+        ("span @> ANY ('{7, 490, NULL}'::int[])", [6, 7, 489, 490]),
+        ("span && ANY (ARRAY[int4range(7, 8), int4range(8, 9)])", [6, 7, 8]),
+        ("EXISTS (SELECT FROM t AS u WHERE u.id = t.id + 1000 OR u.tags @> ARRAY[t.id]) AND id < 4", [2, 3]),
+    ],
+)
+def test_a_search_reads_few_rows(numbered, condition, found):
+    transaction = Transaction(numbered.view)
+    assert numbered.run(transaction, f"SELECT id FROM t WHERE {condition} ORDER BY id + 0").rows == [
+        (n,) for n in found
+    ]
+    numbered.execute("UPDATE t SET body = body WHERE id = 250")
+    assert numbered.commit(transaction)
 
 
 @pytest.mark.parametrize(

@@ -162,7 +162,7 @@ class PathCompiler(Frozen):
 
     def _value(self, node: Node) -> Callable[[Scope], Item]:
         """What an expression without a sign yields before its steps."""
-        if (literal := _literal(node)) is not None:
+        if (literal := node.literal) is not None:
             return lambda _: literal
         match node.kind:
             case "$":
@@ -179,7 +179,7 @@ class PathCompiler(Frozen):
 
     def _unwrapped(self, node: Node) -> Items:
         """The items of an operand: in `lax` mode, the elements of arrays instead of the arrays."""
-        if (literal := _literal(node)) is not None and not node.steps:
+        if (literal := node.literal) is not None and not node.steps:
             return lambda _: (literal,)
         items = self.items(node)
 
@@ -364,10 +364,6 @@ def _number(item: Item) -> Decimal | None:
 
 def _as_elements(item: Item) -> Iterable[Item]:
     return elements(item) if isinstance(item, str) and item[0] == "[" else (item,)
-
-
-def _literal(node: Node) -> str | None:
-    return quoted(node.text or "") if node.kind == "string" else node.text if node.kind in ("number", "word") else None
 
 
 def _variable(name: str, scope: Scope) -> Item:

@@ -19,7 +19,7 @@ from mynode.sql.inverted.terms import Column, Terms
 from mynode.sql.plan.expressions import And, Call, Expression, Or, conjuncts, is_fixed
 from mynode.sql.plan.spellings import is_implied
 from mynode.values.arrays import Array, elements
-from mynode.values.types import CITEXT, INTEGERS, JSONB, TEXT, VARCHAR, SqlType, Value, holds_the_same
+from mynode.values.types import CITEXT, INTEGERS, JSONB, TEXT, TSQUERY, VARCHAR, SqlType, Value, holds_the_same
 
 
 class _Key(Frozen):
@@ -78,7 +78,7 @@ def _by_key(call: Call, key: _Key) -> plan.IndexSearch | None:
 def _by_any(call: Call, key: _Key) -> plan.IndexSearch | None:
     """For `name ILIKE ANY ($1)` and `document @> ANY ($1)`."""
     (operand, array), find = call.arguments, key.terms.finders.get((call.function.name.removesuffix(" ANY"), 0))
-    if find is None or array.type.element not in (TEXT, JSONB) or not is_fixed(array):
+    if find is None or array.type.element not in (TEXT, JSONB, TSQUERY) or not is_fixed(array):
         return None
 
     def find_any(column: Column, values: Array) -> Search:

@@ -8,26 +8,21 @@ path, because containment ignores the position of an element. `jsonb_ops` also h
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
 from decimal import Decimal
 from hashlib import blake2b
+from itertools import permutations
 from typing import Final
 
 from mynode.relation.postings import EVERYTHING, Search, all_of, any_of
 from mynode.sql.inverted.terms import Column, Finder, Terms
 from mynode.values.arrays import elements
 from mynode.values.documents import Jsonb
-from mynode.values.json_texts import quoted, tokens, unquoted
+from mynode.values.json_paths import Node, parsed
+from mynode.values.json_texts import quoted, tokens
 from mynode.values.numeric_keys import encode_numeric
 
 _HASH_BYTES: Final = 8
-_STRING: Final = r'"(?:[^"\\]|\\.)*"'
-_STEPS: Final = rf"(?:\.{_STRING}|\[\*\])*"
-_EQUALS: Final = rf"({_STEPS}) == ({_STRING}|-?[0-9.]+|true|false|null)"
-_COMPARISON: Final = re.compile(rf"\(\$(){_EQUALS}\)")
-_FILTER: Final = re.compile(rf"\$({_STEPS})\?\(@{_EQUALS}\)")
-_LONGEST_PATH: Final = 1_000
 
 
 def _step(path: bytes, part: bytes) -> bytes:
@@ -66,19 +61,33 @@ def _keys(column: Column, keys: tuple[str | None, ...]) -> Iterable[Search]:
     return (column.has(_key(quoted(key))) for key in elements(keys) if key is not None)
 
 
-def _by_path(form: re.Pattern[str]) -> Finder:
-    """For the canonical text of a path that compares one place with a constant: `($."a"."b" == 1)`."""
+def _is_true(column: Column, node: Node, current: bytes = b"") -> Search:
+    """What a document needs for a predicate of a JSON path to be true. `current` is the path of `@`."""
+    match node:
+        case Node("&&" | "||" as kind, operands, steps=()):
+            return (all_of if kind == "&&" else any_of)([_is_true(column, each, current) for each in operands])
+        case Node("exists", (place,), steps=()):
+            return _leads_to(column, place, current)
+        case Node("==", operands, steps=()):
+            for place, value in permutations(operands):
+                if value.literal is not None and not value.steps:
+                    return _leads_to(column, place, current, value.literal)
+    return EVERYTHING
 
-    def find(column: Column, text: str) -> Search:
-        found = form.fullmatch(text.removeprefix("strict ")) if len(text) <= _LONGEST_PATH else None
-        if found is None:
-            return EVERYTHING
-        path = b""
-        for key in re.findall(_STRING, found[1] + found[2]):
-            path = _step(path, quoted(unquoted(key)).encode())
-        return column.has(_scalar(path, quoted(unquoted(found[3])) if found[3][0] == '"' else found[3]))
 
-    return find
+def _leads_to(column: Column, node: Node, current: bytes = b"", scalar: str | None = None) -> Search:
+    """What a document needs for an expression to yield this scalar or, without one, any item."""
+    if node.kind not in ("$", "@"):
+        return EVERYTHING
+    path, needs = current if node.kind == "@" else b"", []
+    for step in node.steps:
+        if step.kind == "key":
+            path = _step(path, quoted(step.text or "").encode())
+        elif step.kind == "?":
+            needs.append(_is_true(column, step.operands[0], path))
+        elif step.kind not in ("[*]", "[]"):
+            return all_of(needs)
+    return all_of(needs if scalar is None else [*needs, column.has(_scalar(path, scalar))])
 
 
 def _class(*, with_keys: bool) -> Terms:
@@ -88,8 +97,8 @@ def _class(*, with_keys: bool) -> Terms:
     finders: dict[tuple[str, int], Finder] = {
         ("@>", 0): contains,
         ("<@", 1): contains,
-        ("@@", 0): _by_path(_COMPARISON),
-        ("@?", 0): _by_path(_FILTER),
+        ("@@", 0): lambda column, path: _is_true(column, parsed(path).root),
+        ("@?", 0): lambda column, path: _leads_to(column, parsed(path).root),
     }
     if with_keys:
         finders["?", 0] = lambda column, key: column.has(_key(quoted(key)))

@@ -28,7 +28,7 @@ from mynode.sql.optimizer.rewriting import with_key
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.optimizer.use_inverted_index import entries_of, use_inverted_index
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, Or, conjunction, conjuncts, is_volatile
-from mynode.sql.plan.parts import below_filter
+from mynode.sql.plan.parts import below_filter, outer_columns
 
 MOST_PATHS: Final = 16
 """For an OR with more operands than this, the whole table is read."""
@@ -66,6 +66,13 @@ def _has_few_elements(operand: Expression, scan: plan.Scan) -> bool:
     return page_rows(lengths, scan) * RUN < cost_of(scan) / VECTOR_GAIN
 
 
+def _is_narrow_search(scan: plan.Scan) -> bool:
+    """The terms of an outer row are not known ahead, but the whole table would be tested row by row for each."""
+    if scan.search is not None and outer_columns(scan):
+        return True
+    return (entries_of(scan) or inf) <= _FEW_ROWS
+
+
 def _united(scan: plan.Scan, first: Sequence[Expression], either: Or, most_rows: float) -> plan.QueryNode | None:
     """The rows that pass the conditions; None if an operand has no usable index, or they are too many.
 
@@ -78,7 +85,7 @@ def _united(scan: plan.Scan, first: Sequence[Expression], either: Or, most_rows:
         filtered = plan.Filter(keyed, conjunction((*first, *conjuncts(operand))) or operand)
         branch = use_inverted_index(use_index(filtered))
         read = below_filter(branch)
-        if not isinstance(read, plan.Scan) or (read.path is None and (entries_of(read) or inf) > _FEW_ROWS):
+        if not isinstance(read, plan.Scan) or (read.path is None and not _is_narrow_search(read)):
             if (lookups := by_elements(filtered)) is None or not _has_few_elements(operand, scan):
                 return None
             read = branch = lookups

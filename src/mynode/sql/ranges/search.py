@@ -7,18 +7,23 @@ from itertools import permutations
 from typing import Final
 
 from mynode.relation.interval_index import overlapping
-from mynode.relation.postings import EVERYTHING, NOTHING, Search
+from mynode.relation.postings import EVERYTHING, NOTHING, Search, any_of
 from mynode.relation.schema import Index
 from mynode.sql import plan
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.expressions import Call, Expression, conjunction, is_fixed
+from mynode.values.arrays import elements
 from mynode.values.key_codec import encode_key
 from mynode.values.range_forms import between
 from mynode.values.ranges import Multirange, Range
 from mynode.values.types import Value
 
-_IMPLY_OVERLAP: Final = frozenset((("&&", 0), ("&&", 1), ("@>", 0), ("<@", 1)))
-"""Operators, each with the side of the indexed range, that need a common value. Only `@> 'empty'` is an exception."""
+_IMPLY_OVERLAP: Final = frozenset(
+    (("&&", 0), ("&&", 1), ("&& ANY", 0), ("@>", 0), ("@> ANY", 0), ("<@", 1), ("=", 0), ("=", 1))
+)
+"""Operators, each with the side of the indexed range, that need a common value, unless the other side is empty."""
+_MOST_PARTS: Final = 64
+"""A multirange with more parts is searched as one range."""
 
 
 def search_for_ranges(
@@ -34,16 +39,27 @@ def search_for_ranges(
     tests = [each for each in found if each is not None]
     if len(tests) < len(found):
         return None
+    calls = tuple(call for call, _ in tests)
 
     def search(values: Iterator[Value], prefixes: Mapping[str, bytes], _: ExecutionContext) -> Search:
         *group, value = given = [next(values) for _ in tests]
         if None in given:
             return NOTHING
-        near = value if isinstance(value, Range | Multirange) else between(value, value, "[]")
-        return overlapping(prefixes[index.name] + encode_key(group), near) if near.parts else EVERYTHING
+        prefix = prefixes[index.name] + encode_key(group)
+        is_list = calls[-1].function.name.endswith(" ANY")
+        return any_of(
+            _near(prefix, each) for each in (elements(value) if is_list and type(value) is tuple else (value,))
+        )
 
-    calls = tuple(call for call, _ in tests)
     return plan.IndexSearch((index.name,), conjunction(calls) or calls[0], tuple(value for _, value in tests), search)
+
+
+def _near(prefix: bytes, value: Value) -> Search:
+    if value is None:
+        return NOTHING
+    near = value if isinstance(value, Range | Multirange) else between(value, value, "[]")
+    parts = near.parts if len(near.parts) <= _MOST_PARTS else (near,)
+    return any_of(overlapping(prefix, part) for part in parts) if parts else EVERYTHING
 
 
 def _compared(
@@ -51,7 +67,7 @@ def _compared(
 ) -> tuple[Call, Expression] | None:
     """The first condition with one of these operators on the key, and its other operand."""
     for condition in conditions:
-        if isinstance(condition, Call) and condition.function.is_operator and len(condition.arguments) == 2:
+        if isinstance(condition, Call) and condition.function.routine is None and len(condition.arguments) == 2:
             for side, (own, other) in enumerate(permutations(condition.arguments)):
                 if (condition.function.name, side) in operators and own == key and is_fixed(other):
                     return condition, other
