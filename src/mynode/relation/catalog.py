@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from itertools import compress, count, repeat
 from operator import attrgetter, is_
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, Literal, TypeAlias, TypeVar
 
 import msgpack
 
@@ -88,6 +88,9 @@ from mynode.values.types import is_comparable
 CatalogVersion: TypeAlias = int
 """Identifies a state of the catalog: >= 0 if it is committed, < 0 if it includes a transaction's own changes."""
 
+Feature: TypeAlias = Literal["triggers", "partitions", "relatives", "queries", "row security", "routines in indexes"]
+"""What only some tables have. `relatives` are a parent or partitions; `queries` are `Table.held_queries`."""
+
 FIRST_OID: Final = 16_384
 """An object's oid is its id plus this number. PostgreSQL's built-in objects have smaller oids."""
 FIRST_NAME: Final = "mynode"
@@ -149,7 +152,11 @@ class Catalog:
     derived: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
     memory: CatalogMemory = field(default_factory=CatalogMemory, compare=False, repr=False)
 
-    def _has(self, feature: str) -> bool:
+    def tables_with(self, feature: Feature) -> list[Table]:
+        """The tables with a feature, sorted by key."""
+        return self.having(self.tables, _features, feature)
+
+    def _has(self, feature: Feature) -> bool:
         return feature in self.memory.by_term(self.tables, _features)
 
     @property
@@ -320,9 +327,16 @@ def _generation(view: ReadView, database: DatabaseId) -> CatalogVersion:
     return max(view.newest_in(low, high) for low, high in ranges)
 
 
-def _features(table: Table) -> Iterable[str]:
-    has = table.triggers, table.partitioning, table.query or table.policies, table.has_row_security
-    return compress(("triggers", "partitions", "queries", "row security"), has)
+def _features(table: Table) -> Iterable[Feature]:
+    has: dict[Feature, object] = {
+        "triggers": table.triggers,
+        "partitions": table.partitioning,
+        "relatives": table.partitioning or table.partition,
+        "queries": table.query or table.policies,
+        "row security": table.has_row_security,
+        "routines in indexes": any(index.routine_copies for index in table.indexes),
+    }
+    return filter(has.get, has)
 
 
 def _call_names(routine: Routine) -> Iterable[tuple[str, str]]:

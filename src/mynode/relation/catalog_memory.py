@@ -8,7 +8,7 @@ The result never depends on what was remembered, and is never changed afterwards
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from itertools import compress
 from operator import is_not, ne
 from typing import Any, Final, TypeVar
@@ -18,6 +18,7 @@ from mynode.mvcc.view import ReadView
 Key = TypeVar("Key")
 Term = TypeVar("Term", bound=Hashable)
 T = TypeVar("T")
+Result = TypeVar("Result")
 
 _NOTHING: Final[tuple[Any, Any]] = {}, {}
 _GONE: Final = object()
@@ -72,6 +73,15 @@ class CatalogMemory:
                     found[term] = now
             self._last[terms_of] = objects, found
         result: Mapping[Term, tuple[T, ...]] = found
+        return result
+
+    def reused(self, compute: Callable[[Sequence[T]], Result], objects: Sequence[T], basis: int) -> Result:
+        """`compute(objects)`, which may also depend on what a `Catalog.basis` stands for."""
+        state = basis, list(map(id, objects))
+        known, found = self._last.get(compute, _NOTHING)
+        if known != state:
+            self._last[compute] = _, found = state, (compute(objects), objects)  # The objects keep their ids.
+        result: Result = found[0]
         return result
 
 

@@ -13,8 +13,9 @@ from mynode.relation import catalog as catalog_module
 from mynode.relation import known_catalog
 from mynode.relation.catalog import Catalog
 from mynode.sql import engine
-from mynode.sql.binding.dependencies import definitions, named_objects
+from mynode.sql.binding.dependencies import definitions, definitions_naming, named_objects, names_in
 from mynode.sql.catalog.objects import CatalogObjects
+from mynode.sql.partitions.tree import forest
 from tests.support.examples import seeds
 from tests.support.sql_sessions import SessionDatabase
 
@@ -70,6 +71,9 @@ def test_random_changes(seed) -> None:
         catalog = database.engine.catalog(source)
         assert described(catalog) == described(Catalog.load(source))
         assert named_objects(catalog) == {name for each in definitions(catalog) for name in each.names(catalog)}
+        for name in named_objects(catalog):
+            naming = [each for each in definitions(catalog) if name in names_in(each.text)]
+            assert definitions_naming({name}, catalog) == naming
         for key, table in catalog.tables.items():
             children = [own for own, each in catalog.tables.items() if key in [fk.table for fk in each.foreign_keys]]
             assert list(table.referenced_by) == children
@@ -85,6 +89,21 @@ def test_a_change_decodes_only_what_it_concerns(monkeypatch) -> None:
     for sql in ("CREATE TABLE u (id integer)", "ALTER TABLE u ADD FOREIGN KEY (id) REFERENCES t7", "DROP TABLE u"):
         session.execute(sql)
     assert {decode(record).name for record in decoded} == {"u", "t7"}
+
+
+def test_partitions_are_linked_again_only_if_they_or_the_types_change() -> None:
+    database = SessionDatabase()
+    session = database.session()
+    session.execute("CREATE TABLE t (n integer) PARTITION BY LIST (n)")
+
+    def trees_after(sql):
+        session.execute(sql)
+        return forest(database.engine.catalog(database.machine.view()))
+
+    first = trees_after("CREATE TABLE one PARTITION OF t FOR VALUES IN (1)")
+    assert trees_after("CREATE TABLE other ()") is first
+    assert trees_after("CREATE TYPE mood AS ENUM ('ok')") is not first
+    assert list(trees_after("ALTER TABLE one RENAME TO two")) == ["t", "two"]
 
 
 def test_plans_do_not_keep_old_catalogs() -> None:

@@ -12,7 +12,7 @@ of the program could not read it. Only the tables in a view's FROM are listed (`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Set
 from enum import Enum
 from functools import lru_cache
 from itertools import chain
@@ -189,6 +189,17 @@ def definitions(catalog: Catalog) -> list[Definition]:
         owners: list[_Record] = [*catalog.records().values(), *catalog.routines.values()]
         found = catalog.derived[Definition] = list(chain.from_iterable(map(definitions_in, owners)))
     return found
+
+
+def definitions_naming(names: Set[Name], catalog: Catalog) -> list[Definition]:
+    """Those of the `definitions` whose text has one of the names."""
+    records, routines = catalog.records(), catalog.routines
+    of_records = catalog.memory.by_term(records, _named_by)
+    of_routines = catalog.memory.by_term(routines, _named_by_routine)
+    naming = {id(owner) for name in names for owner in (*of_records.get(name, ()), *of_routines.get(name, ()))}
+    owners = [each for each in (*records.values(), *routines.values()) if id(each) in naming] if naming else []
+    found = chain.from_iterable(map(definitions_in, owners))
+    return [each for each in found if not names.isdisjoint(names_in(each.text))]
 
 
 def named_objects(catalog: Catalog) -> set[Name]:

@@ -62,7 +62,7 @@ def drop_broken(transaction: Transaction, before: Catalog, check: CheckCascade |
     now = Catalog.load(transaction, like=before)
     losses = [
         Loss.of(definition, what, lost)
-        for table in with_pauses(now.tables.values())
+        for table in with_pauses(now.tables_with("queries"))
         for policy, query in table.held_queries()
         for definition in [Definition(table, policy, query.query)]
         for lost, what in _lost(definition, query, before, now)

@@ -236,12 +236,16 @@ def forest(catalog: Catalog) -> Mapping[RelationKey, Node]:
     """The nodes of all trees in the catalog."""
     nodes: dict[RelationKey, Node] | None = catalog.derived.get(Node)
     if nodes is None:
-        nodes = {key: Node(table) for key, table in catalog.tables.items() if table.partitioning or table.partition}
-        for node in nodes.values():
-            if node.table.partition is not None and (parent := nodes.get(node.table.partition.parent)) is not None:
-                node.parent = parent
-                parent._children.append(node)
-        catalog.derived[Node] = nodes
+        nodes = catalog.derived[Node] = catalog.memory.reused(_linked, catalog.tables_with("relatives"), catalog.basis)
+    return nodes
+
+
+def _linked(tables: Sequence[Table]) -> dict[RelationKey, Node]:
+    nodes = {table.key: Node(table) for table in tables}
+    for node in nodes.values():
+        if node.table.partition is not None and (parent := nodes.get(node.table.partition.parent)) is not None:
+            node.parent = parent
+            parent._children.append(node)
     return nodes
 
 

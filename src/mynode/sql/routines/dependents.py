@@ -20,7 +20,7 @@ from mynode.relation.schema import Check, Column, Index, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import coerce
-from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, names_in
+from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, definitions_naming, names_in
 from mynode.sql.binding.names import TableNames, shown, types_of, use_types
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
@@ -49,7 +49,7 @@ _OF_RESOURCES: Final = "53", "54"
 
 def all_triggers(catalog: Catalog) -> Iterator[tuple[Table | View, Trigger]]:
     """Every trigger with its table or view."""
-    relations: list[Table | View] = [*catalog.tables.values(), *catalog.views.values()]
+    relations: list[Table | View] = [*catalog.tables_with("triggers"), *catalog.views.values()]
     return ((relation, trigger) for relation in relations for trigger in relation.triggers)
 
 
@@ -113,7 +113,7 @@ def _callers(routines: Collection[Routine], catalog: Catalog, intact: Catalog) -
     """
     nameless = {each.id for each in routines if not each.is_called}
     overloads = {called_as(each): {one.id for one in intact.overloads(each.schema, each.name)} for each in routines}
-    for definition in definitions(catalog):
+    for definition in definitions(catalog) if nameless else definitions_naming(overloads.keys(), catalog):
         pause_if_due()
         named = [overloads[name] for name in names_in(definition.text) if name in overloads]
         called = {id_ for ids in named if len(ids) == 1 for id_ in ids}

@@ -245,7 +245,8 @@ def binding_index(table: Table, index: Index) -> Iterator[None]:
 
 
 def _indexes(catalog: Catalog) -> list[tuple[Table, Index]]:
-    return [(table, index) for table in catalog.tables.values() for index in table.indexes if index.routine_copies]
+    tables = catalog.tables_with("routines in indexes")
+    return [(table, index) for table in tables for index in table.indexes if index.routine_copies]
 
 
 def with_rebuilt_indexes(execute: Execute, before: Catalog) -> Execute:

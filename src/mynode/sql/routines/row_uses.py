@@ -20,7 +20,7 @@ from mynode.base.sql_errors import DatatypeMismatchError, DependentObjectsError,
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
 from mynode.relation.schema import Table, View
-from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, named_objects, names_in
+from mynode.sql.binding.dependencies import Definition, Kind, Name, definitions, definitions_naming
 from mynode.sql.binding.names import use_types
 from mynode.sql.execution.cascade import Loss, change_definitions, drop_definitions, has_cascade
 from mynode.sql.execution.context import ExecutionContext
@@ -91,11 +91,10 @@ def _suspects(changed: Set[RelationKey], catalog: Catalog) -> set[Hashable]:
             if not routine.is_called and isinstance(routine.result, tuple):  # `names_in` does not find operators.
                 return {each.identity for each in definitions(catalog)}
             names.add(called_as(routine))
-    naming = () if names.isdisjoint(named_objects(catalog)) else definitions(catalog)
     queries = [(Definition(view, None, view.query), view) for view in catalog.views_on(changed)]
-    for table in catalog.tables.values() if catalog.holds_queries else ():
+    for table in catalog.tables_with("queries"):
         queries += [(Definition(table, policy, query.query), query) for policy, query in table.held_queries()]
-    found = [each for each in with_pauses(naming) if not names.isdisjoint(names_in(each.text))]
+    found = definitions_naming(names, catalog)
     found += [each for each, query in with_pauses(queries) if query.uses_any(changed) and _has_whole_row(each.text)]
     return {each.identity for each in found}
 

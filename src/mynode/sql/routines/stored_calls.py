@@ -19,7 +19,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.catalog import Catalog, put_object
 from mynode.relation.routines import Routine
-from mynode.sql.binding.dependencies import Definition, definitions, names_in, renamed
+from mynode.sql.binding.dependencies import Definition, definitions_naming, renamed
 from mynode.sql.binding.notes import Notes
 from mynode.sql.execution.cascade import change_definitions
 from mynode.sql.execution.context import ExecutionContext
@@ -42,8 +42,7 @@ def put_routine(new: Routine, context: ExecutionContext) -> None:
     after = context.unrecorded_catalog()
     texts = {
         (each.identity, each.text): _with_same_meaning(each, old, before, after)
-        for each in with_pauses(definitions(after))
-        if not names.isdisjoint(names_in(each.text))
+        for each in with_pauses(definitions_naming(names, after))
     }
     if any(text != now for (_, text), now in texts.items()):
         change_definitions(context.transaction, lambda each: texts.get((each.identity, each.text), each.text))
@@ -57,7 +56,7 @@ def put_routine(new: Routine, context: ExecutionContext) -> None:
 
 def _broken(routine: Routine, catalog: Catalog) -> set[str]:
     """The definitions that have the routine's name, and cannot be bound."""
-    callers = (each for each in with_pauses(definitions(catalog)) if called_as(routine) in names_in(each.text))
+    callers = with_pauses(definitions_naming({called_as(routine)}, catalog))
     return {str(each) for each in callers if meaning_of(each, catalog) is None}
 
 
