@@ -8,17 +8,23 @@
                     ->  Seq Scan on u                    ->  Aggregate
                                                                ->  Seq Scan on u
 
-These nodes often read many more rows than they return. The rule also applies to LATERAL and to recursive queries,
-and it keeps the rows of a volatile function in FROM, which must not be called again.
+These nodes often read many more rows than they return, and so does a filter that scans a table for a few rows. The rule
+also applies to LATERAL and to recursive queries, and it keeps the rows of a volatile function in FROM, which must not
+be called again.
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.plan.parts import is_volatile_plan, outer_columns
+
+_FEW_ROWS: Final = 1_000
+"""More rows are filtered again, because kept rows cannot stay vectors."""
 
 
 def keep_results(node: plan.QueryNode) -> plan.QueryNode:
@@ -48,5 +54,8 @@ def _kept(node: plan.QueryNode) -> plan.QueryNode:
             return replace(node, left=_kept(node.left))
         case plan.Aggregation() | plan.Distinct() | plan.FirstOfEach() | plan.Limit():
             if not outer_columns(node) and not is_volatile_plan(node):
+                return plan.Shared(node, None)
+        case plan.Filter(input=plan.Scan(path=None, is_locked=False, key=None)) if not outer_columns(node):
+            if estimated_rows(node) <= _FEW_ROWS and not is_volatile_plan(node):
                 return plan.Shared(node, None)
     return change_inputs(node, _kept)
