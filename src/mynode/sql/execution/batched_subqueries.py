@@ -74,12 +74,14 @@ _NUMBER: Final[Callable[[Row], Any]] = itemgetter(0)
 
 def applying(node: plan.Apply, build: Build) -> Answers | None:
     """For a sub-query in an expression. None if it must run for each outer row."""
-    return _answers(node.subquery, node.input.columns, build, is_whole=not isinstance(node.question, plan.AnyRow))
+    return answers_for(node.subquery, node.input.columns, build, is_whole=not isinstance(node.question, plan.AnyRow))
 
 
 def joining(node: plan.LookupJoin, by_rows: Joining, build: Build) -> Joining:
     """A faster form of the join `by_rows`. It is compiled when the first batch needs it."""
-    compiled = cache(lambda: _answers(node.right, node.left.columns, build, is_whole=node.kind not in plan.ONE_SIDED))
+    compiled = cache(
+        lambda: answers_for(node.right, node.left.columns, build, is_whole=node.kind not in plan.ONE_SIDED)
+    )
     match = tested_match(node.kind, len(node.right.columns), None)
 
     def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
@@ -97,7 +99,9 @@ def joining(node: plan.LookupJoin, by_rows: Joining, build: Build) -> Joining:
     return run
 
 
-def _answers(query: plan.QueryNode, columns: Sequence[PlanColumn], build: Build, *, is_whole: bool) -> Answers | None:
+def answers_for(
+    query: plan.QueryNode, columns: Sequence[PlanColumn], build: Build, *, is_whole: bool
+) -> Answers | None:
     """For outer rows with these columns. `is_whole` says that all rows of each run are read."""
     used = outer_columns(query)
     outer = tuple(column for column in columns if column in used)

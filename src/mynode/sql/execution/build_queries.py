@@ -43,7 +43,7 @@ from mynode.sql.execution import (
     with_queries,
 )
 from mynode.sql.execution.compiler import Compiler, RowsFunction
-from mynode.sql.execution.context import B, Batches, RowsOf, Source
+from mynode.sql.execution.context import B, Batches, ExecutionContext, RowsOf, Source
 from mynode.sql.execution.joins import (
     JoinSide,
     Match,
@@ -127,14 +127,14 @@ from mynode.sql.plan.parts import (
     outer_columns,
     volatile_sources,
 )
-from mynode.values.compare import has_equal_forms
-from mynode.values.types import BOOLEAN, FLOAT, NUMERIC, REAL, SHORT_TYPES, UNKNOWN, Row
+from mynode.values.types import BOOLEAN, SHORT_TYPES, Row
 
 if TYPE_CHECKING:
-    from mynode.sql.execution import grid_scan, long_scans, needles, nested_loops
+    from mynode.sql.execution import grid_scan, laterals, long_scans, needles, nested_loops
     from mynode.sql.execution.vectors import build as vectors
 else:
     grid_scan = LateModule("mynode.sql.execution.grid_scan", "scans of several columns of an index")
+    laterals = LateModule("mynode.sql.execution.laterals", "LATERAL")
     long_scans = LateModule("mynode.sql.execution.long_scans", "long scans")
     needles = LateModule("mynode.sql.execution.needles", "long scans")
     nested_loops = LateModule("mynode.sql.execution.nested_loops", "joins without keys")
@@ -143,9 +143,9 @@ else:
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_INEXACT: Final = (REAL, FLOAT, NUMERIC, UNKNOWN)
-"""Types with values that are equal but not the same, such as 0.0 and -0.0, or 1.0 and 1.00."""
 _MANY_OPERATORS: Final = 100
+_FEW_LATERALS: Final = 100
+"""For so few outer rows, a LATERAL does not look for repeated values."""
 _MAY_RUN_AHEAD: Final = ("random", "clock_timestamp", "gen_random_uuid", "lock_row")
 """Volatile functions for which it does no harm to get rows that the query will not return."""
 _COUNTED: Final = Constant(True, BOOLEAN)
@@ -525,8 +525,13 @@ class QueryBuilder:
         if node.stake is not None:
             left = staked(left, node.stake, knowledge_in(node), is_read_whole=is_read_whole)
         bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
-        by_rows = lookup_joined(self.query(node.right), bindings, len(node.right.columns), node.kind)
-        if self._may_batch and inputs(node.right) and lookup_of(node, with_keys=True, in_order=True) is None:
+        right = self.query(node.right)
+        by_rows = lookup_joined(right, bindings, len(node.right.columns), node.kind)
+        is_plan = inputs(node.right) and lookup_of(node, with_keys=True, in_order=True) is None
+        may_repeat = is_plan and estimated_rows(node.left) > _FEW_LATERALS
+        if may_repeat and (remembering := laterals.remembering(node, right, self._later if self._may_batch else None)):
+            by_rows = remembering
+        elif self._may_batch and is_plan:
             by_rows = batched_subqueries.joining(node, by_rows, self._later)
         elif self._may_batch:
             by_rows = batched_lookups.batched(node, self.tables, by_rows, self._carried, is_read_whole=is_read_whole)
@@ -582,14 +587,7 @@ class QueryBuilder:
                     asking = subqueries.any_beaten(operands_of, compare[0].implementation)
                 are_plain = all(isinstance(each, ColumnValue) and not each.column.deferred for each in operands)
                 asking = replace(asking, has_plain_operands=are_plain)
-        used = outer_columns(node.subquery)
-        ordinals = {column: ordinal for ordinal, column in enumerate(node.input.columns)}
-        bindings = subqueries.Bindings(
-            tuple((column.id, ordinals[column]) for column in sorted(used & ordinals.keys(), key=_id)),
-            tuple(column.id for column in sorted(used - ordinals.keys(), key=_id)),
-            repeatable=_is_repeatable(node, used),
-            has_equal_forms=any(has_equal_forms(column.type) for column in used),
-        )
+        bindings = subqueries.bindings_of(node.subquery, node.input.columns, repeatable=_is_repeatable(node))
         source, subquery = self.query(node.input), self.query(node.subquery)
         if self._is_interleaved and is_volatile_plan(node.subquery):
             source = operators.row_by_row(source)
@@ -597,9 +595,14 @@ class QueryBuilder:
         self._lazy.discard(id(node))
         may_batch = self._may_batch and bindings.repeatable and not is_lazy
         for_many = cache(lambda: batched_subqueries.applying(node, self._later) if may_batch else None)
-        return subqueries.with_subquery(
-            source, subquery, asking, bindings, for_many, deferred=node.column.deferred, is_lazy=is_lazy
+        asked = subqueries.with_subquery(
+            subquery, asking, bindings, for_many, deferred=node.column.deferred, is_lazy=is_lazy
         )
+
+        def run(context: ExecutionContext) -> Iterator[list[Row]]:
+            yield from asked(source(context), context)
+
+        return run
 
     def _set_operation(self, node: plan.SetOperation) -> Batches:
         left, right = self.query(node.left), self.query(node.right)
@@ -767,9 +770,9 @@ def _id(column: PlanColumn) -> int:
     return column.id
 
 
-def _is_repeatable(node: plan.Apply, used: Set[PlanColumn]) -> bool:
+def _is_repeatable(node: plan.Apply) -> bool:
     """Whether the result of the sub-query can be reused for outer rows with equal values."""
-    if not used:
+    if not (used := outer_columns(node.subquery)):
         return True
     source = node.input
     while isinstance(source, plan.Apply):
@@ -777,4 +780,4 @@ def _is_repeatable(node: plan.Apply, used: Set[PlanColumn]) -> bool:
     has_new_row = not source.columns or not used.isdisjoint(node.input.columns)  # RETURNING has only outer columns.
     if has_new_row and not all(each.runs_once for each in volatile_sources(node.subquery)):
         return False
-    return not any(column.type in _INEXACT for column in used) and not is_volatile_plan(node.subquery)
+    return not is_volatile_plan(node.subquery)

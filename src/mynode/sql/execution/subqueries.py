@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, nullcontext
 from functools import partial, reduce
 from itertools import chain, repeat
-from operator import is_, itemgetter
+from operator import attrgetter, is_, itemgetter
 from typing import Any, Final, TypeAlias
 
 from msgspec.structs import replace
@@ -26,12 +26,14 @@ from mynode.sql import plan
 from mynode.sql.execution.batched_subqueries import FEWEST_OUTER_ROWS, Answers
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, Memory, PerRow, in_batches
+from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, entered
 from mynode.sql.execution.runtime import Deferred, Unasked
 from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.function import Implementation
 from mynode.sql.plan.expressions import PlanColumn
-from mynode.values.compare import exact
+from mynode.sql.plan.parts import outer_columns
+from mynode.values.compare import exact, has_equal_forms
 from mynode.values.nans import canonical
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
@@ -261,25 +263,46 @@ class Bindings(Frozen):
     has_equal_forms: bool
 
 
+def bindings_of(subquery: plan.QueryNode, columns: Sequence[PlanColumn], *, repeatable: bool) -> Bindings:
+    """For outer rows with these columns."""
+    used = sorted(outer_columns(subquery), key=attrgetter("id"))
+    ordinals = {column: ordinal for ordinal, column in enumerate(columns)}
+    return Bindings(
+        tuple((column.id, ordinals[column]) for column in used if column in ordinals),
+        tuple(column.id for column in used if column not in ordinals),
+        repeatable,
+        any(has_equal_forms(column.type) for column in used),
+    )
+
+
 class _Digests:
     """The digests of one sub-query in one execution, by the outer values for which it ran."""
 
-    __slots__ = ("_by_key", "_held_bytes", "_memory")
+    __slots__ = ("_by_key", "_held_bytes", "_memory", "_rows")
 
     def __init__(self, memory: Memory) -> None:
         self._by_key: dict[Hashable, Any] = {}
         self._held_bytes = 0
         self._memory = memory
+        self._rows = 0
 
     def get(self, key: Hashable) -> Any:
         return self._by_key.get(key, _MISSING)
+
+    def get_all(self, keys: Iterable[Hashable]) -> list[Any]:
+        return list(map(self._by_key.get, keys, repeat(_MISSING)))
+
+    def mostly_hit(self, next_rows: int) -> bool:
+        """Whether most outer rows so far have found a digest. Counts the next ones."""
+        rows, self._rows = self._rows, self._rows + next_rows
+        return 2 * len(self._by_key) < rows
 
     def put(self, key: Hashable, digest: object, size_bytes: int) -> None:
         are_many = len(self._by_key) >= KEPT_DIGESTS
         if (self._memory.held_bytes if are_many else self._held_bytes) > KEPT_DIGESTS_BYTES:
             self._by_key.clear()
             self._memory.release(self._held_bytes)
-            self._held_bytes = 0
+            self._held_bytes = self._rows = 0
         elif are_many and not len(self._by_key) % _SAMPLED:
             size_bytes += _SAMPLED * (_ENTRY_BYTES + (estimated_bytes([key]) if type(key) is tuple else 0))
         self._memory.take(size_bytes)
@@ -295,7 +318,6 @@ _SAMPLED: Final = 16
 
 
 def with_subquery(
-    source: Batches,
     subquery: Batches,
     asking: Asking,
     bindings: Bindings,
@@ -303,8 +325,8 @@ def with_subquery(
     *,
     deferred: bool,
     is_lazy: bool,
-) -> Batches:
-    """The rows of the source with the result of the sub-query as an additional last value.
+) -> Joining:
+    """The given rows with the result of the sub-query as an additional last value.
 
     With `deferred`, an error of the sub-query becomes the value, and is raised only if the value is used.
     If it `is_lazy`, the sub-query runs only then. The caller must use or drop the values before the next batch.
@@ -347,51 +369,54 @@ def with_subquery(
                 found.append((*row, Deferred(error)))
         return found
 
-    def at_once(rows: list[Row], digests: _Digests, context: ExecutionContext) -> list[Row] | None:
-        """The rows with their results, if their digests are in memory and no operand can fail."""
+    def known_for(rows: list[Row], digests: _Digests, context: ExecutionContext) -> list[Any]:
+        """The digests for these rows, as far as they can be found together."""
         if is_constant:
-            found = [digests.get(())] * len(rows)
-        elif len(rows) >= FEWEST_OUTER_ROWS and (answers := for_many()):
-            keys = _keys(rows, bindings, context)
+            return [digests.get(())] * len(rows)
+        if len(rows) < FEWEST_OUTER_ROWS or not (bindings.repeatable and bindings.from_row):
+            return [_MISSING] * len(rows)
+        if not (answers := for_many()) and not digests.mostly_hit(len(rows)):
+            return [_MISSING] * len(rows)
+        keys = _keys(rows, bindings, context)
+        if answers:
             _digest_together(dict(zip(keys, rows, strict=True)), answers, asking, digests, context)
-            found = list(map(digests.get, keys))
-        else:
-            return None
-        if not asking.has_plain_operands or not _NOT_IN_MEMORY.isdisjoint(map(type, found)):
-            return None
-        operands = repeat(()) if asking.operands is None else asking.operands(rows, context)
-        results = with_pauses(map(asking.conclude, found, operands))
-        return [(*row, result) for row, result in zip(rows, results, strict=True)]
+        return digests.get_all(keys)
 
     def digest_of(row: Row, digests: _Digests, context: ExecutionContext) -> Any:
         key: Hashable = _bind(row, bindings, context)
         digest = digests.get(key := exact(key) if bindings.has_equal_forms else key)
         return digest_for(key, digests, context) if digest is _MISSING else digest
 
-    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+    def run(source: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
         digests = context.kept.get(token) or context.kept.setdefault(token, _Digests(context.memory))
 
         def ask(row: Row) -> Any:
             return asking.conclude(digest_of(row, digests, context), ())
 
-        batches = source(context)
+        batches = iter(source)
         for batch in batches:
-            if (answered := at_once(batch, digests, context)) is not None:
-                yield answered
+            found = known_for(batch, digests, context)
+            if asking.has_plain_operands and _NOT_IN_MEMORY.isdisjoint(map(type, found)):
+                all_operands = repeat(()) if asking.operands is None else asking.operands(batch, context)
+                results = with_pauses(map(asking.conclude, found, all_operands))
+                yield [(*row, result) for row, result in zip(batch, results, strict=True)]
                 continue
             if is_lazy:
-                unasked: list[Any] = [(*row, Unasked(ask, row)) for row in batch]
+                unasked: list[Any] = [
+                    (*row, Unasked(ask, row) if known is _MISSING else asking.conclude(known, ()))
+                    for row, known in zip(batch, found, strict=True)
+                ]
                 yield unasked
                 continue
             output: list[Row] = []
             limit, waiting = intake.batch_limit(), iter(batch)
-            for row in waiting:
+            for row, known in zip(waiting, found, strict=False):
                 if intake.read_bytes > limit:
                     yield output
                     output, limit = [], intake.batch_limit()
                 try:
                     operands = () if asking.operands is None else asking.operands([row], context)[0]
-                    digest = digest_of(row, digests, context)
+                    digest = digest_of(row, digests, context) if known is _MISSING else known
                     result: Any = _MISSING if type(digest) is _SpilledSet else asking.conclude(digest, operands)
                 except SqlError as error:
                     if not deferred:

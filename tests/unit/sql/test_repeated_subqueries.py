@@ -1,0 +1,75 @@
+"""A sub-query or a LATERAL runs only once for outer rows with the same values."""
+
+import re
+
+import pytest
+
+from mynode.sql.execution import laterals, subqueries
+from tests.support.sql_database import SqlDatabase
+
+SCHEMA = """
+CREATE TABLE o (id int PRIMARY KEY, x int, n numeric, f float8);
+INSERT INTO o SELECT g, nullif(g % 20, 3), ('{1.0,1.00,2}'::numeric[])[g % 3 + 1], ('{0,-0}'::float8[])[g % 2 + 1]
+FROM generate_series(1, 900) g;
+CREATE TABLE c (id int PRIMARY KEY, k int, v int);
+INSERT INTO c SELECT g, g % 17, g % 11 FROM generate_series(1, 500) g;
+CREATE INDEX ON c (k);
+ANALYZE
+"""
+
+
+@pytest.fixture(scope="module")
+def database():
+    return SqlDatabase.after(SCHEMA.split(";"))
+
+
+def most_runs(database, query):
+    return max(map(int, re.findall(r"loops=(\d+)", str(database.rows(f"EXPLAIN ANALYZE {query}")))))
+
+
+@pytest.mark.parametrize(("column", "texts"), [("n", ["1.0", "1.00", "2"]), ("f", ["-0", "0"])])
+def test_equal_numbers_that_look_different_have_runs_of_their_own(database, column, texts):
+    query = f"SELECT DISTINCT (SELECT {column}::text FROM c ORDER BY v, id LIMIT 1) FROM o ORDER BY 1"
+    assert database.rows(query) == [(text,) for text in texts]
+    assert most_runs(database, query) == len(texts)
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        "(SELECT id FROM c WHERE k = x ORDER BY v, id LIMIT 1)",
+        "(SELECT id FROM c WHERE k = x + o.id / 800 * 20 ORDER BY v, id LIMIT 1)",
+        "id % 2 = 0 OR EXISTS (SELECT FROM c WHERE k = x AND v > 9 OFFSET 2)",
+        "CASE WHEN x <> 5 THEN (SELECT 9 / (x - 5) FROM c WHERE k = x LIMIT 1) END",
+        "id % 11 + 1 IN (SELECT v FROM c WHERE k = x ORDER BY id LIMIT 3)",
+    ],
+)
+def test_rows_whose_results_are_known_get_them_together(database, monkeypatch, value):
+    query = f"SELECT id, {value} FROM o"
+    found = database.rows(query)
+    monkeypatch.setattr(subqueries._Digests, "mostly_hit", lambda *_: False)
+    assert database.rows(query) == found
+
+
+@pytest.mark.parametrize("kind", ["INNER", "LEFT"])
+@pytest.mark.parametrize(
+    "lateral",
+    [
+        "SELECT id FROM c WHERE k = x ORDER BY v, id LIMIT 3",
+        "SELECT id, n FROM c WHERE k = x AND id < 30 ORDER BY v, id LIMIT 100 OFFSET 1",
+        "SELECT FROM c WHERE k = x ORDER BY v LIMIT 2",
+        "SELECT array_agg(id ORDER BY v, id) FROM c WHERE k = x HAVING count(*) > 29",
+    ],
+)
+def test_a_lateral_has_the_rows_of_single_runs(database, monkeypatch, kind, lateral):
+    query = f"SELECT o.id, l::text FROM o {kind} JOIN LATERAL ({lateral}) l ON true"
+    found = database.rows(query)
+    assert most_runs(database, query) <= 60
+    monkeypatch.setattr(laterals, "_most_rows", lambda _: None)
+    assert database.copy().rows(query) == found
+    assert most_runs(database.copy(), query) == 900
+
+
+def test_a_volatile_lateral_runs_for_each_row(database):
+    lateral = "SELECT gen_random_uuid() AS u FROM c WHERE k = coalesce(x, 0) % 17 LIMIT 1"
+    assert database.rows(f"SELECT count(DISTINCT u) FROM o, LATERAL ({lateral}) l") == [(900,)]
