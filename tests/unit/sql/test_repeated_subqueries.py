@@ -73,3 +73,12 @@ def test_a_lateral_has_the_rows_of_single_runs(database, monkeypatch, kind, late
 def test_a_volatile_lateral_runs_for_each_row(database):
     lateral = "SELECT gen_random_uuid() AS u FROM c WHERE k = coalesce(x, 0) % 17 LIMIT 1"
     assert database.rows(f"SELECT count(DISTINCT u) FROM o, LATERAL ({lateral}) l") == [(900,)]
+
+
+@pytest.mark.parametrize("test", ["x IN", "x NOT IN", "(x, 1) IN", "x > ALL", "10 / (id / 891) = ANY"])
+def test_a_guarded_list_is_made_only_for_the_rows_that_need_it(database, test):
+    values = "nullif(v, 7), 1" if "," in test else "nullif(v, 7)"
+    condition = f"{test} (SELECT {values} FROM c WHERE k = o.id % 17 AND c.id < o.id - 850)"
+    query = f"SELECT id, CASE WHEN id > 890 THEN {condition} END FROM o"
+    assert database.rows(query)[890:] == database.rows(f"SELECT id, {condition} FROM o WHERE id > 890")
+    assert most_runs(database, query) == 10

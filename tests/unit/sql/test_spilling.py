@@ -35,6 +35,7 @@ IN_THE_SAME_ORDER = (
     "SELECT id, (k, s) IN (SELECT k, s FROM t WHERE id > 200) FROM t",
     "SELECT id, k IN (SELECT b.id + a.id FROM t b), n > ALL (SELECT n FROM t b WHERE b.k < a.id) FROM t a WHERE id < 4",
     "SELECT CASE WHEN k > 0 THEN 100 / k IN (SELECT id FROM t) END FROM t",
+    "SELECT id, CASE WHEN id > 1 THEN k IN (SELECT b.id + a.id FROM t b) END FROM t a WHERE id < 4",
     "WITH w AS MATERIALIZED (SELECT * FROM t) SELECT * FROM w UNION ALL SELECT * FROM w WHERE k < 5",
     "WITH w AS MATERIALIZED (SELECT s FROM t ORDER BY s) (TABLE w LIMIT 1) UNION ALL (TABLE w LIMIT 1)",
     "SELECT (WITH w AS MATERIALIZED (SELECT s FROM t WHERE id > a.id) SELECT max(s) FROM w) FROM t a WHERE id < 4",

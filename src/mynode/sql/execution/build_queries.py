@@ -725,7 +725,7 @@ def _lazy_below(project: plan.Project) -> Iterator[int]:
     node, used_by_others = project.input, set[PlanColumn]()
     tested: Sequence[Expression] = project.values
     while isinstance(node, plan.Apply | plan.Filter):
-        if node.kept if isinstance(node, plan.Filter) else isinstance(node.question, plan.AnyMatch):
+        if node.kept if isinstance(node, plan.Filter) else _may_spill_rows(node):
             return  # It can keep rows, or write them to a file.
         if isinstance(node, plan.Filter):
             tested = (node.condition,)
@@ -733,8 +733,14 @@ def _lazy_below(project: plan.Project) -> Iterator[int]:
             may_wait = node.column.deferred and node.column not in used_by_others
             if may_wait and (node.column not in _always_used(tested) or calls_volatile(project)):
                 yield id(node)
-            used_by_others |= outer_columns(node.subquery)
+            used_by_others |= outer_columns(node.subquery) | columns_of(expressions(node))
         node = node.input
+
+
+def _may_spill_rows(node: plan.Apply) -> bool:
+    """Whether it is an IN that can look up all its rows together."""
+    is_correlated = not outer_columns(node.subquery).isdisjoint(node.input.columns)
+    return isinstance(node.question, plan.AnyMatch) and not is_correlated
 
 
 def _always_used(values: Iterable[Expression]) -> set[PlanColumn]:

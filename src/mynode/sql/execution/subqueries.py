@@ -391,7 +391,11 @@ def with_subquery(
         digests = context.kept.get(token) or context.kept.setdefault(token, _Digests(context.memory))
 
         def ask(row: Row) -> Any:
-            return asking.conclude(digest_of(row, digests, context), ())
+            operands = () if asking.operands is None else asking.operands([row], context)[0]
+            if type(digest := digest_of(row, digests, context)) is not _SpilledSet:
+                return asking.conclude(digest, operands)
+            with closing(digest):
+                return next(chain.from_iterable(digest.tested([[(tuple(map(canonical, operands)),)]])))[0]
 
         batches = iter(source)
         for batch in batches:
@@ -403,7 +407,7 @@ def with_subquery(
                 continue
             if is_lazy:
                 unasked: list[Any] = [
-                    (*row, Unasked(ask, row) if known is _MISSING else asking.conclude(known, ()))
+                    (*row, Unasked(ask, row) if known is _MISSING or asking.operands else asking.conclude(known, ()))
                     for row, known in zip(batch, found, strict=True)
                 ]
                 yield unasked

@@ -58,6 +58,10 @@ def _asks_for_groups(node: plan.QueryNode) -> bool:
     return isinstance(below, plan.Aggregation) and not has_one_row(node.subquery)
 
 
+def _aggregates_subqueries(node: plan.QueryNode) -> bool:
+    return isinstance(node, plan.Aggregation) and isinstance(node.input, plan.Apply)
+
+
 def _is_at_subquery(node: plan.QueryNode) -> bool:
     below = below_filter(node.input) if isinstance(node, plan.Aggregation) else node
     return isinstance(below, plan.Apply) or (isinstance(below, plan.LookupJoin) and has_one_row(below.right))
@@ -151,6 +155,7 @@ RULES: Final[tuple[Rule, ...]] = (
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
     skip_index,  # after sort_by_index, which may need the index for its order
     late_rule("flatten_laterals", lambda node: isinstance(node, plan.Apply | plan.LookupJoin)),
+    late_rule("guard_subqueries", _aggregates_subqueries),
     keep_results,  # last: the other rules do not look into kept results
 )
 
