@@ -328,8 +328,9 @@ def _joined(node: plan.Join) -> float:
 
 def left_goes_first(node: plan.Join) -> bool:
     """Whether a hash join should first see if its left side has rows. An inner join hashes its smaller side."""
-    is_one_way = node.kind not in (plan.JoinKind.INNER, plan.JoinKind.FULL)
-    return is_one_way and estimated_rows(node.left) < estimated_rows(node.right)
+    if node.kind is plan.JoinKind.SEMI:
+        return estimated_rows(node.left) < estimated_rows(node.right)
+    return node.kind in (plan.JoinKind.LEFT, plan.JoinKind.ANTI)
 
 
 def _equalities(node: plan.Join) -> tuple[list[tuple[Expression, Expression]], list[Expression]]:
