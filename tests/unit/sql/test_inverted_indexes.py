@@ -307,3 +307,20 @@ def test_a_lexeme_is_found_in_the_text_of_a_vector(lexemes, wanted):
         prefixed = {lexeme: found for lexeme, found in lists.items() if lexeme.startswith(word)}
         assert Vector(written(occurrences)).find(word, is_prefix=False) == exact
         assert Vector(written(occurrences)).find(word, is_prefix=True) == prefixed
+
+
+@pytest.mark.parametrize(
+    "ranges",
+    [
+        "'{}'::int4range[]",
+        "'{NULL, empty}'::int4range[]",
+        """'{"[7,9)","[8,12)"}'::int4range[]""",
+        "ARRAY(SELECT int4range(n * 5, n * 5 + 1) FROM generate_series(1, 70) n)",
+        "ARRAY(SELECT range_agg(int4range(n * 5, n * 5 + 1)) FROM generate_series(1, 70) n)",
+    ],
+)
+@pytest.mark.parametrize("operator", ["&&", "@>"])
+def test_a_list_of_ranges_finds_what_a_scan_finds(numbered, operator, ranges):
+    query = "SELECT id FROM t WHERE {} ORDER BY id".format
+    condition = f"span {operator} ANY ({ranges})"
+    assert numbered.rows(query(condition)) == numbered.rows(query(f"coalesce({condition}, false)"))

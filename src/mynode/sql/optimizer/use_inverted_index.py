@@ -26,7 +26,7 @@ _FEW_ENTRIES: Final = 32
 def use_inverted_index(node: plan.QueryNode) -> plan.QueryNode:
     match node:
         case plan.Filter(input=plan.Scan() as scan) if any(each.is_inverted for each in scan.computed):
-            conditions = (*conjuncts(node.condition), *scan.settled)
+            conditions = (*scan.settled, *conjuncts(node.condition))
             search = inverted.search_for(scan, conditions)
             if search is not None:
                 searched = replace(scan, path=None, access=plan.FullScan(), settled=(), search=search)

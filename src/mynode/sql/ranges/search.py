@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping, Sequence
-from itertools import permutations
+from itertools import islice, permutations
 from typing import Final
 
 from mynode.relation.interval_index import overlapping
@@ -15,7 +15,7 @@ from mynode.sql.plan.expressions import Call, Expression, conjunction, is_fixed
 from mynode.values.arrays import elements
 from mynode.values.key_codec import encode_key
 from mynode.values.range_forms import between
-from mynode.values.ranges import Multirange, Range
+from mynode.values.ranges import Multirange, Range, united
 from mynode.values.types import Value
 
 _IMPLY_OVERLAP: Final = frozenset(
@@ -23,7 +23,7 @@ _IMPLY_OVERLAP: Final = frozenset(
 )
 """Operators, each with the side of the indexed range, that need a common value, unless the other side is empty."""
 _MOST_PARTS: Final = 64
-"""A multirange with more parts is searched as one range."""
+"""A multirange with more parts is searched as one range. For a longer array, the whole table is read."""
 
 
 def search_for_ranges(
@@ -45,21 +45,21 @@ def search_for_ranges(
         *group, value = given = [next(values) for _ in tests]
         if None in given:
             return NOTHING
-        prefix = prefixes[index.name] + encode_key(group)
         is_list = calls[-1].function.name.endswith(" ANY")
-        return any_of(
-            _near(prefix, each) for each in (elements(value) if is_list and type(value) is tuple else (value,))
-        )
+        wanted = islice(elements(value), _MOST_PARTS + 1) if is_list and isinstance(value, tuple) else (value,)
+        return _near(prefixes[index.name] + encode_key(group), list(wanted))
 
     return plan.IndexSearch((index.name,), conjunction(calls) or calls[0], tuple(value for _, value in tests), search)
 
 
-def _near(prefix: bytes, value: Value) -> Search:
-    if value is None:
-        return NOTHING
-    near = value if isinstance(value, Range | Multirange) else between(value, value, "[]")
-    parts = near.parts if len(near.parts) <= _MOST_PARTS else (near,)
-    return any_of(overlapping(prefix, part) for part in parts) if parts else EVERYTHING
+def _near(prefix: bytes, values: Sequence[Value]) -> Search:
+    """The rows that can overlap one of these ranges or single values."""
+    given = (each for each in values if each is not None)
+    ranges = [each if isinstance(each, Range | Multirange) else between(each, each, "[]") for each in given]
+    if len(values) > _MOST_PARTS or not all(each.parts for each in ranges):
+        return EVERYTHING
+    parts = [part for each in ranges for part in (each.parts if len(each.parts) <= _MOST_PARTS else (each.span,))]
+    return any_of(overlapping(prefix, part) for part in (united(parts).parts if len(ranges) > 1 else parts))
 
 
 def _compared(
