@@ -80,7 +80,8 @@ class CatalogMemory:
         state = basis, list(map(id, objects))
         known, found = self._last.get(compute, _NOTHING)
         if known != state:
-            self._last[compute] = _, found = state, (compute(objects), objects)  # The objects keep their ids.
+            found = compute(objects), objects  # Holding the objects prevents the reuse of their ids.
+            self._last[compute] = state, found
         result: Result = found[0]
         return result
 

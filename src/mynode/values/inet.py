@@ -64,7 +64,8 @@ class Inet:
         """Whether this network is the other one, or a part of it."""
         if self.size != other.size or self.bits < other.bits:
             return False
-        return not (int.from_bytes(self.address) ^ int.from_bytes(other.address)) >> 8 * self.size - other.bits
+        differing = int.from_bytes(self.address) ^ int.from_bytes(other.address)
+        return differing.bit_length() <= 8 * self.size - other.bits
 
     def __str__(self) -> str:
         return self.host() if self.bits == 8 * self.size else self.with_prefix()

@@ -66,8 +66,8 @@ def _has_few_elements(operand: Expression, scan: plan.Scan) -> bool:
     return page_rows(lengths, scan) * RUN < cost_of(scan) / VECTOR_GAIN
 
 
-def _is_narrow_search(scan: plan.Scan) -> bool:
-    """The terms of an outer row are not known ahead, but the whole table would be tested row by row for each."""
+def _search_pays(scan: plan.Scan) -> bool:
+    """Whether it searches for rare terms, or for those of an outer row, for which a scan would have to be repeated."""
     if scan.search is not None and outer_columns(scan):
         return True
     return (entries_of(scan) or inf) <= _FEW_ROWS
@@ -85,7 +85,7 @@ def _united(scan: plan.Scan, first: Sequence[Expression], either: Or, most_rows:
         filtered = plan.Filter(keyed, conjunction((*first, *conjuncts(operand))) or operand)
         branch = use_inverted_index(use_index(filtered))
         read = below_filter(branch)
-        if not isinstance(read, plan.Scan) or (read.path is None and not _is_narrow_search(read)):
+        if not isinstance(read, plan.Scan) or (read.path is None and not _search_pays(read)):
             if (lookups := by_elements(filtered)) is None or not _has_few_elements(operand, scan):
                 return None
             read = branch = lookups
