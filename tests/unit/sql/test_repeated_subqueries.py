@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from mynode.sql.execution import laterals, subqueries
+from mynode.sql.execution import batched_subqueries, laterals, subqueries
 from tests.support.sql_database import SqlDatabase
 
 SCHEMA = """
@@ -47,7 +47,7 @@ def test_equal_numbers_that_look_different_have_runs_of_their_own(database, colu
 def test_rows_whose_results_are_known_get_them_together(database, monkeypatch, value):
     query = f"SELECT id, {value} FROM o"
     found = database.rows(query)
-    monkeypatch.setattr(subqueries._Digests, "mostly_hit", lambda *_: False)
+    monkeypatch.setattr(subqueries._Digests, "are_few", lambda *_: False)
     assert database.rows(query) == found
 
 
@@ -82,3 +82,23 @@ def test_a_guarded_list_is_made_only_for_the_rows_that_need_it(database, test):
     query = f"SELECT id, CASE WHEN id > 890 THEN {condition} END FROM o"
     assert database.rows(query)[890:] == database.rows(f"SELECT id, {condition} FROM o WHERE id > 890")
     assert most_runs(database, query) == 10
+
+
+def test_a_lateral_runs_at_most_a_batch_ahead_of_a_limit(database):
+    lateral = "SELECT id FROM c ORDER BY 9 / (x - 15), id LIMIT 100"
+    assert database.rows(f"SELECT l.id FROM (SELECT * FROM o ORDER BY id + 0) o, LATERAL ({lateral}) l LIMIT 1") == [
+        (1,)
+    ]
+
+
+@pytest.mark.parametrize(
+    ("guard", "is_batched"), [("id % 9 > 0", True), ("id % 9 = 0", False), ("random() < 2", False)]
+)
+def test_a_guarded_subquery_runs_ahead_only_if_many_rows_need_it(database, monkeypatch, guard, is_batched):
+    calls, answered = [], batched_subqueries._answered
+    monkeypatch.setattr(batched_subqueries, "_answered", lambda *given: calls.append(1) or answered(*given))
+    found = database.rows(
+        f"SELECT CASE WHEN {guard} THEN (SELECT p.id - o.id FROM o AS p WHERE p.id = o.id) END FROM o"
+    )
+    assert set(found) - {(None,)} == {(0,)}
+    assert bool(calls) is is_batched

@@ -185,7 +185,7 @@ class QueryBuilder:
         self._calls_writers = any(routine.volatility == "v" for routine in called)
         self.tables = {rows.table.key: rows for rows in tables}
         self._built: dict[int, Batches] = {}
-        self._lazy: set[int] = set()
+        self._lazy: dict[int, bool] = {}
         """See `_lazy_below`."""
         self._first_rows: dict[int, FirstRows] = {}
         """For scans, by `id()`."""
@@ -338,7 +338,7 @@ class QueryBuilder:
     def _fresh(self) -> Self:
         """A builder for more operators of the same statement, which may be built while it runs."""
         builder = copy(self)
-        builder._built, builder._chosen, builder._lazy = {}, {}, set()
+        builder._built, builder._chosen, builder._lazy = {}, {}, {}
         return builder
 
     def _later(self, node: plan.QueryNode) -> Batches:
@@ -591,9 +591,8 @@ class QueryBuilder:
         source, subquery = self.query(node.input), self.query(node.subquery)
         if self._is_interleaved and is_volatile_plan(node.subquery):
             source = operators.row_by_row(source)
-        is_lazy = id(node) in self._lazy
-        self._lazy.discard(id(node))
-        may_batch = self._may_batch and bindings.repeatable and not is_lazy
+        is_lazy, must_wait = id(node) in self._lazy, self._lazy.pop(id(node), False)
+        may_batch = self._may_batch and bindings.repeatable and not must_wait
         for_many = cache(lambda: batched_subqueries.applying(node, self._later) if may_batch else None)
         asked = subqueries.with_subquery(
             subquery, asking, bindings, for_many, deferred=node.column.deferred, is_lazy=is_lazy
@@ -717,10 +716,11 @@ def _tested(node: plan.Filter) -> Expression | None:
     return node.condition
 
 
-def _lazy_below(project: plan.Project) -> Iterator[int]:
+def _lazy_below(project: plan.Project) -> Iterator[tuple[int, bool]]:
     """The `id()` of the sub-queries that can wait until their values are used, because no row keeps these values.
 
-    A sub-query that every row needs can instead run for many rows at once, unless the plan has volatile calls.
+    Each comes with whether it must wait, because the plan has volatile calls. If not, a sub-query that every row needs
+    is left out, so that it can run for many rows at once.
     """
     node, used_by_others = project.input, set[PlanColumn]()
     tested: Sequence[Expression] = project.values
@@ -731,8 +731,8 @@ def _lazy_below(project: plan.Project) -> Iterator[int]:
             tested = (node.condition,)
         else:
             may_wait = node.column.deferred and node.column not in used_by_others
-            if may_wait and (node.column not in _always_used(tested) or calls_volatile(project)):
-                yield id(node)
+            if may_wait and ((must_wait := calls_volatile(project)) or node.column not in _always_used(tested)):
+                yield id(node), must_wait
             used_by_others |= outer_columns(node.subquery) | columns_of(expressions(node))
         node = node.input
 
@@ -744,10 +744,10 @@ def _may_spill_rows(node: plan.Apply) -> bool:
 
 
 def _always_used(values: Iterable[Expression]) -> set[PlanColumn]:
-    """The columns with which these expressions begin, so that no row can do without them."""
+    """The columns of these expressions that no condition guards."""
     starts = list(values)
     for start in starts:  # the list grows during the loop
-        starts += children(start)[:1]
+        starts += children(start)[: None if isinstance(start, Call) else 1]
     return {start.column for start in starts if isinstance(start, ColumnValue)}
 
 

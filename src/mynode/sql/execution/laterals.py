@@ -23,13 +23,14 @@ from mynode.sql.plan.parts import calls_volatile, outer_columns
 from mynode.values.types import Row
 
 _MOST_ROWS: Final = 100
+"""The highest LIMIT whose rows are kept."""
 
 
 def remembering(node: plan.LookupJoin, right: Batches, build: Build | None) -> Joining | None:
     """None unless the outer values probably repeat, and each run is known to return few rows.
 
     Args:
-        build: None if it may not run for many outer rows at once.
+        build: None if the LATERAL must run for one outer row at a time.
     """
     used, most = outer_columns(node.right), _most_rows(node.right)
     if not most or not used.issubset(node.left.columns) or any(column.deferred for column in used):
@@ -46,14 +47,14 @@ def remembering(node: plan.LookupJoin, right: Batches, build: Build | None) -> J
         is_lazy=False,
     )
     nulls = [(None,) * len(node.right.columns)] if node.kind is plan.JoinKind.LEFT else []
-    step = ROWS_PER_BATCH // most
+    step = ROWS_PER_BATCH // most  # So it runs at most one batch ahead of a LIMIT or a cursor.
 
     def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
-        for batch in asked(left, context):
+        parts = (batch[start : start + step] for batch in left for start in range(0, len(batch), step))
+        for batch in asked(parts, context):
+            pause_if_due()
             answered: list[Any] = batch
-            for start in range(0, len(answered), step):
-                pause_if_due()
-                yield [row[:-1] + other for row in answered[start : start + step] for other in row[-1] or nulls]
+            yield [row[:-1] + other for row in answered for other in row[-1] or nulls]
 
     return run
 

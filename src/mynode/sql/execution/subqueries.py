@@ -276,15 +276,19 @@ def bindings_of(subquery: plan.QueryNode, columns: Sequence[PlanColumn], *, repe
 
 
 class _Digests:
-    """The digests of one sub-query in one execution, by the outer values for which it ran."""
+    """The digests of one sub-query in one execution, by the outer values for which it ran.
 
-    __slots__ = ("_by_key", "_held_bytes", "_memory", "_rows")
+    Attributes:
+        rows: the number of outer rows since the first of these digests.
+    """
+
+    __slots__ = ("_by_key", "_held_bytes", "_memory", "rows")
 
     def __init__(self, memory: Memory) -> None:
         self._by_key: dict[Hashable, Any] = {}
         self._held_bytes = 0
         self._memory = memory
-        self._rows = 0
+        self.rows = 0
 
     def get(self, key: Hashable) -> Any:
         return self._by_key.get(key, _MISSING)
@@ -292,17 +296,16 @@ class _Digests:
     def get_all(self, keys: Iterable[Hashable]) -> list[Any]:
         return list(map(self._by_key.get, keys, repeat(_MISSING)))
 
-    def mostly_hit(self, next_rows: int) -> bool:
-        """Whether most outer rows so far have found a digest. Counts the next ones."""
-        rows, self._rows = self._rows, self._rows + next_rows
-        return 2 * len(self._by_key) < rows
+    def are_few(self) -> bool:
+        """Whether most outer rows have needed no digest of their own."""
+        return 2 * len(self._by_key) < self.rows
 
     def put(self, key: Hashable, digest: object, size_bytes: int) -> None:
         are_many = len(self._by_key) >= KEPT_DIGESTS
         if (self._memory.held_bytes if are_many else self._held_bytes) > KEPT_DIGESTS_BYTES:
             self._by_key.clear()
             self._memory.release(self._held_bytes)
-            self._held_bytes = self._rows = 0
+            self._held_bytes = self.rows = 0
         elif are_many and not len(self._by_key) % _SAMPLED:
             size_bytes += _SAMPLED * (_ENTRY_BYTES + (estimated_bytes([key]) if type(key) is tuple else 0))
         self._memory.take(size_bytes)
@@ -315,6 +318,9 @@ _NOT_IN_MEMORY: Final = frozenset((type(_MISSING), _SpilledSet))
 _ENTRY_BYTES: Final = 400
 _SAMPLED: Final = 16
 """Measuring each key would take a third as long as a short sub-query."""
+_BATCHES_AHEAD: Final = 15
+"""If a third of a batch has used a lazy sub-query, it may run for all rows of so many further batches."""
+_FIRST_ROWS: Final = 16
 
 
 def with_subquery(
@@ -329,7 +335,8 @@ def with_subquery(
     """The given rows with the result of the sub-query as an additional last value.
 
     With `deferred`, an error of the sub-query becomes the value, and is raised only if the value is used.
-    If it `is_lazy`, the sub-query runs only then. The caller must use or drop the values before the next batch.
+    If it `is_lazy`, the sub-query runs only then, unless many rows use it and `for_many` is faster. The caller must
+    use or drop the values before the next batch.
     `for_many` returns a way to run a repeatable sub-query for many rows at once, if there is one.
     """
     token = object()
@@ -369,18 +376,18 @@ def with_subquery(
                 found.append((*row, Deferred(error)))
         return found
 
-    def known_for(rows: list[Row], digests: _Digests, context: ExecutionContext) -> list[Any]:
+    def known_for(rows: list[Row], digests: _Digests, context: ExecutionContext, *, may_run: bool) -> list[Any]:
         """The digests for these rows, as far as they can be found together."""
         if is_constant:
             return [digests.get(())] * len(rows)
-        if len(rows) < FEWEST_OUTER_ROWS or not (bindings.repeatable and bindings.from_row):
-            return [_MISSING] * len(rows)
-        if not (answers := for_many()) and not digests.mostly_hit(len(rows)):
-            return [_MISSING] * len(rows)
-        keys = _keys(rows, bindings, context)
-        if answers:
-            _digest_together(dict(zip(keys, rows, strict=True)), answers, asking, digests, context)
-        return digests.get_all(keys)
+        if len(rows) >= FEWEST_OUTER_ROWS and bindings.repeatable and bindings.from_row:
+            answers = for_many() if may_run else None
+            if answers or digests.are_few():
+                keys = _keys(rows, bindings, context)
+                if answers:
+                    _digest_together(dict(zip(keys, rows, strict=True)), answers, asking, digests, context)
+                return digests.get_all(keys)
+        return [_MISSING] * len(rows)
 
     def digest_of(row: Row, digests: _Digests, context: ExecutionContext) -> Any:
         key: Hashable = _bind(row, bindings, context)
@@ -390,27 +397,31 @@ def with_subquery(
     def run(source: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
         digests = context.kept.get(token) or context.kept.setdefault(token, _Digests(context.memory))
 
+        asked_rows = batches_ahead = 0
+
         def ask(row: Row) -> Any:
+            nonlocal asked_rows
+            asked_rows += 1
             operands = () if asking.operands is None else asking.operands([row], context)[0]
             if type(digest := digest_of(row, digests, context)) is not _SpilledSet:
                 return asking.conclude(digest, operands)
             with closing(digest):
                 return next(chain.from_iterable(digest.tested([[(tuple(map(canonical, operands)),)]])))[0]
 
-        batches = iter(source)
+        batches = _with_short_start(source) if is_lazy else iter(source)
         for batch in batches:
-            found = known_for(batch, digests, context)
+            found = known_for(batch, digests, context, may_run=not is_lazy or batches_ahead > 0)
+            digests.rows += len(batch)
+            batches_ahead -= 1
             if asking.has_plain_operands and _NOT_IN_MEMORY.isdisjoint(map(type, found)):
                 all_operands = repeat(()) if asking.operands is None else asking.operands(batch, context)
                 results = with_pauses(map(asking.conclude, found, all_operands))
                 yield [(*row, result) for row, result in zip(batch, results, strict=True)]
                 continue
             if is_lazy:
-                unasked: list[Any] = [
-                    (*row, Unasked(ask, row) if known is _MISSING or asking.operands else asking.conclude(known, ()))
-                    for row, known in zip(batch, found, strict=True)
-                ]
-                yield unasked
+                asked_rows = 0
+                yield _with_unasked(batch, found, asking, ask)
+                batches_ahead = _BATCHES_AHEAD if 3 * asked_rows > len(batch) else batches_ahead
                 continue
             output: list[Row] = []
             limit, waiting = intake.batch_limit(), iter(batch)
@@ -441,6 +452,22 @@ def with_subquery(
             yield output
 
     return run
+
+
+def _with_short_start(source: Iterable[list[Row]]) -> Iterator[list[Row]]:
+    """The first few rows as a batch of their own, which shows how many use a lazy sub-query."""
+    batches = iter(source)
+    first = next(batches, [])
+    yield from (first[:_FIRST_ROWS], first[_FIRST_ROWS:]) if len(first) > 2 * _FIRST_ROWS else (first,)
+    yield from batches
+
+
+def _with_unasked(rows: list[Row], digests: list[Any], asking: Asking, ask: Callable[[Row], Any]) -> list[Any]:
+    """The rows with results that wait until they are used. Operands wait too, because they can fail."""
+    if asking.operands is not None:
+        return [(*row, Unasked(ask, row)) for row in rows]
+    pairs = zip(rows, digests, strict=True)
+    return [(*row, Unasked(ask, row) if each is _MISSING else asking.conclude(each, ())) for row, each in pairs]
 
 
 def _digest_together(
