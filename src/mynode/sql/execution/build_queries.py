@@ -724,23 +724,24 @@ def _lazy_below(project: plan.Project) -> Iterator[tuple[int, bool]]:
     """
     node, used_by_others = project.input, set[PlanColumn]()
     tested: Sequence[Expression] = project.values
+    must_wait: bool | None = None
     while isinstance(node, plan.Apply | plan.Filter):
         if node.kept if isinstance(node, plan.Filter) else _may_spill_rows(node):
             return  # It can keep rows, or write them to a file.
         if isinstance(node, plan.Filter):
             tested = (node.condition,)
         else:
-            may_wait = node.column.deferred and node.column not in used_by_others
-            if may_wait and ((must_wait := calls_volatile(project)) or node.column not in _always_used(tested)):
-                yield id(node), must_wait
+            if node.column.deferred and node.column not in used_by_others:
+                must_wait = calls_volatile(project) if must_wait is None else must_wait
+                if must_wait or node.column not in _always_used(tested):
+                    yield id(node), must_wait
             used_by_others |= outer_columns(node.subquery) | columns_of(expressions(node))
         node = node.input
 
 
 def _may_spill_rows(node: plan.Apply) -> bool:
     """Whether it is an IN that can look up all its rows together."""
-    is_correlated = not outer_columns(node.subquery).isdisjoint(node.input.columns)
-    return isinstance(node.question, plan.AnyMatch) and not is_correlated
+    return isinstance(node.question, plan.AnyMatch) and outer_columns(node.subquery).isdisjoint(node.input.columns)
 
 
 def _always_used(values: Iterable[Expression]) -> set[PlanColumn]:

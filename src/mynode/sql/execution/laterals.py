@@ -1,6 +1,8 @@
 """Runs a LATERAL only once for outer rows with the same values, like a sub-query whose value is its rows.
 
-orders LEFT JOIN LATERAL (SELECT rate FROM rates WHERE currency = orders.currency ORDER BY day DESC LIMIT 1) ON true
+This one runs once for each currency:
+
+    sale LEFT JOIN LATERAL (SELECT rate FROM rates WHERE currency = sale.currency ORDER BY day DESC LIMIT 1) r ON true
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ from math import prod
 from typing import Any, Final
 
 from mynode.base.limits import ROWS_PER_BATCH
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import portions_of
 from mynode.sql import plan
 from mynode.sql.execution.batched_subqueries import Build, answers_for
 from mynode.sql.execution.context import Batches, ExecutionContext
@@ -50,9 +52,7 @@ def remembering(node: plan.LookupJoin, right: Batches, build: Build | None) -> J
     step = ROWS_PER_BATCH // most  # So it runs at most one batch ahead of a LIMIT or a cursor.
 
     def run(left: Iterable[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
-        parts = (batch[start : start + step] for batch in left for start in range(0, len(batch), step))
-        for batch in asked(parts, context):
-            pause_if_due()
+        for batch in asked((part for whole in left for part in portions_of(whole, step)), context):
             answered: list[Any] = batch
             yield [row[:-1] + other for row in answered for other in row[-1] or nulls]
 

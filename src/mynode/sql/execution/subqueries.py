@@ -188,6 +188,12 @@ class _SpilledSet:
                 (*row[:-1], is_known or self._unless_null(row[-1])) for row, is_known in zip(batch, found, strict=True)
             ]
 
+    def contains(self, operands: Row) -> Any:
+        """Like `tested`, for the operands of one row."""
+        question: list[Any] = [(tuple(map(canonical, operands)),)]
+        ((result,),) = chain.from_iterable(self.tested([question]))
+        return result
+
     def _unless_null(self, operands: Any) -> Any:
         """The result for operands that equal no row: NULL if they might, but for a NULL on one side."""
         if type(operands) is Deferred:
@@ -406,7 +412,7 @@ def with_subquery(
             if type(digest := digest_of(row, digests, context)) is not _SpilledSet:
                 return asking.conclude(digest, operands)
             with closing(digest):
-                return next(chain.from_iterable(digest.tested([[(tuple(map(canonical, operands)),)]])))[0]
+                return digest.contains(operands)
 
         batches = _with_short_start(source) if is_lazy else iter(source)
         for batch in batches:
@@ -440,11 +446,11 @@ def with_subquery(
                 if result is not _MISSING:
                     output.append((*row, result))
                     continue
-                asked: Iterable[list[Row]] = [[(*row, tuple(map(canonical, operands)))]]
                 with nullcontext() if is_constant else closing(digest):
                     if bindings.from_row or not bindings.repeatable:
-                        output += chain.from_iterable(digest.tested(asked))
+                        output.append((*row, digest.contains(operands)))
                         continue
+                    asked: Iterable[list[Row]] = [[(*row, tuple(map(canonical, operands)))]]
                     rest = chain([list(waiting)], batches)
                     yield output
                     yield from digest.tested(chain(asked, (with_operands(rows, context) for rows in rest)))

@@ -117,11 +117,7 @@ def _uncast(value: Expression) -> Expression:
 
 
 def _supernet(address: Inet, bits: int) -> Inet | None:
-    if bits > address.bits:
-        return None
-    rest = 8 * address.size - bits
-    network = (address.number >> rest << rest).to_bytes(address.size)
-    return Inet(address.size, network, bits, network)
+    return Inet.of(address.address, bits).as_network() if bits <= address.bits else None
 
 
 def _last_address(network: Inet) -> Inet:
