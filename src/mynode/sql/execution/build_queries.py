@@ -30,6 +30,7 @@ from mynode.sql.execution import (
     batched_lookups,
     batched_subqueries,
     copied,
+    digests,
     function_rows,
     grouping,
     index_expressions,
@@ -567,24 +568,24 @@ class QueryBuilder:
     def _apply(self, node: plan.Apply) -> Batches:
         match node.question:
             case plan.OnlyValue():
-                asking = subqueries.only_value()
+                asking = digests.only_value()
             case plan.OnlyRow():
-                asking = subqueries.only_row()
+                asking = digests.only_row()
             case plan.AnyRow():
-                asking = subqueries.any_row()
+                asking = digests.any_row()
             case plan.Membership():
-                asking = subqueries.membership()
+                asking = digests.membership()
             case plan.AnyMatch(operands, compare):
                 self._keeps_rows = True
                 operands_of = Compiler(node.input.columns).rows(None, operands)
                 if len(operands) > 1:
-                    asking = subqueries.member_row(operands_of)
+                    asking = digests.member_row(operands_of)
                 elif compare[0].name == "=":
-                    asking = subqueries.member(operands_of)
+                    asking = digests.member(operands_of)
                 elif compare[0].name == "<>":
-                    asking = subqueries.any_other(operands_of, compare[0].implementation)
+                    asking = digests.any_other(operands_of, compare[0].implementation)
                 else:
-                    asking = subqueries.any_beaten(operands_of, compare[0].implementation)
+                    asking = digests.any_beaten(operands_of, compare[0].implementation)
                 are_plain = all(isinstance(each, ColumnValue) and not each.column.deferred for each in operands)
                 asking = replace(asking, has_plain_operands=are_plain)
         bindings = subqueries.bindings_of(node.subquery, node.input.columns, repeatable=_is_repeatable(node))

@@ -17,8 +17,9 @@ from mynode.base.pausing import portions_of
 from mynode.sql import plan
 from mynode.sql.execution.batched_subqueries import Build, answers_for
 from mynode.sql.execution.context import Batches, ExecutionContext
+from mynode.sql.execution.digests import Asking
 from mynode.sql.execution.joins import Joining
-from mynode.sql.execution.subqueries import Asking, bindings_of, with_subquery
+from mynode.sql.execution.subqueries import bindings_of, with_subquery
 from mynode.sql.optimizer.estimate import different_values, estimated_rows
 from mynode.sql.plan.expressions import ColumnValue, Constant
 from mynode.sql.plan.parts import calls_volatile, outer_columns

@@ -19,7 +19,7 @@ These sub-queries stay as they are:
 - sub-queries below an OR or a CASE, because a join would drop rows that the rest of the condition keeps;
 - a correlated IN whose values could fail, like `IN (SELECT 1 / u.b …)`;
 - NOT IN with values that can be NULL: an anti join would treat `1 NOT IN (NULL)` as TRUE, but it is NULL;
-- `> ANY`, `< ALL` and the like: `execution.subqueries` computes them from the least and greatest value.
+- `> ANY`, `< ALL` and the like: `execution.digests` computes them from the least and greatest value.
 """
 
 from __future__ import annotations
