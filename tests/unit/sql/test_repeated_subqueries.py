@@ -6,6 +6,7 @@ import pytest
 
 from mynode.sql.execution import batched_subqueries, laterals, subqueries
 from tests.support.sql_database import SqlDatabase
+from tests.support.vectors import vectors_everywhere
 
 SCHEMA = """
 CREATE TABLE o (id int PRIMARY KEY, x int, n numeric, f float8);
@@ -102,3 +103,17 @@ def test_a_guarded_subquery_runs_ahead_only_if_many_rows_need_it(database, monke
     )
     assert set(found) - {(None,)} == {(0,)}
     assert bool(calls) is is_batched
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT count(*) FROM c LEFT JOIN o ON o.x = c.id AND (o.id > 9 OR {})",
+        "SELECT count(v) FROM c, (SELECT x, id > 9 OR {} AS v FROM o) AS o (x, is_late) WHERE is_late AND x = c.id",
+    ],
+)
+def test_a_guarded_subquery_also_waits_below_a_join_on_vectors(database, query):
+    query = query.format("EXISTS (SELECT FROM c WHERE k = o.id % 17 AND c.id > o.id)")
+    with vectors_everywhere():
+        assert most_runs(database.copy(), query) == 9
+        assert database.copy().rows(query) == database.rows(query)

@@ -106,6 +106,11 @@ class ColumnStatistics:
         self.average_share = (1 - values.null_share) / max(1, values.distinct)
         self.is_skewed = max(values.shares, default=0) > _SKEWED * self._ordinary_share
 
+    @property
+    def greatest_share(self) -> float:
+        """The share of rows with the commonest value, which may be NULL."""
+        return max(self.average_share, self.values.null_share, *self.values.shares)
+
     def share_of(self, value: Value) -> float:
         """The share of rows that equal the value."""
         return 0.0 if value is None else self._shares.get(encode_value(value), self._ordinary_share)

@@ -54,6 +54,7 @@ from mynode.sql.execution.joins import (
     lookup_joined,
     tested_match,
 )
+from mynode.sql.execution.lazy_subqueries import lazy_below
 from mynode.sql.execution.read_ahead import first_rows_below
 from mynode.sql.execution.scan import (
     FEW_IN_LEAF,
@@ -108,7 +109,6 @@ from mynode.sql.plan.expressions import (
     Constant,
     Expression,
     PlanColumn,
-    children,
     columns_in,
     columns_of,
     conjunction,
@@ -119,7 +119,6 @@ from mynode.sql.plan.expressions import (
     walk,
 )
 from mynode.sql.plan.parts import (
-    calls_volatile,
     expressions,
     inputs,
     is_volatile_plan,
@@ -187,7 +186,7 @@ class QueryBuilder:
         self.tables = {rows.table.key: rows for rows in tables}
         self._built: dict[int, Batches] = {}
         self._lazy: dict[int, bool] = {}
-        """See `_lazy_below`."""
+        """See `lazy_below`."""
         self._first_rows: dict[int, FirstRows] = {}
         """For scans, by `id()`."""
         self._chosen: dict[int, list[Large]] = {}
@@ -219,7 +218,7 @@ class QueryBuilder:
             waiting += filterfalse(self._can_sift, self._sources(each))
             self._first_rows.update(first_rows_below(each))
             if isinstance(each, plan.Project):
-                self._lazy.update(_lazy_below(each))
+                self._lazy.update(lazy_below(each))
         self._is_deep |= len(waiting) > _MANY_OPERATORS
         for each in reversed(waiting[1:]):
             self._built[id(each)] = self._measured(each)
@@ -518,7 +517,8 @@ class QueryBuilder:
         return operators.computed(self._to_test(source, condition), compiler.rows(condition, node.values))
 
     def _sort(self, node: plan.Sort) -> Batches:
-        return sorted_rows(self.query(node.input), sort_passes(node.keys, node.input.columns), limits_of(node))
+        passes = sort_passes(node.keys, node.input.columns)
+        return sorted_rows(self.query(node.input), passes, limits_of(node), has_ties=node.has_ties)
 
     def _lookup_join(self, node: plan.LookupJoin) -> Batches:
         left, used = self.query(node.left), outer_columns(node.right)
@@ -715,42 +715,6 @@ def _tested(node: plan.Filter) -> Expression | None:
         case plan.Scan(search=plan.IndexSearch(exactly=exactly, condition=done), partitions=None) if exactly:
             return conjunction(tuple(each for each in conjuncts(node.condition) if each != done))
     return node.condition
-
-
-def _lazy_below(project: plan.Project) -> Iterator[tuple[int, bool]]:
-    """The `id()` of the sub-queries that can wait until their values are used, because no row keeps these values.
-
-    Each comes with whether it must wait, because the plan has volatile calls. If not, a sub-query that every row needs
-    is left out, so that it can run for many rows at once.
-    """
-    node, used_by_others = project.input, set[PlanColumn]()
-    tested: Sequence[Expression] = project.values
-    must_wait: bool | None = None
-    while isinstance(node, plan.Apply | plan.Filter):
-        if node.kept if isinstance(node, plan.Filter) else _may_spill_rows(node):
-            return  # It can keep rows, or write them to a file.
-        if isinstance(node, plan.Filter):
-            tested = (node.condition,)
-        else:
-            if node.column.deferred and node.column not in used_by_others:
-                must_wait = calls_volatile(project) if must_wait is None else must_wait
-                if must_wait or node.column not in _always_used(tested):
-                    yield id(node), must_wait
-            used_by_others |= outer_columns(node.subquery) | columns_of(expressions(node))
-        node = node.input
-
-
-def _may_spill_rows(node: plan.Apply) -> bool:
-    """Whether it is an IN that can look up all its rows together."""
-    return isinstance(node.question, plan.AnyMatch) and outer_columns(node.subquery).isdisjoint(node.input.columns)
-
-
-def _always_used(values: Iterable[Expression]) -> set[PlanColumn]:
-    """The columns of these expressions that no condition guards."""
-    starts = list(values)
-    for start in starts:  # the list grows during the loop
-        starts += children(start)[: None if isinstance(start, Call) else 1]
-    return {start.column for start in starts if isinstance(start, ColumnValue)}
 
 
 def _match(node: plan.Join, condition: Expression | None, values: Sequence[Expression] | None) -> Match:

@@ -69,13 +69,18 @@ def limits_of(node: plan.Sort) -> Callable[[ExecutionContext], Row] | None:
 
 
 def sorted_rows(
-    source: Batches, passes: Sequence[SortPass], first: Callable[[ExecutionContext], Row] | None = None
+    source: Batches,
+    passes: Sequence[SortPass],
+    first: Callable[[ExecutionContext], Row] | None = None,
+    *,
+    has_ties: bool = False,
 ) -> Batches:
     """The sorted rows. The passes are applied one after another, so the last one has the highest priority.
 
     Args:
         first: computes a limit and an offset. Only the first `limit` + `offset` rows are returned, and at most about
             twice as many are held in memory.
+        has_ties: see `plan.Sort`.
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
@@ -97,8 +102,14 @@ def sorted_rows(
                 held_bytes += memory.keep(batch)
                 rows += batch
                 if len(rows) > room or held_bytes > room_bytes:
-                    rows = in_order(rows, passes, context)[:wanted]
-                    last_wanted = rows[-1:] if len(rows) == wanted else []
+                    rows = in_order(rows, passes, context)
+                    last_wanted = rows[wanted - 1 : wanted] if wanted else []
+                    rows = (
+                        _not_after(last_wanted, rows, passes[-1], context)
+                        if has_ties and last_wanted
+                        else rows[:wanted]
+                    )
+                    room = max(room, 2 * len(rows))
                     memory.release(held_bytes)
                     held_bytes = memory.keep(rows)
                     room_bytes = max(2 * held_bytes, memory.little_bytes)
@@ -108,7 +119,7 @@ def sorted_rows(
                     stored.add(rows, size_bytes)
                     empty(rows)
             pieces = _pieces(rows, passes, context) if stored is None else _stored_pieces(stored, passes, context)
-            ordered = islice(chain.from_iterable(pieces), None if wanted is None else min(wanted, maxsize))
+            ordered = islice(chain.from_iterable(pieces), None if wanted is None or has_ties else min(wanted, maxsize))
             while batch := list(islice(ordered, ROWS_PER_BATCH) if stored is None else intake.one_batch(ordered)):
                 pause_if_due()
                 yield batch

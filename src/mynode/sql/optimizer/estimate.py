@@ -48,7 +48,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     substitute,
 )
-from mynode.sql.plan.parts import address_of, below_filter, table_scans
+from mynode.sql.plan.parts import address_of, below_filter, table_scans, tested_columns
 from mynode.values.types import BOOLEAN
 
 PAGE_ROWS: Final = 100
@@ -101,7 +101,13 @@ def estimated_rows(node: plan.QueryNode) -> float:
             most = node.limit.value if isinstance(node.limit, Constant) else PAGE_ROWS
             share = most / max(1, _groups(node.keys, node.input, 1)) if isinstance(most, int) else 1
             return estimated_rows(node.input) * min(1, max(0, share))
+        case plan.TiedLimit(limit=limit) if limit is not None:
+            most = limit.value if isinstance(limit, Constant) else PAGE_ROWS
+            rows = estimated_rows(node.input)
+            return min(rows, max(0, most) + tied_rows(node.keys, node.input)) if isinstance(most, int) else rows
         case plan.Project() | plan.TiedLimit() | plan.Apply() | plan.InitPlan() | plan.With():
+            return estimated_rows(node.input)
+        case plan.Sort(has_ties=True):
             return estimated_rows(node.input)
         case plan.Sort(first=(Constant(value=int() as most), None)) | plan.Limit(limit=Constant(value=int() as most)):
             return min(estimated_rows(node.input), max(most, 0))
@@ -314,6 +320,17 @@ def _groups(keys: Sequence[Expression], source: plan.QueryNode, rows_per_group: 
         scan, values = place[0], found.statistics.values
         by_scan[id(scan)] = min(scan.table_rows, by_scan.get(id(scan), 1) * (values.distinct + bool(values.null_share)))
     return min(rows, prod(by_scan.values())) if by_scan else 1
+
+
+def tied_rows(keys: Sequence[Expression], source: plan.QueryNode) -> float:
+    """The most rows that probably have the same keys. A condition on a key may keep all rows of its commonest value."""
+    rows, tested = estimated_rows(source), tested_columns(source)
+    ties = [rows]
+    for scan, ordinal in filter(None, (origin(key, (source,)) for key in keys)):
+        if (column := known_column(scan, ordinal)) is not None:
+            among = max(rows, scan.table_rows) if scan.table_columns[ordinal] in tested else rows
+            ties.append(among * column.statistics.greatest_share)
+    return min(ties)
 
 
 def _joined(node: plan.Join) -> float:

@@ -16,7 +16,6 @@ from mynode.sql.optimizer.choose_joins import choose_joins
 from mynode.sql.optimizer.drop_empty import drop_empty
 from mynode.sql.optimizer.fold_constants import fold_constants
 from mynode.sql.optimizer.init_plans import init_plans
-from mynode.sql.optimizer.inner_first import inner_first
 from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.join_in_order import join_in_order
 from mynode.sql.optimizer.join_subqueries import join_subqueries
@@ -31,7 +30,6 @@ from mynode.sql.optimizer.prune_columns import prune_columns
 from mynode.sql.optimizer.push_down_filters import push_down_filters
 from mynode.sql.optimizer.push_down_limits import push_down_limits
 from mynode.sql.optimizer.push_down_sorts import push_down_sorts
-from mynode.sql.optimizer.push_down_subqueries import push_down_subqueries
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query
 from mynode.sql.optimizer.semi_to_inner import semi_to_inner
 from mynode.sql.optimizer.share_results import share_results
@@ -58,7 +56,14 @@ def _asks_for_groups(node: plan.QueryNode) -> bool:
     return isinstance(below, plan.Aggregation) and not has_one_row(node.subquery)
 
 
-def _aggregates_subqueries(node: plan.QueryNode) -> bool:
+def _tests_subquery(node: plan.QueryNode) -> bool:
+    return isinstance(node, plan.Filter) and isinstance(node.input, plan.Apply)
+
+
+def _keeps_subqueries(node: plan.QueryNode) -> bool:
+    """Whether it is an aggregation of sub-queries, or a projection that may lie above a sort by guarded ones."""
+    if isinstance(node, plan.Project):
+        return not isinstance(node.input, plan.Scan) and any(column.deferred for column in node.input.columns)
     return isinstance(node, plan.Aggregation) and isinstance(node.input, plan.Apply)
 
 
@@ -99,6 +104,14 @@ def _is_page_of_joins(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Limit) and any(isinstance(each, plan.Join | plan.LookupJoin) for each in nodes(node))
 
 
+def _is_page_after_additions(node: plan.QueryNode) -> bool:
+    below = node.input.input if isinstance(node, plan.Limit) and isinstance(node.input, plan.Sort) else None
+    while isinstance(below, plan.Project):
+        below = below.input
+    is_left = isinstance(below, plan.Join) and below.kind is plan.JoinKind.LEFT
+    return is_left or isinstance(below, plan.Apply | plan.LookupJoin)
+
+
 def _is_page_of_windows(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Limit) and any(isinstance(each, plan.Windowed) for each in nodes(node))
 
@@ -127,10 +140,10 @@ FIRST_RULES: Final[tuple[Rule, ...]] = (
 RULES: Final[tuple[Rule, ...]] = (
     outer_to_inner,
     push_down_filters,
-    push_down_subqueries,
+    late_rule("push_down_subqueries", _tests_subquery),
     join_arrays,  # where a filter is right above its table
     drop_empty,
-    inner_first,  # after push_down_filters, which gives joins their conditions
+    late_rule("inner_first", lambda node: isinstance(node, plan.Join)),  # once joins have their conditions
     late_rule("limit_first", _is_page_of_joins),  # before the rules that look for the tables of a page
     late_rule("total_apart", _is_page_of_windows),  # before the sort and the limit, which can then pass it
     push_down_sorts,
@@ -144,6 +157,7 @@ RULES: Final[tuple[Rule, ...]] = (
     late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
     late_rule("reduce_groups", _joins_costly_rows),  # after join_aggregates, whose groups it can reduce
     join_in_order,
+    late_rule("limit_with_ties", _is_page_after_additions),  # where no index has the order of the joins
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has
     choose_joins,
@@ -155,7 +169,7 @@ RULES: Final[tuple[Rule, ...]] = (
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
     skip_index,  # after sort_by_index, which may need the index for its order
     late_rule("flatten_laterals", lambda node: isinstance(node, plan.Apply | plan.LookupJoin)),
-    late_rule("guard_subqueries", _aggregates_subqueries),
+    late_rule("guard_subqueries", _keeps_subqueries),
     keep_results,  # last: the other rules do not look into kept results
 )
 

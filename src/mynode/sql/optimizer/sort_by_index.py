@@ -110,9 +110,8 @@ def _by_first_key(node: plan.Sort) -> plan.Sort:
         return node
     if (column := known(node.keys[0].value, (scan,))) is None:
         return node
-    rows, values = estimated_rows(node.input), column.statistics.values
-    ties = rows * max(column.statistics.average_share, values.null_share, *values.shares)
-    if (needed := wanted_rows(*node.first) + ties) > _FEW * rows:
+    rows = estimated_rows(node.input)
+    if (needed := wanted_rows(*node.first) + rows * column.statistics.greatest_share) > _FEW * rows:
         return node
     ordered = _without_sort(plan.Sort(node.input, node.keys[:1], (Constant(round(needed), BIGINT), None)))
     if isinstance(ordered, plan.Sort):

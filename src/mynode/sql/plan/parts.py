@@ -15,6 +15,7 @@ from mynode.sql.plan.expressions import (
     OuterValue,
     PlanColumn,
     columns_in,
+    columns_of,
     conjunction,
     conjuncts,
     is_volatile,
@@ -133,6 +134,14 @@ def below_filter(node: plan.QueryNode) -> plan.QueryNode:
 def filter_conditions(node: plan.QueryNode) -> Sequence[Expression]:
     """The conjuncts of a filter. Other nodes have none."""
     return conjuncts(node.condition) if isinstance(node, plan.Filter) else ()
+
+
+def tested_columns(top: plan.QueryNode) -> set[PlanColumn]:
+    """The columns by which the scans, filters and joins among the `nodes` choose rows."""
+    testing = (node for node in nodes(top) if isinstance(node, plan.Scan | plan.Filter | plan.Join))
+    return columns_of(
+        each for node in testing for each in (node.settled if isinstance(node, plan.Scan) else expressions(node))
+    )
 
 
 def are_read_whole(node: plan.QueryNode, is_read_whole: bool) -> tuple[bool, bool]:

@@ -324,10 +324,12 @@ class Sort(_SameColumns):
 
     Attributes:
         first: (limit, offset) if only the first `limit` + `offset` rows are wanted.
+        has_ties: so are the rows that equal the last of these in the first key. Some later rows may follow them.
     """
 
     keys: tuple[SortKey, ...]
     first: tuple[Expression, Expression | None] | None = None
+    has_ties: bool = False
 
 
 class Limit(_SameColumns):

@@ -135,7 +135,10 @@ def _with_scan(node: plan.WithScan, wanted: Set[PlanColumn]) -> Vectors:
 
 def _sorted(node: plan.Sort, builder: RowBuilder) -> Batches:
     used, limits = _used(node), limits_of(node)
-    source, sort = _Builder(builder).input(node.input, used), Sort(node.keys, node.columns, used)
+    source, sort = (
+        _Builder(builder).input(node.input, used),
+        Sort(node.keys, node.columns, used, has_ties=node.has_ties),
+    )
     return lambda context: sort.rows(_later(source, context), limits and rows_wanted(limits(context)), context)
 
 

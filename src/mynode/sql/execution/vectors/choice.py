@@ -37,6 +37,7 @@ from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
 from mynode.sql.execution.grouping import IfMany
 from mynode.sql.execution.joins import Joining
+from mynode.sql.execution.lazy_subqueries import lazy_below
 from mynode.sql.execution.scan import Ranges, key_range
 from mynode.sql.execution.vectors.kinds import kind_of
 from mynode.sql.functions.aggregates import AGGREGATES
@@ -448,7 +449,9 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return node.scanned > LARGE_ROWS
         case plan.Filter():
             return not node.kept or _tests_all_numbers(node)
-        case plan.Project() | plan.Limit(limit=None):  # Prisma adds an OFFSET to each query.
+        case plan.Project():  # A vector would keep the pending calls of its sub-queries, so all would run.
+            return not any(lazy_below(node))
+        case plan.Limit(limit=None):  # Prisma adds an OFFSET to each query.
             return True
         case plan.Barrier():  # The keys of a scan decide whether vectors are used, so they would precede the guards.
             return not (node.guards and computes_keys(node))

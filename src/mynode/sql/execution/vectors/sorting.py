@@ -94,7 +94,10 @@ class Key(Frozen):
 class Sort:
     """A stable sort of rows with these columns. Beyond `work_mem`, it sorts rows if `Runs` do not suit them."""
 
-    def __init__(self, keys: Sequence[SortKey], columns: Sequence[PlanColumn], wanted: Set[PlanColumn]) -> None:
+    def __init__(
+        self, keys: Sequence[SortKey], columns: Sequence[PlanColumn], wanted: Set[PlanColumn], *, has_ties: bool = False
+    ) -> None:
+        self._has_ties = has_ties
         self._columns, self._used, self._wanted = columns, wanted, [column.id for column in wanted]
         self._passes = sort_passes(keys, columns)
         self._keys: dict[int, Key] = {}
@@ -105,7 +108,7 @@ class Sort:
         self._computed = Computed.of({id_: key.value for id_, key in self._keys.items() if id_ not in self._wanted})
 
     def rows(self, batches: Iterable[Batch], most: int | None, context: ExecutionContext) -> Rows:
-        """The sorted rows, or only so many of the first ones."""
+        """The sorted rows, or only so many of the first ones. For their ties, see `plan.Sort`."""
 
         def in_parts(rows: Batch) -> Rows:
             return to_rows(map(rows.take, _growing(len(rows))), self._columns)
@@ -130,29 +133,34 @@ class Sort:
     ) -> Iterator[T]:
         def by_rows(rest: Iterable[Batch]) -> Iterator[T]:
             rows = to_rows(rest, self._columns)
-            return of_rows(sorted_rows(lambda _: rows, self._passes, lambda _: (most, None))(context))
+            return of_rows(
+                sorted_rows(lambda _: rows, self._passes, lambda _: (most, None), has_ties=self._has_ties)(context)
+            )
 
         keyed = self._computed.beside(batches, self._wanted, context)
+        cut, kept = None if self._has_ties else most, 0
         with closing(Held(context.memory, 0)) as held, closing(Runs(context.memory, self._keys)) as runs:
             for batch in keyed:
                 held.add((batch if most is None else self._candidates(batch, most, context)).compact())
                 is_much = held.rows > BATCH_ROWS // 8 or held.size_bytes > LOOSE_BYTES or held.must_spill
-                if most is not None and is_much and held.rows > 2 * most:
-                    held.add(self._sorted(joined(held.close()), most, context).compact())
+                if most is not None and is_much and held.rows > 2 * max(most, kept):
+                    shortened = self._candidates if self._has_ties else self._sorted
+                    held.add(shortened(joined(held.close()), most, context).compact())
+                    kept = held.rows
                 if held.must_spill:
                     if not (held.rows >= FEWEST_ROWS and runs.can_be_merged and self._is_quick(held.batches[-1])):
                         yield from by_rows(chain(runs.unmerged(), popped(held.close()), keyed))
                         return
-                    runs.add(self._sorted(joined(held.close()), most, context))
+                    runs.add(self._sorted(joined(held.close()), cut, context))
             if runs and held.rows:
-                runs.add(self._sorted(joined(held.close()), most, context))
+                runs.add(self._sorted(joined(held.close()), cut, context))
             if held.rows:
                 held.batches[:] = [joined(held.batches)]
-                yield from of_vectors(self._sorted(held.batches[0], most, context))
+                yield from of_vectors(self._sorted(held.batches[0], cut, context))
             elif not runs.can_be_merged:
                 yield from by_rows(runs.unmerged())
             elif runs:
-                for rows in runs.merged(lambda batch: self._order(batch, context, by_number=True), most):
+                for rows in runs.merged(lambda batch: self._order(batch, context, by_number=True), cut):
                     yield from of_vectors(rows)
 
     def _is_quick(self, batch: Batch) -> bool:
@@ -166,9 +174,9 @@ class Sort:
         id_, key = next(iter(self._keys.items()))
         *nulls, data = key.arrays(batch[id_], context)
         are_early = ~nulls[0] if nulls else np.ones(len(batch), bool)
-        if len(early := data[are_early]) < most:
-            return batch
-        return batch.where(are_early & (data <= np.partition(early, most - 1)[most - 1]))
+        if (missing := most - int(np.count_nonzero(are_early))) > 0:
+            return batch.where(are_early | (data <= _nth(data[~are_early], missing)))
+        return batch.where(are_early & (data <= _nth(data[are_early], most)))
 
     def _sorted(self, batch: Batch, most: int | None, context: ExecutionContext) -> Batch:
         return batch.take(self._order(batch, context)[:most])
@@ -176,6 +184,10 @@ class Sort:
     def _order(self, batch: Batch, context: ExecutionContext, *, by_number: bool = False) -> Ordinals:
         keys = (each for id_, key in reversed(self._keys.items()) for each in key.arrays(batch[id_], context)[::-1])
         return radix_order(chain([numbers_of(batch)] if by_number else [], keys), len(batch))
+
+
+def _nth(numbers: Array, place: int) -> Any:
+    return np.partition(numbers, place - 1)[place - 1]
 
 
 def _has_few_values(vector: Vector) -> bool:
