@@ -60,6 +60,16 @@ def _tests_subquery(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Filter) and isinstance(node.input, plan.Apply)
 
 
+def _groups_tested_joins(node: plan.QueryNode) -> bool:
+    below = node.input if isinstance(node, plan.Aggregation | plan.Distinct) else None
+    while isinstance(below, plan.Project | plan.Filter | plan.Apply | plan.Join):
+        is_test = isinstance(below, plan.Apply) or (isinstance(below, plan.Join) and below.kind in plan.ONE_SIDED)
+        below = inputs(below)[0]
+        if is_test and isinstance(below, plan.Join):
+            return True
+    return False
+
+
 def _keeps_subqueries(node: plan.QueryNode) -> bool:
     """Whether it is an aggregation of sub-queries, or a projection that may lie above a sort by guarded ones."""
     if isinstance(node, plan.Project):
@@ -144,6 +154,7 @@ RULES: Final[tuple[Rule, ...]] = (
     join_arrays,  # where a filter is right above its table
     drop_empty,
     late_rule("inner_first", lambda node: isinstance(node, plan.Join)),  # once joins have their conditions
+    late_rule("filter_first", _groups_tested_joins),  # after inner_first, which gathers the inner joins
     late_rule("limit_first", _is_page_of_joins),  # before the rules that look for the tables of a page
     late_rule("total_apart", _is_page_of_windows),  # before the sort and the limit, which can then pass it
     push_down_sorts,

@@ -59,15 +59,16 @@ _Equal: TypeAlias = dict[PlanColumn, frozenset[PlanColumn]]
 
 def order_joins(node: plan.QueryNode) -> plan.QueryNode:
     # Only a node that is not an inner join itself sees the whole tree of inner joins below it.
-    return node if _is_inner(node) else change_inputs(node, _ordered)
+    return node if is_inner(node) else change_inputs(node, _ordered)
 
 
-def _is_inner(node: plan.QueryNode) -> bool:
+def is_inner(node: plan.QueryNode) -> bool:
+    """Whether it is an inner join that is not yet done by look-ups."""
     return isinstance(node, plan.Join) and node.kind is plan.JoinKind.INNER
 
 
 def _ordered(node: plan.QueryNode) -> plan.QueryNode:
-    if not _is_inner(node):
+    if not is_inner(node):
         return node
     has_deferred = any(column.deferred for column in node.columns)  # A projection would raise their errors.
     inputs, conditions = collect_inner_joins(node if has_deferred else _opened(node))
@@ -88,9 +89,9 @@ def _ordered(node: plan.QueryNode) -> plan.QueryNode:
 
 def _opened(node: plan.QueryNode) -> plan.QueryNode:
     """The inner joins without the projections between them that only hide columns, as `semi_to_inner` leaves them."""
-    if isinstance(node, plan.Project) and _is_inner(node.input):
+    if isinstance(node, plan.Project) and is_inner(node.input):
         return _opened(node.input) if node.values == tuple(map(ColumnValue, node.columns)) else node
-    return change_inputs(node, _opened) if _is_inner(node) else node
+    return change_inputs(node, _opened) if is_inner(node) else node
 
 
 def collect_inner_joins(node: plan.QueryNode) -> tuple[list[plan.QueryNode], list[Expression]]:

@@ -29,11 +29,11 @@ def adds_no_rows(join: plan.Join | plan.LookupJoin) -> bool:
     if join.kind in plan.ONE_SIDED or join.kind is plan.JoinKind.FULL:
         return join.kind in plan.ONE_SIDED
     if isinstance(join, plan.LookupJoin):
-        return _is_unique(join.right, frozenset())
+        return is_unique(join.right)
     sides = frozenset(join.left.columns), frozenset(join.right.columns)
     conditions = conjuncts(join.condition) if join.condition else ()
     pairs = (*join.keys, *filter(None, (equated_sides(each, *sides) for each in conditions)))
-    return _is_unique(join.right, {key for _, key in pairs} | _fixed(conditions))
+    return is_unique(join.right, {key for _, key in pairs} | _fixed(conditions))
 
 
 def has_one_row(node: plan.QueryNode) -> bool:
@@ -45,7 +45,7 @@ def has_one_row(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.ValueRows) and len(node.rows) == 1
 
 
-def _is_unique(node: plan.QueryNode, given: Set[Expression]) -> bool:
+def is_unique(node: plan.QueryNode, given: Set[Expression] = frozenset()) -> bool:
     """Whether at most one row has any combination of the `given` values without a NULL."""
     match node:
         case plan.Scan(access=plan.KeyPoints((_,))) if finds_single_rows(node):
@@ -54,10 +54,10 @@ def _is_unique(node: plan.QueryNode, given: Set[Expression]) -> bool:
             given = given | _fixed(node.settled)
             return any(path.is_unique and given >= set(keys_of(node, path)) for path in access_paths(node.table))
         case plan.Filter():
-            return _is_unique(node.input, given | _fixed(conjuncts(node.condition)))
+            return is_unique(node.input, given | _fixed(conjuncts(node.condition)))
         case plan.Project():
             pairs = zip(map(ColumnValue, node.columns), node.values, strict=True)
-            return _is_unique(node.input, {value for column, value in pairs if column in given})
+            return is_unique(node.input, {value for column, value in pairs if column in given})
         case plan.Aggregation(more_keys=()):
             return given >= set(map(ColumnValue, node.columns[: len(node.keys)]))
         case plan.Distinct():
@@ -67,9 +67,9 @@ def _is_unique(node: plan.QueryNode, given: Set[Expression]) -> bool:
         case plan.Limit(limit=Constant(value=0 | 1)):
             return True
         case plan.Limit() | plan.Sort() | plan.Apply() | plan.Barrier():
-            return _is_unique(node.input, given)
+            return is_unique(node.input, given)
         case plan.Join() | plan.LookupJoin():
-            return _is_unique(node.left, given) and adds_no_rows(node)
+            return is_unique(node.left, given) and adds_no_rows(node)
     return has_one_row(node)
 
 
