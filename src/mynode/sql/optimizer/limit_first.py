@@ -12,6 +12,7 @@
 Such a join returns each left row exactly once (`single_rows`). It passes the sorts, filters, windows and other joins
 that do not use its columns, so these see the same rows in the same order. It passes no join that can repeat a row,
 because it could then run more often than before. The expressions and sub-queries that need its columns move with it.
+Those of a view that comes first in FROM also pass such joins.
 """
 
 from __future__ import annotations
@@ -23,8 +24,8 @@ from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import with_first_input
 from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.optimizer.single_rows import adds_no_rows, is_one_to_one
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_of, is_volatile
-from mynode.sql.plan.parts import calls_volatile, expressions, inputs, outer_columns
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, children, columns_of, is_volatile
+from mynode.sql.plan.parts import calls_volatile, expressions, inputs, nodes, outer_columns
 
 
 def limit_first(node: plan.QueryNode) -> plan.QueryNode:
@@ -34,9 +35,19 @@ def limit_first(node: plan.QueryNode) -> plan.QueryNode:
         return node  # The joins would be planned for a short page, whatever its length.
     later: list[plan.QueryNode] = []
     rows = _without_later(node.input, later)
-    if not any(isinstance(each, plan.Join | plan.LookupJoin) for each in later):
+    if not any(isinstance(each, plan.Join | plan.LookupJoin) for each in later) and not _passes_join(node, later):
         return node
     return plan.Project(_stacked(later, replace(node, input=rows)), tuple(map(ColumnValue, node.columns)), node.columns)
+
+
+def _passes_join(page: plan.Limit, later: list[plan.QueryNode]) -> bool:
+    """Whether one of these steps computes something, and comes from the view with which the joins begin."""
+    node = page.input
+    while _can_pass(node) and not isinstance(node, plan.Join | plan.LookupJoin):
+        node = inputs(node)[0]
+    below = {id(each) for each in nodes(inputs(node)[0])} if _can_pass(node) else set()
+    computing = (each for each in later if isinstance(each, plan.Apply) or any(map(children, expressions(each))))
+    return any(id(inputs(each)[0]) in below for each in computing)
 
 
 def _without_later(node: plan.QueryNode, later: list[plan.QueryNode]) -> plan.QueryNode:

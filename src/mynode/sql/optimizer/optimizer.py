@@ -98,6 +98,10 @@ def _joins_costly_rows(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Join) and (_is_costly(node.left) or _is_costly(node.right))
 
 
+def _joins_computed_values(node: plan.QueryNode) -> bool:
+    return isinstance(node, plan.Join) and any(isinstance(side, plan.Project) for side in inputs(node))
+
+
 def _is_costly(node: plan.QueryNode) -> bool:
     while isinstance(node, plan.Project | plan.Filter):
         node = node.input
@@ -171,6 +175,7 @@ RULES: Final[tuple[Rule, ...]] = (
     late_rule("limit_with_ties", _is_page_after_additions),  # where no index has the order of the joins
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has
+    late_rule("compute_late", _joins_computed_values),  # once the order of the joins shows which reject rows
     choose_joins,
     keep_filtered,  # where neither an index nor a join helps
     top_n,

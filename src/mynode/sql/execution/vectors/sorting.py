@@ -105,7 +105,10 @@ class Sort:
         for ordinal, key in enumerate(map(Key.of, keys)):
             own = key.value.column.id if isinstance(key.value, ColumnValue) and not key.value.column.deferred else None
             self._keys.setdefault(own if own is not None and own in self._wanted else FIRST_KEY - ordinal, key)
-        self._computed = Computed.of({id_: key.value for id_, key in self._keys.items() if id_ not in self._wanted})
+        first = next(iter(self._keys))
+        computed = {id_: key.value for id_, key in self._keys.items() if id_ not in self._wanted}
+        self._first_key = Computed.of({first: computed.pop(first)} if first in computed else {})
+        self._other_keys, self._with_first = Computed.of(computed), [*self._wanted, first]
 
     def rows(self, batches: Iterable[Batch], most: int | None, context: ExecutionContext) -> Rows:
         """The sorted rows, or only so many of the first ones. For their ties, see `plan.Sort`."""
@@ -137,11 +140,13 @@ class Sort:
                 sorted_rows(lambda _: rows, self._passes, lambda _: (most, None), has_ties=self._has_ties)(context)
             )
 
-        keyed = self._computed.beside(batches, self._wanted, context)
+        keyed = self._first_key.beside(batches, self._wanted, context)
+        keyed = keyed if most is None else (self._candidates(batch, most, context) for batch in keyed)
+        keyed = self._other_keys.beside(keyed, self._with_first, context)
         cut, kept = None if self._has_ties else most, 0
         with closing(Held(context.memory, 0)) as held, closing(Runs(context.memory, self._keys)) as runs:
             for batch in keyed:
-                held.add((batch if most is None else self._candidates(batch, most, context)).compact())
+                held.add(batch.compact())
                 is_much = held.rows > BATCH_ROWS // 8 or held.size_bytes > LOOSE_BYTES or held.must_spill
                 if most is not None and is_much and held.rows > 2 * max(most, kept):
                     shortened = self._candidates if self._has_ties else self._sorted

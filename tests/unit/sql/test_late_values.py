@@ -1,0 +1,50 @@
+"""Expressions are computed only for the rows that a join or a page keeps."""
+
+from contextlib import nullcontext
+
+import pytest
+
+from tests.support.sql_database import SqlDatabase
+from tests.support.vectors import vectors_everywhere
+
+SCHEMA = """
+CREATE TABLE shop (id int PRIMARY KEY, city int);
+INSERT INTO shop SELECT g, g % 25 FROM generate_series(0, 49) g;
+CREATE TABLE sale (id int PRIMARY KEY, shop_id int);
+INSERT INTO sale SELECT g, g % 50 FROM generate_series(1, 3000) g;
+CREATE VIEW v AS SELECT id, shop_id, 100 / shop_id AS part FROM sale;
+CREATE SEQUENCE s;
+ANALYZE
+"""
+"""`part` fails for shop 0, which shows whether it was computed."""
+
+
+@pytest.fixture(scope="module")
+def database():
+    return SqlDatabase.after(SCHEMA.split(";"))
+
+
+@pytest.mark.parametrize("way", [nullcontext, vectors_everywhere])
+@pytest.mark.parametrize(
+    ("query", "rows"),
+    [
+        ("SELECT sum(part) FROM v JOIN shop ON shop.id = shop_id WHERE city = 1", [(6180,)]),
+        ("SELECT sum(part) FROM shop JOIN v ON shop.id = shop_id WHERE city = 1", [(6180,)]),
+        ("SELECT sum(part) FROM v WHERE shop_id IN (SELECT id FROM shop WHERE city = 1)", [(6180,)]),
+        ("SELECT part FROM v LEFT JOIN shop ON shop.id = shop_id ORDER BY city DESC, v.id LIMIT 2", [(4,), (2,)]),
+    ],
+)
+def test_the_values_of_a_view_follow_its_joins(database, way, query, rows):
+    with way():
+        assert database.copy().rows(query) == rows
+
+
+def test_a_page_on_vectors_computes_later_keys_only_for_its_candidates(database):
+    with vectors_everywhere():
+        assert database.copy().rows("SELECT id FROM sale ORDER BY shop_id DESC, id / shop_id DESC LIMIT 1") == [(2999,)]
+
+
+def test_a_volatile_list_is_computed_for_all_rows(database):
+    own = database.copy()
+    own.rows("SELECT n FROM (SELECT shop_id, nextval('s') AS n FROM sale) v JOIN shop ON id = shop_id WHERE city = 1")
+    assert own.rows("SELECT nextval('s')") == [(3001,)]
