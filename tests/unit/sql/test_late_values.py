@@ -31,12 +31,29 @@ def database():
         ("SELECT sum(part) FROM v JOIN shop ON shop.id = shop_id WHERE city = 1", [(6180,)]),
         ("SELECT sum(part) FROM shop JOIN v ON shop.id = shop_id WHERE city = 1", [(6180,)]),
         ("SELECT sum(part) FROM v WHERE shop_id IN (SELECT id FROM shop WHERE city = 1)", [(6180,)]),
+        ("SELECT sum(part) FROM shop LEFT JOIN v ON shop.id = shop_id WHERE city = 1", [(6180,)]),
+        ("SELECT sum(part) FROM v LEFT JOIN shop ON shop.id = shop_id WHERE coalesce(city, 0) = 1", [(6180,)]),
+        (
+            "SELECT sum(part) FROM (SELECT *, rank() OVER (PARTITION BY id % 2 ORDER BY id) FROM v) r WHERE rank = 1",
+            [(150,)],
+        ),
+        ("SELECT count(part) FROM (SELECT DISTINCT ON (shop_id / 50) part FROM v ORDER BY shop_id / 50, id) d", [(1,)]),
         ("SELECT part FROM v LEFT JOIN shop ON shop.id = shop_id ORDER BY city DESC, v.id LIMIT 2", [(4,), (2,)]),
     ],
 )
 def test_the_values_of_a_view_follow_its_joins(database, way, query, rows):
     with way():
         assert database.copy().rows(query) == rows
+
+
+@pytest.mark.parametrize("way", [nullcontext, vectors_everywhere])
+def test_the_values_of_a_missing_partner_are_null(database, way):
+    query = """
+        SELECT shop.id, count(*), count(one), count(sure), count(copy) FROM shop LEFT JOIN (
+            SELECT shop_id, 1 AS one, coalesce(9 / shop_id, 0) AS sure, id AS copy FROM sale WHERE shop_id <> 26
+        ) AS s ON shop_id = shop.id WHERE city = 1 GROUP BY 1 ORDER BY 1"""
+    with way():
+        assert database.copy().rows(query) == [(1, 60, 60, 60, 60), (26, 1, 0, 0, 0)]
 
 
 def test_a_page_on_vectors_computes_later_keys_only_for_its_candidates(database):

@@ -1,42 +1,117 @@
-"""Computes the select list of a view after a join that rejects most of the view's rows.
+"""Computes the select list of a view only after the joins and filters that reject most of the view's rows.
 
     SELECT * FROM (SELECT shop_id, to_char(day, 'Dy') FROM sale) AS v JOIN shop ON id = shop_id WHERE city = 'Graz'
 
-calls `to_char` only for the sales in that city. Only the larger side's list moves, because a hash table of the smaller
-side would have to hold the operands, which can be long. For sub-queries, see `inner_first` and `reduce_groups`.
+calls `to_char` only for the sales in that city. A value can also pass sorts, windows and sub-queries that do not use
+it. From the optional side of a left join, it stays NULL for the rows without a partner.
+
+The nodes in between hold its operands instead, so statistics must show that these are short. For the sub-queries of a
+view, see `inner_first` and `reduce_groups`.
 """
 
 from __future__ import annotations
 
+from collections.abc import Set
 from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
-from mynode.sql.optimizer.inner_first import MOVING, projected_later
-from mynode.sql.plan.expressions import children, is_volatile
-from mynode.sql.plan.parts import expressions, table_scans
+from mynode.sql.optimizer.limit_first import Values, projected
+from mynode.sql.optimizer.rewriting import with_first_input
+from mynode.sql.optimizer.selectivity import known
+from mynode.sql.plan.expressions import (
+    ColumnValue,
+    Expression,
+    IsNull,
+    Not,
+    PlanColumn,
+    children,
+    columns_in,
+    columns_of,
+    conjuncts,
+    is_volatile,
+    only_if,
+)
+from mynode.sql.plan.parts import expressions, inputs, outer_columns, table_scans
+from mynode.values.types import SHORT_TYPES
 
+_PASSED: Final = (plan.Filter, plan.Sort, plan.Windowed, plan.FirstOfEach, plan.Apply, plan.LookupJoin, plan.Join)
 _LEAST_ROWS: Final = 1_000
 _KEPT: Final = 0.5
-"""The join may keep at most this share of the rows."""
+"""At most this share of the rows may remain."""
+_WIDEST_BYTES: Final = 500
+_DEEPEST: Final = 12
 
 
 def compute_late(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Join) or node.kind not in MOVING or any(map(is_volatile, expressions(node))):
-        return node
-    join = node
-    if node.kind is plan.JoinKind.INNER and estimated_rows(node.left) < estimated_rows(node.right):
-        join = replace(node, left=node.right, right=node.left)
-    rows = estimated_rows(join.left)
-    if rows < _LEAST_ROWS or estimated_rows(node) > _KEPT * rows or not all(map(has_statistics, table_scans(node))):
-        return node
-    return _before_values(join) or node
+    rows, later = _without_late(node, frozenset(), node, _DEEPEST)
+    for values in later:
+        rows = projected(rows, values)
+    return plan.Project(rows, tuple(map(ColumnValue, node.columns)), node.columns) if later else node
 
 
-def _before_values(join: plan.Join) -> plan.QueryNode | None:
-    """A guarded sub-query stays right below its projection, which decides whether it runs."""
-    if not isinstance(left := join.left, plan.Project) or any(column.deferred for column in left.input.columns):
-        return None
-    computes = any(map(children, left.values))
-    return projected_later(join, left, lambda below: _before_values(below) or (below if computes else None))
+def _without_late(
+    node: plan.QueryNode, used: Set[PlanColumn], top: plan.QueryNode, depth: int
+) -> tuple[plan.QueryNode, list[Values]]:
+    """The node without the values that can be computed above the `top`, and these in the order of their projections."""
+    if not depth or not isinstance(node, (plan.Project, *_PASSED)) or any(map(is_volatile, expressions(node))):
+        return node, []
+    if any(column.deferred for side in inputs(node) for column in side.columns):  # Passing one on raises its error.
+        return node, []
+    if isinstance(node, plan.Project):
+        return _without_own(node, used, top, depth)
+    used = used | columns_of(expressions(node)).union(*map(outer_columns, inputs(node)[1:]))
+    if isinstance(node, plan.Join) and node.kind is plan.JoinKind.FULL:
+        return node, []
+    first, later = _without_late(inputs(node)[0], used, top, depth - 1)
+    changed = with_first_input(node, first) if later else node
+    if not isinstance(changed, plan.Join) or changed.kind in plan.ONE_SIDED:
+        return changed, later
+    right, of_right = _without_late(changed.right, used, top, depth - 1)
+    if of_right and changed.kind is plan.JoinKind.LEFT:
+        of_right = _for_partners(changed, of_right)
+    return replace(changed, right=right) if of_right else changed, later + of_right
+
+
+def _without_own(
+    node: plan.Project, used: Set[PlanColumn], top: plan.QueryNode, depth: int
+) -> tuple[plan.QueryNode, list[Values]]:
+    values = dict(zip(node.columns, node.values, strict=True))
+    late = {column: value for column, value in values.items() if column not in used and _is_short(value, node.input)}
+    early = {column: value for column, value in values.items() if column not in late}
+    below, later = _without_late(node.input, columns_of(early.values()), top, depth - 1)
+    if not later and not (any(map(children, late.values())) and _has_far_more_rows(node, top)):
+        return node, []
+    return projected(below, early), [*later, late]
+
+
+def _is_short(value: Expression, rows: plan.QueryNode) -> bool:
+    """Whether it is a mere column, or its operands are short."""
+    operands = [ColumnValue(each) for each in columns_in(value) if each.type not in SHORT_TYPES and children(value)]
+    found = (known(each, (rows,)) for each in operands)
+    return sum(_WIDEST_BYTES if each is None else each.statistics.values.width for each in found) < _WIDEST_BYTES
+
+
+def _has_far_more_rows(node: plan.QueryNode, top: plan.QueryNode) -> bool:
+    """A correlated `top` has its rows many times, while the node's may be computed once and kept."""
+    is_large = estimated_rows(node) >= max(_LEAST_ROWS, estimated_rows(top) / _KEPT)
+    return is_large and not outer_columns(top) and all(map(has_statistics, table_scans(top)))
+
+
+def _for_partners(join: plan.Join, later: list[Values]) -> list[Values]:
+    """The values of the right side, as NULLs where its key is NULL; none if the join has no such key."""
+    sides = frozenset(join.left.columns), frozenset(join.right.columns)
+    pairs = (equated_sides(part, *sides) for whole in expressions(join) for part in conjuncts(whole))
+    key = next((pair[1].column for pair in pairs if pair and isinstance(pair[1], ColumnValue)), None)
+    if key is None:
+        return []
+    is_found = Not(IsNull(ColumnValue(replace(key, nullable=True))))
+
+    def or_null(value: Expression) -> Expression:
+        if isinstance(value, ColumnValue):
+            return ColumnValue(replace(value.column, nullable=True))
+        return only_if(is_found, value)
+
+    return [{replace(column, nullable=True): or_null(value) for column, value in each.items()} for each in later]

@@ -27,11 +27,11 @@ from mynode.sql.optimizer.single_rows import adds_no_rows, has_one_row
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn, columns_in, columns_of, is_volatile
 from mynode.sql.plan.parts import calls_volatile, expressions, outer_columns
 
-MOVING: Final = (plan.JoinKind.INNER, *plan.ONE_SIDED)
+_MOVING: Final = (plan.JoinKind.INNER, *plan.ONE_SIDED)
 
 
 def inner_first(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Join) or node.kind not in MOVING or node.condition is None:
+    if not isinstance(node, plan.Join) or node.kind not in _MOVING or node.condition is None:
         return node
     used = columns_in(node.condition)
     left, is_steady = node.left, not is_volatile(node.condition)
@@ -44,7 +44,7 @@ def inner_first(node: plan.QueryNode) -> plan.QueryNode:
     if _is_independent(node.right, used):
         return replace(node.right, left=inner_first(replace(node, right=node.right.left)))
     if isinstance(node.left, plan.Project) and _calls_for_each(node.left.input):
-        return projected_later(node, node.left, inner_first) or node
+        return _projected_later(node, node.left, inner_first) or node
     swapped = replace(node, left=node.right, right=left)
     return (is_steady and _before_subqueries(swapped)) or node
 
@@ -62,7 +62,7 @@ def _before_subqueries(node: plan.Join) -> plan.QueryNode | None:
             if not calls_volatile(left) and adds_no_rows(node):
                 return replace(left, input=inner_first(replace(node, left=left.input)))
         case plan.Project(plan.Apply() | plan.LookupJoin() | plan.Project()):
-            return projected_later(node, left, _before_subqueries)
+            return _projected_later(node, left, _before_subqueries)
     return None
 
 
@@ -82,7 +82,7 @@ def _calls_for_each(node: plan.QueryNode) -> TypeGuard[plan.LookupJoin]:
     )
 
 
-def projected_later(
+def _projected_later(
     node: plan.Join, left: plan.Project, move: Callable[[plan.Join], plan.QueryNode | None]
 ) -> plan.Project | None:
     """The join below the projection on its left side, if it needs no computed value, and can then `move`."""

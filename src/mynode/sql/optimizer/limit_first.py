@@ -19,6 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Set
 from dataclasses import replace
+from typing import TypeAlias
 
 from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import with_first_input
@@ -26,6 +27,8 @@ from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.optimizer.single_rows import adds_no_rows, is_one_to_one
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, children, columns_of, is_volatile
 from mynode.sql.plan.parts import calls_volatile, expressions, inputs, nodes, outer_columns
+
+Values: TypeAlias = dict[PlanColumn, Expression]
 
 
 def limit_first(node: plan.QueryNode) -> plan.QueryNode:
@@ -73,7 +76,7 @@ def _without_later(node: plan.QueryNode, later: list[plan.QueryNode]) -> plan.Qu
 def _stacked(steps: list[plan.QueryNode], rows: plan.QueryNode) -> plan.QueryNode:
     """The steps above the rows, with the first at the top."""
     for each in reversed(steps):
-        rows = _projected(rows, _values_of(each)) if isinstance(each, plan.Project) else with_first_input(each, rows)
+        rows = projected(rows, _values_of(each)) if isinstance(each, plan.Project) else with_first_input(each, rows)
     return rows
 
 
@@ -100,12 +103,12 @@ def _split(node: plan.Project, used: Set[PlanColumn]) -> tuple[plan.Project, pla
     return first, second
 
 
-def _values_of(node: plan.Project) -> dict[PlanColumn, Expression]:
+def _values_of(node: plan.Project) -> Values:
     return dict(zip(node.columns, node.values, strict=True))
 
 
-def _projected(rows: plan.QueryNode, values: dict[PlanColumn, Expression]) -> plan.QueryNode:
+def projected(rows: plan.QueryNode, values: Values) -> plan.QueryNode:
     """The rows with more columns."""
-    passed: dict[PlanColumn, Expression] = {column: ColumnValue(column) for column in rows.columns}
+    passed: Values = {column: ColumnValue(column) for column in rows.columns}
     every = passed | values
     return rows if every == passed else plan.Project(rows, tuple(every.values()), tuple(every))

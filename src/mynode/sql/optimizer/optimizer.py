@@ -98,8 +98,9 @@ def _joins_costly_rows(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Join) and (_is_costly(node.left) or _is_costly(node.right))
 
 
-def _joins_computed_values(node: plan.QueryNode) -> bool:
-    return isinstance(node, plan.Join) and any(isinstance(side, plan.Project) for side in inputs(node))
+def _rejects_combined_rows(node: plan.QueryNode) -> bool:
+    is_late_filter = isinstance(node, plan.Filter) and bool(inputs(node.input))
+    return is_late_filter or isinstance(node, plan.Join | plan.FirstOfEach)
 
 
 def _is_costly(node: plan.QueryNode) -> bool:
@@ -175,7 +176,7 @@ RULES: Final[tuple[Rule, ...]] = (
     late_rule("limit_with_ties", _is_page_after_additions),  # where no index has the order of the joins
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has
-    late_rule("compute_late", _joins_computed_values),  # once the order of the joins shows which reject rows
+    late_rule("compute_late", _rejects_combined_rows),  # once the order of the joins shows which reject rows
     choose_joins,
     keep_filtered,  # where neither an index nor a join helps
     top_n,
