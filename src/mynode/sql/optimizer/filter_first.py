@@ -23,8 +23,8 @@ from mynode.sql.optimizer.join_graph import JoinGraph
 from mynode.sql.optimizer.order_joins import MOST_EXACT, collect_inner_joins, is_inner
 from mynode.sql.optimizer.rewriting import change_inputs, with_first_input
 from mynode.sql.optimizer.single_rows import is_unique
-from mynode.sql.plan.expressions import PlanColumn, columns_of
-from mynode.sql.plan.parts import calls_volatile, expressions, inputs, outer_columns, table_scans
+from mynode.sql.plan.expressions import Constant, PlanColumn, columns_of
+from mynode.sql.plan.parts import calls_volatile, expressions, inputs, nodes, outer_columns, table_scans
 
 _REPEATS: Final = 3
 _LEAST_ROWS: Final = 2_000
@@ -56,7 +56,7 @@ def _with_early_tests(node: plan.QueryNode) -> plan.QueryNode:
 def _test_at(node: plan.QueryNode) -> tuple[list[plan.QueryNode], plan.QueryNode]:
     """The nodes of a test that cannot fail, from the top down, and its input."""
     if isinstance(node, plan.Join) and node.kind in plan.ONE_SIDED:
-        is_safe = all(map(is_plain, expressions(node))) and fails_for_no_row(node.right)
+        is_safe = all(map(is_plain, expressions(node))) and _cannot_fail(node.right)
         return [node] if is_safe else [], node.left
     steps: list[plan.QueryNode] = []
     if isinstance(node, plan.Filter) and isinstance(node.input, plan.Apply) and is_plain(node.condition):
@@ -68,7 +68,16 @@ def _test_at(node: plan.QueryNode) -> tuple[list[plan.QueryNode], plan.QueryNode
 
 def _is_safe(node: plan.Apply) -> bool:
     may_have_too_many = isinstance(node.question, plan.OnlyValue | plan.OnlyRow) and not is_unique(node.subquery)
-    return not may_have_too_many and all(map(is_plain, expressions(node))) and fails_for_no_row(node.subquery)
+    return not may_have_too_many and all(map(is_plain, expressions(node))) and _cannot_fail(node.subquery)
+
+
+def _cannot_fail(query: plan.QueryNode) -> bool:
+    """Unlike the sub-queries of `join_aggregates`, it can pass an outer value to a function, a window or a limit."""
+    counts = (
+        each for node in nodes(query) if isinstance(node, plan.Limit | plan.TiedLimit) for each in expressions(node)
+    )
+    has_functions = any(isinstance(node, plan.FunctionRows | plan.Windowed) for node in nodes(query))
+    return not has_functions and all(isinstance(each, Constant) for each in counts) and fails_for_no_row(query)
 
 
 def _repeated_input(joins: plan.QueryNode, needed: Set[PlanColumn]) -> plan.QueryNode | None:

@@ -12,7 +12,7 @@
 Such a join returns each left row exactly once (`single_rows`). It passes the sorts, filters, windows and other joins
 that do not use its columns, so these see the same rows in the same order. It passes no join that can repeat a row,
 because it could then run more often than before. The expressions and sub-queries that need its columns move with it.
-Those of a view that comes first in FROM also pass such joins.
+If FROM begins with a view, its select list moves behind the limit as well, past the joins that repeat no row.
 """
 
 from __future__ import annotations

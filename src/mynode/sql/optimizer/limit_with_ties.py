@@ -45,7 +45,7 @@ def limit_with_ties(node: plan.QueryNode) -> plan.QueryNode:
         room = _FEW * estimated_rows(rows) - tied_rows((key.value,), rows)
         if room < 1 or page_rows((node.limit, node.offset), next(table_scans(rows))) > room:
             return None
-        return plan.TiedLimit(plan.Sort(rows, (key,)), count, None, (key.value,))
+        return plan.TiedLimit(plan.Sort(rows, (key,), (count, None), has_ties=True), count, None, (key.value,))
 
     changed = _with_cut(sort.input, sort.keys[0], cut)
     return node if changed is None else replace(node, input=replace(sort, input=changed))

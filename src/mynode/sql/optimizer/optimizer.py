@@ -185,6 +185,7 @@ RULES: Final[tuple[Rule, ...]] = (
     skip_duplicates,
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
     skip_index,  # after sort_by_index, which may need the index for its order
+    late_rule("top_n_ties", lambda node: isinstance(node, plan.TiedLimit)),  # once the first key of a sort is final
     late_rule("flatten_laterals", lambda node: isinstance(node, plan.Apply | plan.LookupJoin)),
     late_rule("guard_subqueries", _keeps_subqueries),
     keep_results,  # last: the other rules do not look into kept results
