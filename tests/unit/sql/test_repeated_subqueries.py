@@ -1,6 +1,7 @@
 """A sub-query or a LATERAL runs only once for outer rows with the same values."""
 
 import re
+from contextlib import nullcontext
 
 import pytest
 
@@ -17,6 +18,7 @@ INSERT INTO c SELECT g, g % 17, g % 11 FROM generate_series(1, 500) g;
 CREATE INDEX ON c (k);
 ANALYZE
 """
+FIRST = "LEFT JOIN LATERAL (SELECT v FROM c WHERE c.k = o.x LIMIT 1) AS l ON true"
 
 
 @pytest.fixture(scope="module")
@@ -117,3 +119,18 @@ def test_a_guarded_subquery_also_waits_below_a_join_on_vectors(database, query):
     with vectors_everywhere():
         assert most_runs(database.copy(), query) == 9
         assert database.copy().rows(query) == database.rows(query)
+
+
+@pytest.mark.parametrize("way", [nullcontext, vectors_everywhere])
+@pytest.mark.parametrize(
+    ("lateral", "rest", "count"),
+    [
+        (FIRST, "JOIN c ON c.id = w.x WHERE y > 0", 810),
+        (FIRST, "WHERE y > 0 AND w.id IN (SELECT id FROM c WHERE k = 1)", 30),
+        (", LATERAL (SELECT count(*) FROM c WHERE c.v = o.x) AS n", "WHERE y > 0", 900),
+    ],
+)
+def test_an_error_in_an_unused_branch_passes_joins(database, way, lateral, rest, count):
+    view = f"SELECT *, CASE WHEN id < 0 THEN (SELECT id FROM c WHERE k <> o.id) ELSE 1 END AS y FROM o {lateral}"
+    with way():
+        assert database.copy().rows(f"SELECT sum(y), max(w::text) FROM ({view}) AS w {rest}")[0][0] == count

@@ -15,7 +15,7 @@ def lazy_below(project: plan.Project) -> Iterator[tuple[int, bool]]:
     Each comes with whether it must wait, because the plan has volatile calls. If not, a sub-query that every row needs
     is left out, so that it can run for many rows at once.
     """
-    node, used_by_others = project.input, set[PlanColumn]()
+    node, used_by_others = project.input, {column for column in project.columns if column.deferred}
     tested: Sequence[Expression] = project.values
     must_wait: bool | None = None
     while isinstance(node, plan.Apply | plan.Filter):

@@ -58,7 +58,7 @@ def _without_late(
     """The node without the values that can be computed above the `top`, and these in the order of their projections."""
     if not depth or not isinstance(node, (plan.Project, *_PASSED)) or any(map(is_volatile, expressions(node))):
         return node, []
-    if any(column.deferred for side in inputs(node) for column in side.columns):  # Passing one on raises its error.
+    if any(column.deferred for side in inputs(node) for column in side.columns):  # Their sub-queries could not wait.
         return node, []
     if isinstance(node, plan.Project):
         return _without_own(node, used, top, depth)

@@ -93,7 +93,5 @@ def _projected_later(
         return None
     condition = node.condition and replaced(node.condition, left.columns, left.values)
     added = () if node.kind in plan.ONE_SIDED else node.right.columns
-    if any(column.deferred for column in added):  # Passing one on would raise its error.
-        return None
     joined = move(replace(node, left=left.input, condition=condition))
     return None if joined is None else plan.Project(joined, (*left.values, *map(ColumnValue, added)), node.columns)

@@ -70,8 +70,7 @@ def is_inner(node: plan.QueryNode) -> bool:
 def _ordered(node: plan.QueryNode) -> plan.QueryNode:
     if not is_inner(node):
         return node
-    has_deferred = any(column.deferred for column in node.columns)  # A projection would raise their errors.
-    inputs, conditions = collect_inner_joins(node if has_deferred else _opened(node))
+    inputs, conditions = collect_inner_joins(_opened(node))
     if len(inputs) < 3:
         return node
     graph = join_graph.JoinGraph(inputs, conditions)

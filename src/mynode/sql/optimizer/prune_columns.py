@@ -10,7 +10,7 @@ An unused left join that cannot add rows is removed. Of indexes that serve equal
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Iterable, Set
 from dataclasses import replace
 from typing import Final, TypeAlias, assert_never
 
@@ -20,7 +20,7 @@ from mynode.sql import plan
 from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.late import fetch_late
 from mynode.sql.optimizer.single_rows import is_one_to_one
-from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of, is_volatile
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.parts import (
     below_filter,
     calls_volatile,
@@ -163,8 +163,20 @@ def _project(node: plan.Project, wanted: Wanted) -> plan.QueryNode:
     kept = [(value, column) for value, column in pairs if column in wanted or is_volatile(value)]
     if not kept:
         return _pruned(node.input, frozenset())
-    values = tuple(value for value, _ in kept)
-    return plan.Project(_pruned(node.input, columns_of(values)), values, tuple(column for _, column in kept))
+    values, columns = zip(*kept, strict=True)
+    return _projection(_pruned(node.input, columns_of(values)), values, columns)
+
+
+def _projection(rows: plan.QueryNode, values: Iterable[Expression], columns: tuple[PlanColumn, ...]) -> plan.Project:
+    """A deferred column that is only passed on keeps its error for a later node, so its value is read as a plain one.
+
+    No earlier rule may do this, because it could then put that value into an expression.
+    """
+    passed = (
+        ColumnValue(replace(column, deferred=False)) if column.deferred and value == ColumnValue(column) else value
+        for value, column in zip(values, columns, strict=True)
+    )
+    return plan.Project(rows, tuple(passed), columns)
 
 
 def _aggregation(node: plan.Aggregation, wanted: Wanted) -> plan.QueryNode:
@@ -208,7 +220,7 @@ def _narrowed(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
     kept = tuple(column for column in pruned.columns if column in wanted_here)
     if len(kept) == len(pruned.columns) or not isinstance(pruned, plan.Scan | plan.Filter | plan.Join):
         return pruned
-    return plan.Project(pruned, tuple(map(ColumnValue, kept)), kept)
+    return _projection(pruned, map(ColumnValue, kept), kept)
 
 
 def _lightened(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
