@@ -6,6 +6,7 @@ the plan as EXPLAIN prints it, before and after. Rules that weigh alternatives u
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import Final, TypeGuard
 
 from mynode.sql import plan
@@ -42,6 +43,7 @@ from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.usable_paths import note_computed_paths
 from mynode.sql.optimizer.use_index import use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
+from mynode.sql.plan.expressions import children
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import below_filter, inputs, nodes, nodes_read_whole
 
@@ -98,9 +100,9 @@ def _joins_costly_rows(node: plan.QueryNode) -> bool:
     return isinstance(node, plan.Join) and (_is_costly(node.left) or _is_costly(node.right))
 
 
-def _rejects_combined_rows(node: plan.QueryNode) -> bool:
-    is_late_filter = isinstance(node, plan.Filter) and bool(inputs(node.input))
-    return is_late_filter or isinstance(node, plan.Join | plan.FirstOfEach)
+def _rejects_computed_rows(node: plan.QueryNode) -> bool:
+    near = islice(nodes(node), _NEAR_NODES) if isinstance(node, plan.Join | plan.Filter | plan.FirstOfEach) else ()
+    return any(isinstance(each, plan.Project) and any(map(children, each.values)) for each in near)
 
 
 def _is_costly(node: plan.QueryNode) -> bool:
@@ -141,6 +143,8 @@ def _fetches_all(node: plan.QueryNode) -> TypeGuard[plan.Scan]:
     return isinstance(node.access, plan.FullScan) and node.fetches and node.key is None
 
 
+_NEAR_NODES: Final = 40
+"""Looking further down from each join of a long chain would take quadratic time."""
 _CACHED_ROWS: Final = 100_000
 """A smaller table soon has its rows in the cache, where an index finds them as fast as a sort would order them."""
 
@@ -176,7 +180,7 @@ RULES: Final[tuple[Rule, ...]] = (
     late_rule("limit_with_ties", _is_page_after_additions),  # where no index has the order of the joins
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has
-    late_rule("compute_late", _rejects_combined_rows),  # once the order of the joins shows which reject rows
+    late_rule("compute_late", _rejects_computed_rows),  # once the order of the joins shows which reject rows
     choose_joins,
     keep_filtered,  # where neither an index nor a join helps
     top_n,
