@@ -65,3 +65,12 @@ def test_a_volatile_list_is_computed_for_all_rows(database):
     own = database.copy()
     own.rows("SELECT n FROM (SELECT shop_id, nextval('s') AS n FROM sale) v JOIN shop ON id = shop_id WHERE city = 1")
     assert own.rows("SELECT nextval('s')") == [(3001,)]
+
+
+@pytest.mark.parametrize("way", [nullcontext, vectors_everywhere])
+def test_a_costly_side_of_a_join_waits_for_a_row_of_the_other(database, way):
+    best = "SELECT a.shop_id FROM v AS a JOIN v AS b USING (shop_id) ORDER BY a.part + b.part LIMIT 1"
+    with way():
+        assert (
+            database.copy().rows(f"SELECT id FROM shop JOIN ({best}) AS s ON shop_id = city WHERE city + id < 0") == []
+        )

@@ -100,7 +100,8 @@ from mynode.sql.execution.vectors.choice import (
 )
 from mynode.sql.optimizer.bets import knowledge_in
 from mynode.sql.optimizer.condition_order import early_parts
-from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
+from mynode.sql.optimizer.costs import left_goes_first
+from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.plan.expressions import (
     AggregateCall,
     And,

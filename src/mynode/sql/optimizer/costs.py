@@ -66,6 +66,8 @@ _READ_LOCKED: Final = 0.8
 _MOST_ROWS: Final = 0.2
 """An index is not worth reading for this share of a table."""
 _SMALL_TABLE: Final = 1_000
+_COSTLY_SIDE: Final = 5_000
+_FAR_MORE: Final = 4
 
 
 @memoized
@@ -234,6 +236,19 @@ def reads_most_rows(scan: plan.Scan) -> bool:
 def matching_cost(left_rows: float, right_rows: float, *, hashed: bool) -> float:
     """The cost of finding the matching pairs of rows: by a hash table of the right side, or by testing every pair."""
     return left_rows * PROBED + right_rows * HASHED if hashed else left_rows * right_rows * PAIRED
+
+
+def left_goes_first(node: plan.Join) -> bool:
+    """Whether a hash join should first see if its left side has rows.
+
+    A left or anti join reads that side anyway. An inner or semi join needs neither side if the other one is empty. It
+    begins with the side that has fewer rows, unless that one costs far more.
+    """
+    if node.kind not in (plan.JoinKind.INNER, plan.JoinKind.SEMI):
+        return node.kind is not plan.JoinKind.FULL
+    if node.kind is plan.JoinKind.SEMI and estimated_rows(node.left) < estimated_rows(node.right):
+        return True
+    return (cost := cost_of(node.right)) > _COSTLY_SIDE and _FAR_MORE * cost_of(node.left) < cost
 
 
 def estimates_of(statement: plan.Explain) -> dict[int, explain.Estimate]:

@@ -343,17 +343,6 @@ def _joined(node: plan.Join) -> float:
     return max(rows, 1) if node.kind is plan.JoinKind.INNER else max(rows, left)
 
 
-def left_goes_first(node: plan.Join) -> bool:
-    """Whether a hash join should first see if its left side has rows.
-
-    A left or anti join reads that side anyway. A semi join does not if its right side is empty, so the smaller side
-    goes first. An inner join hashes its smaller side.
-    """
-    if node.kind is plan.JoinKind.SEMI:
-        return estimated_rows(node.left) < estimated_rows(node.right)
-    return node.kind in (plan.JoinKind.LEFT, plan.JoinKind.ANTI)
-
-
 def _equalities(node: plan.Join) -> tuple[list[tuple[Expression, Expression]], list[Expression]]:
     """The pairs of values that a join wants to be equal, and its other conditions."""
     conditions = () if node.condition is None else conjuncts(node.condition)

@@ -50,7 +50,8 @@ from mynode.sql.execution.vectors.sorted_groups import SortedAggregation
 from mynode.sql.execution.vectors.sorting import Sort
 from mynode.sql.execution.vectors.spilling import for_readers
 from mynode.sql.execution.with_queries import WithQuery, offered, scanned, shared
-from mynode.sql.optimizer.estimate import estimated_rows, left_goes_first
+from mynode.sql.optimizer.costs import left_goes_first
+from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.optimizer.usable_paths import keys_of
