@@ -4,6 +4,7 @@ from contextlib import nullcontext
 
 import pytest
 
+from mynode.base.sql_errors import DivisionByZeroError
 from tests.support.sql_database import SqlDatabase
 from tests.support.vectors import vectors_everywhere
 
@@ -74,3 +75,11 @@ def test_a_costly_side_of_a_join_waits_for_a_row_of_the_other(database, way):
         assert (
             database.copy().rows(f"SELECT id FROM shop JOIN ({best}) AS s ON shop_id = city WHERE city + id < 0") == []
         )
+
+
+def test_a_value_stays_below_a_join_that_can_repeat_its_rows(database):
+    own = database.copy()
+    own.rows("CREATE TABLE visit AS SELECT g % 3000 AS sale_id, g FROM generate_series(1, 9000) g")
+    own.rows("ANALYZE visit")
+    with pytest.raises(DivisionByZeroError):
+        own.rows("SELECT sum(part) FROM visit JOIN v ON v.id = sale_id WHERE g % 1000 = (SELECT min(g) FROM visit)")

@@ -3,7 +3,7 @@
     SELECT * FROM (SELECT shop_id, to_char(day, 'Dy') FROM sale) AS v JOIN shop ON id = shop_id WHERE city = 'Graz'
 
 calls `to_char` only for the sales in that city. A value can also pass sorts, windows and sub-queries that do not use
-it. From the optional side of a left join, it stays NULL for the rows without a partner.
+it, but no join that repeats rows. From the optional side of a left join, it stays NULL for the rows without a partner.
 
 The nodes in between hold its operands instead, so statistics must show that these are short. For the sub-queries of a
 view, see `inner_first` and `reduce_groups`.
@@ -17,10 +17,11 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import equated_sides
-from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.optimizer.estimate import estimated_rows, has_statistics, values_in_table
 from mynode.sql.optimizer.limit_first import Values, projected
 from mynode.sql.optimizer.rewriting import with_first_input
-from mynode.sql.optimizer.selectivity import known
+from mynode.sql.optimizer.selectivity import known, origin
+from mynode.sql.optimizer.single_rows import adds_no_rows
 from mynode.sql.plan.expressions import (
     ColumnValue,
     Expression,
@@ -58,21 +59,37 @@ def _without_late(
     """The node without the values that can be computed above the `top`, and these in the order of their projections."""
     if not depth or not isinstance(node, (plan.Project, *_PASSED)) or any(map(is_volatile, expressions(node))):
         return node, []
-    if any(column.deferred for side in inputs(node) for column in side.columns):  # Their sub-queries could not wait.
+    if any(column.deferred for side in inputs(node) for column in side.columns):  # A move would run them for each row.
         return node, []
     if isinstance(node, plan.Project):
         return _without_own(node, used, top, depth)
     used = used | columns_of(expressions(node)).union(*map(outer_columns, inputs(node)[1:]))
-    if isinstance(node, plan.Join) and node.kind is plan.JoinKind.FULL:
-        return node, []
     first, later = _without_late(inputs(node)[0], used, top, depth - 1)
+    if later and isinstance(node, plan.Join | plan.LookupJoin) and _may_repeat_left(node):
+        later = []
     changed = with_first_input(node, first) if later else node
-    if not isinstance(changed, plan.Join) or changed.kind in plan.ONE_SIDED:
+    if not isinstance(changed, plan.Join) or changed.kind not in (plan.JoinKind.INNER, plan.JoinKind.LEFT):
         return changed, later
     right, of_right = _without_late(changed.right, used, top, depth - 1)
-    if of_right and changed.kind is plan.JoinKind.LEFT:
-        of_right = _for_partners(changed, of_right)
+    if not of_right or _may_repeat_left(replace(changed, left=changed.right, right=changed.left)):
+        return changed, later
+    of_right = _for_partners(changed, of_right) if changed.kind is plan.JoinKind.LEFT else of_right
     return replace(changed, right=right) if of_right else changed, later + of_right
+
+
+def _may_repeat_left(join: plan.Join | plan.LookupJoin) -> bool:
+    """If it can, a wrong estimate could multiply the work. A full join counts, too, since it adds rows."""
+    if not isinstance(join, plan.Join) or join.kind is plan.JoinKind.FULL:
+        return not adds_no_rows(join)
+    places = filter(None, (origin(key, (join.right,)) for key in _right_keys(join)))
+    has_unique_key = any(values_in_table(scan, ordinal) >= scan.table_rows for scan, ordinal in places)
+    return not (has_unique_key or adds_no_rows(join)) and any(table_scans(join.right))
+
+
+def _right_keys(join: plan.Join) -> list[Expression]:
+    sides = frozenset(join.left.columns), frozenset(join.right.columns)
+    pairs = (equated_sides(part, *sides) for whole in expressions(join) for part in conjuncts(whole))
+    return [pair[1] for pair in pairs if pair]
 
 
 def _without_own(
@@ -89,7 +106,9 @@ def _without_own(
 
 def _is_short(value: Expression, rows: plan.QueryNode) -> bool:
     """Whether it is a mere column, or its operands are short."""
-    operands = [ColumnValue(each) for each in columns_in(value) if each.type not in SHORT_TYPES and children(value)]
+    if isinstance(value, ColumnValue):
+        return True
+    operands = [ColumnValue(each) for each in columns_in(value) if each.type not in SHORT_TYPES]
     found = (known(each, (rows,)) for each in operands)
     return sum(_WIDEST_BYTES if each is None else each.statistics.values.width for each in found) < _WIDEST_BYTES
 
@@ -102,9 +121,7 @@ def _has_far_more_rows(node: plan.QueryNode, top: plan.QueryNode) -> bool:
 
 def _for_partners(join: plan.Join, later: list[Values]) -> list[Values]:
     """The values of the right side, as NULLs where its key is NULL; none if the join has no such key."""
-    sides = frozenset(join.left.columns), frozenset(join.right.columns)
-    pairs = (equated_sides(part, *sides) for whole in expressions(join) for part in conjuncts(whole))
-    key = next((pair[1].column for pair in pairs if pair and isinstance(pair[1], ColumnValue)), None)
+    key = next((each.column for each in _right_keys(join) if isinstance(each, ColumnValue)), None)
     if key is None:
         return []
     is_found = Not(IsNull(ColumnValue(replace(key, nullable=True))))

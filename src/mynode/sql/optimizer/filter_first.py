@@ -72,11 +72,13 @@ def _is_safe(node: plan.Apply) -> bool:
 
 
 def _cannot_fail(query: plan.QueryNode) -> bool:
-    """Unlike the sub-queries of `join_aggregates`, it can pass an outer value to a function, a window or a limit."""
+    """Whether it fails for no outer row. Functions, windows, limits and percentiles can reject their arguments."""
     counts = (
         each for node in nodes(query) if isinstance(node, plan.Limit | plan.TiedLimit) for each in expressions(node)
     )
     has_functions = any(isinstance(node, plan.FunctionRows | plan.Windowed) for node in nodes(query))
+    calls = (call for node in nodes(query) if isinstance(node, plan.Aggregation) for call in node.aggregates)
+    has_functions |= any(call.aggregate.keeps_values for call in calls)
     return not has_functions and all(isinstance(each, Constant) for each in counts) and fails_for_no_row(query)
 
 

@@ -110,7 +110,7 @@ def _can_be_split(node: plan.QueryNode, outer: Set[PlanColumn]) -> bool:
 
 def _may_move(left: plan.QueryNode, right: plan.QueryNode) -> bool:
     """Whether the right side runs for each left row, and the time of its calls does not matter."""
-    has_deferred = any(column.deferred for column in left.columns)  # Their sub-queries could not wait below a join.
+    has_deferred = any(column.deferred for column in left.columns)  # A join would run them for each row.
     return not (has_deferred or outer_columns(right).isdisjoint(left.columns) or is_volatile_plan(right))
 
 

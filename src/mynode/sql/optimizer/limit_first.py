@@ -85,7 +85,7 @@ def _can_pass(node: plan.QueryNode) -> bool:
         case plan.Join() | plan.LookupJoin() if not adds_no_rows(node):
             return False
         case plan.Join() | plan.LookupJoin() | plan.Project() | plan.Filter() | plan.Sort() | plan.Windowed():
-            return not any(column.deferred for column in inputs(node)[0].columns)  # Their sub-queries could not wait.
+            return not any(column.deferred for column in inputs(node)[0].columns)  # A move would run them for each row.
     return isinstance(node, plan.Apply) and not any(column.deferred for column in node.columns)
 
 

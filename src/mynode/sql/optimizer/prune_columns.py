@@ -170,7 +170,8 @@ def _project(node: plan.Project, wanted: Wanted) -> plan.QueryNode:
 def _projection(rows: plan.QueryNode, values: Iterable[Expression], columns: tuple[PlanColumn, ...]) -> plan.Project:
     """A deferred column that is only passed on keeps its error for a later node, so its value is read as a plain one.
 
-    No earlier rule may do this, because it could then put that value into an expression.
+    Only the last rule can afford that: an earlier one might merge the value into an expression, which would then
+    compute with the error instead of raising it.
     """
     passed = (
         ColumnValue(replace(column, deferred=False)) if column.deferred and value == ColumnValue(column) else value
