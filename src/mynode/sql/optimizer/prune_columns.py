@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Set
 from dataclasses import replace
+from itertools import compress
 from typing import Final, TypeAlias, assert_never
 
 from mynode.base.pausing import with_pauses
@@ -82,6 +83,10 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
             return _windowed(node, wanted)
         case plan.Distinct() | plan.Shared():
             return replace(node, input=prune_columns(node.input))
+        case plan.SetOperation(plan.SetOperator.UNION):
+            are_kept = [column in wanted for column in node.columns]
+            left, right = _picked(node.left, are_kept), _picked(node.right, are_kept)
+            return replace(node, left=left, right=right, columns=tuple(compress(node.columns, are_kept)))
         case plan.SetOperation() | plan.Recursion():
             return replace(node, left=prune_columns(node.left), right=prune_columns(node.right))
         case plan.Join() | plan.LookupJoin() if wanted.isdisjoint(node.right.columns) and is_one_to_one(node):
@@ -106,6 +111,13 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
             picked = {column: id_ for column, id_ in zip(node.columns, node.picked, strict=True) if column in wanted}
             return replace(node, columns=tuple(picked), picked=tuple(picked.values()))
     assert_never(node)
+
+
+def _picked(side: plan.QueryNode, are_kept: Iterable[bool]) -> plan.QueryNode:
+    """A side of UNION ALL with exactly these columns, in their order."""
+    columns = tuple(compress(side.columns, are_kept))
+    pruned = _pruned(side, frozenset(columns))
+    return pruned if pruned.columns == columns else _projection(pruned, map(ColumnValue, columns), columns)
 
 
 def _with_query(node: plan.With, users: plan.QueryNode) -> plan.QueryNode:
