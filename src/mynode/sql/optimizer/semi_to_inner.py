@@ -19,6 +19,7 @@ inner join can swap its sides and build the hash table of the left side once (se
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
@@ -28,7 +29,6 @@ from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, table_rows
 from mynode.sql.optimizer.rewriting import column_for, with_key
-from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.optimizer.use_index import first_columns
 from mynode.sql.plan.expressions import ColumnValue, Expression, conjuncts, substitute
@@ -94,10 +94,20 @@ def _is_by_key(node: plan.Join, keys: set[Expression]) -> bool:
         return estimated_rows(node.right) <= _FEW * table_rows(read)
     if estimated_rows(node.right) > _FEW * estimated_rows(node.left):
         return False
-    copied = filter(None, (origin(key, (node.left,)) for key in keys))
-    keys = keys | {ColumnValue(scan.table_columns[ordinal]) for scan, ordinal in copied}
-    scans = table_scans(node.left)
+    keys, scans = _with_sources(keys, node.left), table_scans(node.left)
     return any(not keys.isdisjoint((*map(ColumnValue, first_columns(scan)), *computed_keys(scan))) for scan in scans)
+
+
+def _with_sources(keys: set[Expression], rows: plan.QueryNode) -> set[Expression]:
+    """The keys, and what they stand for below the projections and in the branches of UNION ALL."""
+    found = set(keys)
+    for node in nodes(rows):
+        sources: list[Iterable[Expression]] = [node.values] if isinstance(node, plan.Project) else []
+        if isinstance(node, plan.SetOperation) and node.operator is plan.SetOperator.UNION:
+            sources = [map(ColumnValue, side.columns) for side in (node.left, node.right)]
+        for values in sources:
+            found |= {value for column, value in zip(node.columns, values, strict=True) if ColumnValue(column) in found}
+    return found
 
 
 def _next_in_key(scan: plan.Scan) -> Expression | None:
