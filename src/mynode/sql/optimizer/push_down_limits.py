@@ -14,6 +14,7 @@ the lower limit is 3. The rule applies to projections, sub-queries, barriers, th
 of a join without a condition, the branches of UNION ALL, and windows. For `(... UNION ALL ...) ORDER BY a LIMIT 2`,
 each branch is sorted, too.
 So is `t` for `t LEFT JOIN u ... GROUP BY t.id ORDER BY t.a LIMIT 2`, and for such a DISTINCT.
+A page that is sorted by a computed column of a view is cut first, and computes the other columns only for its rows.
 A filter on the rank in a window without partitions is a limit, too.
 """
 
@@ -31,8 +32,8 @@ from mynode.sql.optimizer.costs import page_rows
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
-from mynode.sql.optimizer.push_down_sorts import push_down_sorts
-from mynode.sql.optimizer.rewriting import replaced, with_first_input
+from mynode.sql.optimizer.push_down_sorts import keys_below, push_down_sorts
+from mynode.sql.optimizer.rewriting import replaced, with_first_input, would_swell
 from mynode.sql.optimizer.selectivity import are_known_at_start, known
 from mynode.sql.plan.expressions import (
     Call,
@@ -74,9 +75,18 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
     match below:
         case plan.Project() | plan.Apply() | plan.Barrier():
             return replace(below, input=push_down_limits(replace(node, input=below.input)))
+        case plan.Sort(plan.Project() as view, keys, None) if _can_follow(view, below) and _has_more(view, rows):
+            ordered = push_down_sorts(plan.Sort(view.input, keys)) if (keys := keys_below(keys, view)) else view.input
+            return replace(view, input=push_down_limits(replace(node, input=ordered)))
         case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Sort() | plan.Windowed():
             return replace(node, input=_with_limits(below, rows))
     return node
+
+
+def _can_follow(view: plan.Project, sort: plan.Sort) -> bool:
+    """Whether the projection can wait for the page. A sort below it would run its guarded sub-queries for each row."""
+    has_effects = any(map(is_volatile, view.values)) or any(column.deferred for column in view.input.columns)
+    return not has_effects and not any(would_swell(key.value, view) for key in sort.keys)
 
 
 def _first_rows(limit: int | None, offset: int | None) -> int | None:

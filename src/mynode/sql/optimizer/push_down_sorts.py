@@ -20,7 +20,7 @@ from dataclasses import replace
 
 from mynode.sql import plan
 from mynode.sql.optimizer.rewriting import merged_projections, replaced, would_swell
-from mynode.sql.plan.expressions import ColumnValue, Expression, columns_of, is_volatile
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, columns_of, is_volatile
 from mynode.sql.plan.parts import below_filter, is_plain_left_join
 
 
@@ -35,9 +35,9 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
     used = columns_of(key.value for key in keys)
     match node:
         case plan.Project() if not any(map(is_volatile, node.values)):
-            below = [replace(key, value=replaced(key.value, node.columns, node.values)) for key in keys]
+            below = keys_below(keys, node)
             if all(isinstance(key.value, ColumnValue) or _is_indexed(key.value, node.input) for key in below):
-                return replace(node, input=_sorted(node.input, below))
+                return replace(node, input=_sorted(node.input, below)) if below else node
         case plan.Barrier() if all(isinstance(key.value, ColumnValue) for key in keys):
             return replace(node, input=_sorted(node.input, keys))
         case plan.Apply() if node.column not in used:
@@ -48,6 +48,12 @@ def _sorted(node: plan.QueryNode, keys: Sequence[plan.SortKey]) -> plan.QueryNod
             # The rules for a page of distinct rows look for one projection above the joins.
             return _sorted(plan.Distinct(merged), keys)
     return plan.Sort(node, tuple(keys))
+
+
+def keys_below(keys: Sequence[plan.SortKey], node: plan.Project) -> tuple[plan.SortKey, ...]:
+    """The keys for the input of the projection. Constants, such as the rank of a branch of UNION ALL, are left out."""
+    below = (replace(key, value=replaced(key.value, node.columns, node.values)) for key in keys)
+    return tuple(key for key in below if not isinstance(key.value, Constant))
 
 
 def _is_indexed(value: Expression, node: plan.QueryNode) -> bool:
