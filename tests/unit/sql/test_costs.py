@@ -334,3 +334,22 @@ def test_a_sub_query_is_not_run_for_each_row_if_that_row_narrows_only_its_last_j
     query = f"SELECT count(*) FROM t WHERE id BETWEEN 297 AND 306 AND NOT {exists}"
     assert database.rows(query) == [(5,)]
     assert "Hash Anti Join" in str(database.rows(f"EXPLAIN {query}"))
+
+
+@pytest.mark.parametrize(
+    ("test", "looks_up"),
+    [
+        ("body LIKE '%word%'", False),
+        ("to_tsvector(body) @@ 'word'", True),
+        ("body @@ 'word'::tsquery", True),
+        ("kind = 1 AND to_tsvector(body) @@ 'word'", False),
+    ],
+)
+def test_a_join_spares_a_slow_function_most_rows(database: SqlDatabase, test: str, looks_up: bool) -> None:
+    database.execute(
+        "CREATE TABLE note AS SELECT n AS id, n % 50 AS kind, 'word' AS body FROM generate_series(1, 4000) n"
+    )
+    database.execute("CREATE INDEX ON note (id)")
+    database.execute("ANALYZE")
+    explained = str(database.rows(f"EXPLAIN SELECT note.id FROM t JOIN note ON note.id = v WHERE {test}"))
+    assert ("note_id_idx" in explained) == looks_up

@@ -19,11 +19,12 @@ from mynode.sql import plan
 from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, finds_single_rows, has_statistics, keys_in
 from mynode.sql.optimizer.memo import memo, memoized
 from mynode.sql.optimizer.rewriting import tops_of
-from mynode.sql.optimizer.selectivity import are_known_at_start
+from mynode.sql.optimizer.selectivity import are_known_at_start, passing_share
 from mynode.sql.plan import explain
-from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, walk
+from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, conjuncts, walk
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
 from mynode.sql.plan.parts import below_filter, inputs, nodes, outer_columns
+from mynode.values.types import TEXT
 
 READ: Final = 0.2
 """Reading one row in the order of its table."""
@@ -58,6 +59,11 @@ _ASKED: Final = 1.5
 """Giving one row the result of a sub-query, which need not run again."""
 _CALLED: Final = 10.0
 """Calling a short routine that is not inlined."""
+_ANALYZED: Final = 50.0
+"""Calling one of the `_SLOW` functions for a sentence."""
+_SLOW: Final = frozenset(
+    ("to_tsvector", "ts_headline", "word_similarity", "strict_word_similarity", "<%", "%>", "<<%", "%>>", "crypt")
+)
 _READ_BLINDLY: Final = 2.5
 """Reading one row of a whole table without statistics. It is high, because the shares that are guessed for such a table
 are often far too great, and an index is the safer choice."""
@@ -86,8 +92,8 @@ def cost_of(node: plan.QueryNode) -> float:
             return _cost_of_seeks(node) + _cost_of_sifting(node, grid) + estimated_rows(node) * row_cost(node.path)
         case plan.Scan():
             return _cost_of_seeks(node) + estimated_rows(node) * row_cost(node.path)
-        case plan.Filter(input=plan.Scan() as scan) if calls := routine_calls(node.condition):
-            return cost_of(scan) + estimated_rows(scan) * calls * _CALLED
+        case plan.Filter(input=plan.Scan() as scan) if each := _cost_of_calls(node.condition, scan):
+            return cost_of(scan) + estimated_rows(scan) * each
         case plan.CatalogRows():
             return RUN + estimated_rows(node) * READ
         case plan.LookupJoin():
@@ -135,6 +141,22 @@ def _cost_of_part(node: plan.QueryNode, rows: float) -> float:
     total = cost_of(node)
     first = _cost_of_first_row(node, total)
     return first + (total - first) * min(1, rows / max(1, estimated_rows(node)))
+
+
+def _cost_of_calls(condition: Expression, scan: plan.Scan) -> float:
+    """What routines and slow functions cost for each row of the scan. A row meets the parts until one rejects it."""
+    cost = 0.0
+    for part in reversed(conjuncts(condition)):
+        of_later_parts = cost and cost * passing_share((part,), scan)
+        cost = of_later_parts + sum(_cost_of_call(each) for each in walk(part) if isinstance(each, Call))
+    return cost
+
+
+def _cost_of_call(call: Call) -> float:
+    function = call.function
+    is_slow = function.name in _SLOW or (function.name == "@@" and function.parameters[0] is TEXT)
+    cost = _CALLED if function.routine is not None else _ANALYZED * is_slow
+    return cost if cost and columns_in(call) else 0
 
 
 def routine_calls(condition: Expression) -> int:
