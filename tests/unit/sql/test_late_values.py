@@ -72,9 +72,26 @@ def test_a_volatile_list_is_computed_for_all_rows(database):
 def test_a_costly_side_of_a_join_waits_for_a_row_of_the_other(database, way):
     best = "SELECT a.shop_id FROM v AS a JOIN v AS b USING (shop_id) ORDER BY a.part + b.part LIMIT 1"
     with way():
-        assert (
-            database.copy().rows(f"SELECT id FROM shop JOIN ({best}) AS s ON shop_id = city WHERE city + id < 0") == []
-        )
+        assert database.copy().rows(f"SELECT id FROM shop JOIN ({best}) AS s ON shop_id = city WHERE city > id") == []
+
+
+def test_a_side_that_can_fail_waits_for_a_row_of_the_costly_one(database):
+    own = database.copy()
+    own.rows("CREATE TABLE visit AS SELECT g % 50 AS shop_id, g FROM generate_series(1, 30000) g")
+    own.rows("ANALYZE visit")
+    assert own.rows("SELECT count(*) FROM sale JOIN visit USING (shop_id) WHERE g = 0 AND 9 / (id % 7) > 0") == [(0,)]
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT sum(y) FROM (SELECT id, 9 / (e - 1) y FROM sale, unnest(ARRAY[id]) e) s JOIN shop ON city = s.id - 2",
+        "SELECT sum(part) FROM v JOIN unnest('{1, 1}'::int[]) AS i ON i = shop_id",
+    ],
+)
+def test_a_value_stays_below_a_join_with_an_unknown_number_of_partners(database, query):
+    with pytest.raises(DivisionByZeroError):
+        database.copy().rows(query)
 
 
 def test_a_value_stays_below_a_join_that_can_repeat_its_rows(database):

@@ -35,7 +35,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     only_if,
 )
-from mynode.sql.plan.parts import expressions, inputs, outer_columns, table_scans
+from mynode.sql.plan.parts import expressions, inputs, nodes, outer_columns, table_scans
 from mynode.values.types import SHORT_TYPES
 
 _PASSED: Final = (plan.Filter, plan.Sort, plan.Windowed, plan.FirstOfEach, plan.Apply, plan.LookupJoin, plan.Join)
@@ -83,7 +83,8 @@ def _may_repeat_left(join: plan.Join | plan.LookupJoin) -> bool:
         return not adds_no_rows(join)
     places = filter(None, (origin(key, (join.right,)) for key in _right_keys(join)))
     has_unique_key = any(values_in_table(scan, ordinal) >= scan.table_rows for scan, ordinal in places)
-    return not (has_unique_key or adds_no_rows(join)) and any(table_scans(join.right))
+    is_counted = all(isinstance(each, plan.ValueRows) for each in nodes(join.right) if not inputs(each))
+    return not (has_unique_key or is_counted or adds_no_rows(join))
 
 
 def _right_keys(join: plan.Join) -> list[Expression]:

@@ -17,13 +17,14 @@ from typing import Final
 from mynode.relation.paths import AccessPath
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, finds_single_rows, has_statistics, keys_in
+from mynode.sql.optimizer.implied_conditions import is_plain
 from mynode.sql.optimizer.memo import memo, memoized
 from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.optimizer.selectivity import are_known_at_start, passing_share
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, conjuncts, walk
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
-from mynode.sql.plan.parts import below_filter, inputs, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, expressions, inputs, nodes, outer_columns
 from mynode.values.types import TEXT
 
 READ: Final = 0.2
@@ -264,13 +265,14 @@ def left_goes_first(node: plan.Join) -> bool:
     """Whether a hash join should first see if its left side has rows.
 
     A left or anti join reads that side anyway. An inner or semi join needs neither side if the other one is empty. It
-    begins with the side that has fewer rows, unless that one costs far more.
+    begins with the side that has fewer rows, unless that one costs far more, and the other computes nothing.
     """
     if node.kind not in (plan.JoinKind.INNER, plan.JoinKind.SEMI):
         return node.kind is not plan.JoinKind.FULL
     if node.kind is plan.JoinKind.SEMI and estimated_rows(node.left) < estimated_rows(node.right):
         return True
-    return (cost := cost_of(node.right)) > _COSTLY_SIDE and _FAR_MORE * cost_of(node.left) < cost
+    is_cheap = (cost := cost_of(node.right)) > _COSTLY_SIDE and _FAR_MORE * cost_of(node.left) < cost
+    return is_cheap and all(is_plain(value) for each in nodes(node.left) for value in expressions(each))
 
 
 def estimates_of(statement: plan.Explain) -> dict[int, explain.Estimate]:

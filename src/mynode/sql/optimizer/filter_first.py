@@ -7,7 +7,8 @@ tests each customer once, instead of each item, and the joins see only the custo
 semi or anti join of an EXISTS.
 
 Statistics must show that no join leaves far fewer of the table's rows. The test may now see rows without a partner, so
-nothing in it may fail. A page without groups keeps its order of work, because it may need only the first joined rows.
+nothing in it may fail, apart from the overflow of a sum. A page without groups keeps its order of work, because it may
+need only the first joined rows.
 """
 
 from __future__ import annotations

@@ -44,7 +44,8 @@ def inner_first(node: plan.QueryNode) -> plan.QueryNode:
     if _is_independent(node.right, used):
         return replace(node.right, left=inner_first(replace(node, right=node.right.left)))
     if isinstance(node.left, plan.Project) and _calls_for_each(node.left.input):
-        return _projected_later(node, node.left, inner_first) or node
+        can_wait = adds_no_rows(node) or all(isinstance(value, ColumnValue) for value in node.left.values)
+        return (can_wait and _projected_later(node, node.left, inner_first)) or node
     swapped = replace(node, left=node.right, right=left)
     return (is_steady and _before_subqueries(swapped)) or node
 
