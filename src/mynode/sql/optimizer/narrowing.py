@@ -11,14 +11,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
 from mynode.sql.optimizer.barriers import admitted
+from mynode.sql.optimizer.costs import RUN, cost_of
 from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.outer_to_inner import never_true
 from mynode.sql.plan.expressions import (
     ColumnValue,
+    Constant,
     Expression,
     PlanColumn,
     columns_in,
@@ -27,6 +31,8 @@ from mynode.sql.plan.expressions import (
     substitute,
 )
 from mynode.sql.plan.parts import partition_columns
+
+_TINY: Final = 5 * RUN
 
 
 class Narrowing(Frozen):
@@ -52,14 +58,14 @@ class Narrowing(Frozen):
             case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
                 return self._of_join(node, conditions)
             case plan.SetOperation(plan.SetOperator.UNION):
-                left, right = (
-                    self.of(side, _below(conditions, node.columns, [*map(ColumnValue, side.columns)]))
-                    for side in (node.left, node.right)
-                )
-                return left and right and replace(node, left=left, right=right)
+                return self._of_union(node, conditions)
             case plan.Barrier():
                 node, conditions = admitted(node, conditions)
             case plan.Project() if not any(map(is_volatile, node.values)):
+                pairs = zip(node.columns, node.values, strict=True)
+                nulls = {column for column, value in pairs if isinstance(value, Constant) and value.value is None}
+                if any(never_true(part, nulls) for part in conditions):  # a branch of UNION ALL without this column
+                    return plan.ValueRows((), node.columns)
                 conditions = _below(conditions, node.columns, node.values)
             case plan.Aggregation(more_keys=()):
                 conditions = _below(conditions, node.columns[: len(node.keys)], node.keys)
@@ -71,6 +77,13 @@ class Narrowing(Frozen):
                 return None
         below = self.of(node.input, conditions)
         return below and replace(node, input=below)
+
+    def _of_union(self, node: plan.SetOperation, conditions: Sequence[Expression]) -> plan.QueryNode | None:
+        """A tiny branch needs no index, because each look-up can read all of it."""
+        sides = node.left, node.right
+        found = [self.of(side, _below(conditions, node.columns, [*map(ColumnValue, side.columns)])) for side in sides]
+        left, right = (new or (old if cost_of(old) <= _TINY else None) for old, new in zip(sides, found, strict=True))
+        return replace(node, left=left, right=right) if left and right and any(found) else None
 
     def _of_join(self, node: plan.Join | plan.LookupJoin, conditions: Sequence[Expression]) -> plan.QueryNode | None:
         if (left := self.of(node.left, conditions)) is not None:

@@ -82,16 +82,16 @@ def _has_outer_join(node: plan.QueryNode) -> bool:
 def _reject_nulls(conditions: Sequence[Expression], side: plan.QueryNode) -> bool:
     """Whether the conditions reject every row in which all columns of this side are NULL."""
     columns = frozenset(side.columns)
-    return any(_never_true(condition, columns) for condition in conditions)
+    return any(never_true(condition, columns) for condition in conditions)
 
 
-def _never_true(condition: Expression, columns: Set[PlanColumn]) -> bool:
+def never_true(condition: Expression, columns: Set[PlanColumn]) -> bool:
     """Whether the condition is certainly FALSE or NULL when all these columns are NULL."""
     match condition:
         case And(operands):
-            return any(_never_true(operand, columns) for operand in operands)
+            return any(never_true(operand, columns) for operand in operands)
         case Or(operands):
-            return all(_never_true(operand, columns) for operand in operands)
+            return all(never_true(operand, columns) for operand in operands)
         case IsTruth(operand):
             return _is_null(operand, columns)
         case Call(function, (operand, _)) if function.name == "= ANY" and not function.takes_context:
