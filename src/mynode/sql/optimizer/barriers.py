@@ -27,6 +27,7 @@ from mynode.sql.plan.expressions import (
     children,
     columns_in,
     conjuncts,
+    is_built_in,
     is_fixed,
     is_steady,
     outer_columns_of,
@@ -44,8 +45,9 @@ def admitted(barrier: plan.Barrier, conditions: Sequence[Expression]) -> tuple[p
         is_membership = isinstance(part, Call) and part.function.name == "= ANY" and not part.function.takes_context
         operands = children(part) if is_membership else compared(part)
         computed = [operand for operand in operands if not isinstance(operand, _PLAIN)]
-        if computed and not (isinstance(part, Call | InList) and all(map(is_steady, computed))):
-            continue  # In an OR, the other operands may protect it from an error.
+        is_guarded = not isinstance(part, Call | InList)  # In an OR, the other operands may protect it from an error.
+        if not all(map(is_steady, computed)) or (is_guarded and any(map(_can_fail, computed))):
+            continue
         is_harmless = not any(_may_run_code(each) for operand in computed for each in walk(operand))
         if columns_in(part) <= stored and is_harmless and part not in computed:
             first |= dict.fromkeys(computed)
@@ -106,6 +108,11 @@ def computes_keys(node: plan.QueryNode) -> bool:
     sources = (below for below in nodes(node) if isinstance(below, plan.Scan | plan.FunctionRows))
     keys = (value for source in sources for value in expressions(source))
     return not all(isinstance(value, _PLAIN) for value in keys)
+
+
+def _can_fail(value: Expression) -> bool:
+    """False for a call such as `now()`, and for an integer that only gets a wider type."""
+    return not (is_plain(value) or (isinstance(value, Call) and not value.arguments and is_built_in(value)))
 
 
 def _may_run_code(part: Expression) -> bool:
