@@ -21,6 +21,7 @@ from __future__ import annotations
 from collections.abc import Sequence, Set
 from dataclasses import replace
 from functools import partial
+from math import inf
 from typing import Final
 
 from mynode.sql import plan
@@ -45,7 +46,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
 )
-from mynode.sql.plan.parts import is_volatile_plan, nodes, outer_columns, table_scans
+from mynode.sql.plan.parts import below_filter, is_volatile_plan, nodes, outer_columns, table_scans, unfiltered
 
 FEW_LOOKUPS: Final = 200
 """If the left side has at most this many rows, look-ups are used whatever their estimated cost."""
@@ -110,8 +111,12 @@ def _smaller_right(node: plan.Join) -> plan.Join:
     return replace(node, left=node.right, right=node.left, keys=keys)
 
 
-def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | None:
-    """The join as look-ups in the right table, through one or more access paths; None if no path fits."""
+def lookup_join(node: plan.Join, condition: Expression, *, ends_early: bool = False) -> plan.LookupJoin | None:
+    """The join as look-ups in the right table, through one or more access paths; None if no path fits.
+
+    Args:
+        ends_early: only its first rows are needed. So a table behind a barrier is looked up, however many rows follow.
+    """
     if node.kind is plan.JoinKind.FULL or is_volatile(condition):
         return None
     right: plan.QueryNode = node.right
@@ -126,14 +131,15 @@ def lookup_join(node: plan.Join, condition: Expression) -> plan.LookupJoin | Non
     if isinstance(right, plan.Scan):
         found = read(right, outer)
         return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
-    if (most := _most_per_lookup(node.left, right)) > RUN:
+    most = inf if ends_early and isinstance(unfiltered(right), plan.Scan) else _most_per_lookup(node)
+    if most > RUN:
         # Anything but a comparison of a column could fail for a row that the plan would have rejected.
         tests = comparisons([as_outer(part, left_columns) for part in conjuncts(condition)])
         hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
         inside = narrowing.Narrowing(read, _chosen).of(right, hints)
         if inside is not None and cost_of_lookup(node.kind, inside) < most:
             found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
-            return bet_on_few(plan.LookupJoin(node.kind, node.left, found, node.rows), cost_of(right))
+            return bet_on_few(plan.LookupJoin(node.kind, node.left, found, node.rows), cost_of(node.right))
     return None
 
 
@@ -149,11 +155,11 @@ def _computes(condition: Expression, given: Set[PlanColumn]) -> bool:
     return not all(isinstance(each, ColumnValue) or columns_in(each) <= given for each in operands)
 
 
-def _most_per_lookup(left: plan.QueryNode, right: plan.QueryNode) -> float:
+def _most_per_lookup(node: plan.Join) -> float:
     """What a look-up in a plan of several nodes may cost. Only a policy's volatile functions may run again."""
-    if is_volatile_plan(right) and not isinstance(right, plan.Barrier):
+    if is_volatile_plan(right := below_filter(node.right)) and not isinstance(right, plan.Barrier):
         return 0
-    return cost_of(right) / VECTOR_GAIN / max(_FEWEST_ASSUMED, estimated_rows(left))
+    return cost_of(node.right) / VECTOR_GAIN / max(_FEWEST_ASSUMED, estimated_rows(node.left))
 
 
 def _table_lookup(

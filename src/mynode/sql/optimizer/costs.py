@@ -93,8 +93,8 @@ def cost_of(node: plan.QueryNode) -> float:
             return _cost_of_seeks(node) + _cost_of_sifting(node, grid) + estimated_rows(node) * row_cost(node.path)
         case plan.Scan():
             return _cost_of_seeks(node) + estimated_rows(node) * row_cost(node.path)
-        case plan.Filter(input=plan.Scan() as scan) if each := _cost_of_calls(node.condition, scan):
-            return cost_of(scan) + estimated_rows(scan) * each
+        case plan.Filter(plan.Scan() | plan.Barrier() as table) if each := _cost_of_calls(node.condition, table):
+            return cost_of(table) + estimated_rows(table) * each
         case plan.CatalogRows():
             return RUN + estimated_rows(node) * READ
         case plan.LookupJoin():
@@ -144,11 +144,11 @@ def _cost_of_part(node: plan.QueryNode, rows: float) -> float:
     return first + (total - first) * min(1, rows / max(1, estimated_rows(node)))
 
 
-def _cost_of_calls(condition: Expression, scan: plan.Scan) -> float:
-    """What routines and slow functions cost for each row of the scan. A row meets the parts until one rejects it."""
+def _cost_of_calls(condition: Expression, rows: plan.QueryNode) -> float:
+    """What routines and slow functions cost for each of the rows. A row meets the parts until one rejects it."""
     cost = 0.0
     for part in reversed(conjuncts(condition)):
-        of_later_parts = cost and cost * passing_share((part,), scan)
+        of_later_parts = cost and cost * passing_share((part,), rows)
         cost = of_later_parts + sum(_cost_of_call(each) for each in walk(part) if isinstance(each, Call))
     return cost
 

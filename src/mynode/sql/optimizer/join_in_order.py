@@ -48,7 +48,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     substitute,
 )
-from mynode.sql.plan.parts import below_filter, expressions, inputs, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, expressions, inputs, is_volatile_plan, nodes, outer_columns, unfiltered
 from mynode.values.types import BIGINT
 
 _ONE: Final = Constant(1, BIGINT)
@@ -222,12 +222,8 @@ def _follows_function(node: plan.QueryNode) -> bool:
 def _tables(joins: plan.QueryNode) -> list[tuple[plan.QueryNode, plan.Scan]]:
     """The inputs with which the joins can begin, with their scans: tables with statistics, perhaps filtered."""
     parts, _ = collect_inner_joins(_split(joins)[0])
-    scans = ((each, _unfiltered(each)) for each in parts)
+    scans = ((each, unfiltered(each)) for each in parts)
     return [(each, scan) for each, scan in scans if isinstance(scan, plan.Scan) and has_statistics(scan)]
-
-
-def _unfiltered(node: plan.QueryNode) -> plan.QueryNode:
-    return _unfiltered(node.input) if isinstance(node, plan.Filter | plan.Barrier) else node
 
 
 def _kept_share(table: tuple[plan.QueryNode, plan.Scan]) -> float:
@@ -305,4 +301,4 @@ def _joined(join: plan.Join) -> plan.LookupJoin | None:
         is_one = isinstance(scan, plan.Scan) and finds_single_rows(scan) and estimated_rows(scan) <= 1
         is_quick = is_one and join.kind is plan.JoinKind.INNER and not is_volatile_plan(join.right)
         return plan.LookupJoin(join.kind, join.left, join.right, estimated_rows(join)) if is_quick else None
-    return lookup_join(replace(join, rows=estimated_rows(join)), join.condition)
+    return lookup_join(replace(join, rows=estimated_rows(join)), join.condition, ends_early=True)

@@ -46,7 +46,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, inputs, is_plain_left_join, nodes
+from mynode.sql.plan.parts import inputs, is_plain_left_join, nodes, unfiltered
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS
@@ -212,7 +212,7 @@ def _first_groups(page: plan.Limit, rows: Expression) -> plan.QueryNode | None:
     first: plan.QueryNode = table
     while isinstance(first, plan.Join) and first.kind is plan.JoinKind.LEFT:
         first = first.left
-    scan = below_filter(first)
+    scan = unfiltered(first)
     if not isinstance(scan, plan.Scan) or scan.table.primary_key is None:
         return None
     stored = list(map(ColumnValue, scan.table_columns))

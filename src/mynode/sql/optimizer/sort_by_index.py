@@ -42,7 +42,7 @@ from mynode.sql.optimizer.selectivity import are_known_at_start, known, passing_
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
 from mynode.sql.optimizer.use_index import Use, uses, without_index
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conjuncts, is_nullable
-from mynode.sql.plan.parts import below_filter, filter_conditions
+from mynode.sql.plan.parts import below_filter, filter_conditions, unfiltered
 from mynode.values.compare import has_labels
 from mynode.values.types import BIGINT
 
@@ -57,7 +57,7 @@ def sort_by_index(node: plan.QueryNode) -> plan.QueryNode:
         joined = _below_join(node, node.input)
         return (joined and bet(joined, rows_worth(joined, cost_of(node)))) or node
     if isinstance(barrier := below_filter(node.input), plan.Barrier):
-        return _behind(node, barrier) or node
+        return _behind(node, barrier) or _by_first_key(node)
     if (ordered := _without_sort(node)) is not node:
         return ordered
     shorter = _without_fixed_keys(node)
@@ -103,9 +103,9 @@ def _behind(node: plan.Sort, barrier: plan.Barrier) -> plan.QueryNode | None:
 
 def _by_first_key(node: plan.Sort) -> plan.Sort:
     """Sorts only the first rows in the order of the first key and their ties, if even its commonest value is rare."""
-    if node.first is None or len(node.keys) < 2 or not isinstance(node.input, plan.Scan | plan.Filter):
+    if node.first is None or len(node.keys) < 2:
         return node
-    scan = below_filter(node.input)
+    scan = unfiltered(node.input)
     if not isinstance(scan, plan.Scan) or finds_single_rows(scan) or not has_statistics(scan):
         return node
     if (column := known(node.keys[0].value, (scan,))) is None:
@@ -113,7 +113,7 @@ def _by_first_key(node: plan.Sort) -> plan.Sort:
     rows = estimated_rows(node.input)
     if (needed := wanted_rows(*node.first) + rows * column.statistics.greatest_share) > _FEW * rows:
         return node
-    ordered = _without_sort(plan.Sort(node.input, node.keys[:1], (Constant(round(needed), BIGINT), None)))
+    ordered = sort_by_index(plan.Sort(node.input, node.keys[:1], (Constant(round(needed), BIGINT), None)))
     if isinstance(ordered, plan.Sort):
         return node
     return replace(node, input=plan.TiedLimit(ordered, first_rows(*node.first), None, (node.keys[0].value,)))

@@ -131,6 +131,11 @@ def below_filter(node: plan.QueryNode) -> plan.QueryNode:
     return node.input if isinstance(node, plan.Filter) else node
 
 
+def unfiltered(node: plan.QueryNode) -> plan.QueryNode:
+    """The node below all filters and barriers, such as the scan of a table with a policy."""
+    return unfiltered(node.input) if isinstance(node, plan.Filter | plan.Barrier) else node
+
+
 def filter_conditions(node: plan.QueryNode) -> Sequence[Expression]:
     """The conjuncts of a filter. Other nodes have none."""
     return conjuncts(node.condition) if isinstance(node, plan.Filter) else ()
