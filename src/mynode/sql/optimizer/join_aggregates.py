@@ -92,6 +92,9 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
         totals = _with_late_errors(totals)
     if not _are_safe([each for each in nodes(totals.input) if not isinstance(each, plan.Filter | plan.Join)]):
         return node  # Conditions can be tested in any order, but a value is computed only for the rows that pass.
+    is_guarded = any(isinstance(each, plan.Barrier) and outer_columns(each) for each in nodes(totals))
+    if is_guarded and not fails_for_no_row(totals.input):
+        return node  # The conditions above a barrier are tested only for the rows that have passed it.
     others: list[plan.Apply] = []
     # The join goes below deferred sub-queries, because its projection would ask them for every row.
     while isinstance(rows, plan.Apply) and any(column.deferred for column in rows.columns):

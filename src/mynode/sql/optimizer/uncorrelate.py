@@ -34,7 +34,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     walk,
 )
-from mynode.sql.plan.parts import expressions, outer_columns
+from mynode.sql.plan.parts import outer_columns
 
 Uncorrelated: TypeAlias = tuple[plan.QueryNode, list[Expression]]
 """A sub-query that does not use the outer row, and the conditions of its join with the outer rows."""
@@ -66,7 +66,7 @@ def uncorrelated(node: plan.QueryNode, outer: Set[PlanColumn], *, only_existence
             if is_free and not any(uses(operand, outer) for operand in compared):
                 below = uncorrelated(source, outer, only_existence=only_existence)
                 return below and (replace(node, input=below[0]), below[1])
-        case plan.Barrier() if not any(uses(each, outer) for each in expressions(node)):
+        case plan.Barrier() if not any(uses(each, outer) for each in node.guards):
             below = uncorrelated(node.input, outer, only_existence=only_existence)
             if below and all(map(is_plain, below[1])):  # They have passed it on their way down; see `barriers`.
                 return replace(node, input=below[0]), below[1]
