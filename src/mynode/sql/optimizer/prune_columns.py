@@ -194,9 +194,8 @@ def _projection(rows: plan.QueryNode, values: Iterable[Expression], columns: tup
 
 def _aggregation(node: plan.Aggregation, wanted: Wanted) -> plan.QueryNode:
     width = len(node.keys)
-    kept = [
-        (call, column) for call, column in zip(node.aggregates, node.columns[width:], strict=True) if column in wanted
-    ]
+    pairs = zip(node.aggregates, node.columns[width:], strict=True)
+    kept = [(call, column) for call, column in pairs if column in wanted or is_volatile(call)]
     calls = tuple(call for call, _ in kept)
     keys = [key for each in (node.keys, *node.more_keys) for key in each]
     narrowed = _narrowed if any(call.order for call in calls) else _lightened  # ORDER BY holds all rows
@@ -209,7 +208,8 @@ def _aggregation(node: plan.Aggregation, wanted: Wanted) -> plan.QueryNode:
 
 
 def _windowed(node: plan.Windowed, wanted: Wanted) -> plan.QueryNode:
-    kept = [(call, result) for call, result in zip(node.calls, node.results, strict=True) if result in wanted]
+    pairs = zip(node.calls, node.results, strict=True)
+    kept = [(call, result) for call, result in pairs if result in wanted or is_volatile(call)]
     if not kept:
         return _pruned(node.input, wanted)
     calls = tuple(call for call, _ in kept)
