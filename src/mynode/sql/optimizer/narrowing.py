@@ -27,12 +27,14 @@ from mynode.sql.plan.expressions import (
     PlanColumn,
     columns_in,
     conjunction,
+    is_built_in,
     is_volatile,
     substitute,
 )
-from mynode.sql.plan.parts import partition_columns
+from mynode.sql.plan.parts import expressions, nodes, partition_columns
 
 _TINY: Final = 5 * RUN
+_PLAIN: Final = (plan.Scan, plan.ValueRows, plan.Filter, plan.Project, plan.SetOperation, plan.Barrier)
 
 
 class Narrowing(Frozen):
@@ -79,10 +81,12 @@ class Narrowing(Frozen):
         return below and replace(node, input=below)
 
     def _of_union(self, node: plan.SetOperation, conditions: Sequence[Expression]) -> plan.QueryNode | None:
-        """A tiny branch needs no index, because each look-up can read all of it."""
-        sides = node.left, node.right
-        found = [self.of(side, _below(conditions, node.columns, [*map(ColumnValue, side.columns)])) for side in sides]
-        left, right = (new or (old if cost_of(old) <= _TINY else None) for old, new in zip(sides, found, strict=True))
+        sides = [
+            (side, _below(conditions, node.columns, [*map(ColumnValue, side.columns)]))
+            for side in (node.left, node.right)
+        ]
+        found = [self.of(*each) for each in sides]
+        left, right = (new or _if_tiny(*each) for each, new in zip(sides, found, strict=True))
         return replace(node, left=left, right=right) if left and right and any(found) else None
 
     def _of_join(self, node: plan.Join | plan.LookupJoin, conditions: Sequence[Expression]) -> plan.QueryNode | None:
@@ -95,6 +99,13 @@ class Narrowing(Frozen):
         if isinstance(node, plan.Join) and node.whole_condition is not None:
             return self.choose(plan.Join(node.kind, node.left, node.right, node.whole_condition))
         return node
+
+
+def _if_tiny(branch: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Filter | None:
+    """The filtered branch of a UNION ALL, if each look-up can read all of it. What a function costs is unknown."""
+    are_plain = (isinstance(each, _PLAIN) and all(map(is_built_in, expressions(each))) for each in nodes(branch))
+    condition = conjunction(tuple(conditions))
+    return plan.Filter(branch, condition) if condition and cost_of(branch) <= _TINY and all(are_plain) else None
 
 
 def _rows_left(node: plan.Join | plan.LookupJoin, conditions: Sequence[Expression]) -> float | None:
