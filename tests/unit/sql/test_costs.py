@@ -353,3 +353,8 @@ def test_a_join_spares_a_slow_function_most_rows(database: SqlDatabase, test: st
     database.execute("ANALYZE")
     explained = str(database.rows(f"EXPLAIN SELECT note.id FROM t JOIN note ON note.id = v WHERE {test}"))
     assert ("note_id_idx" in explained) == looks_up
+
+
+def test_a_page_computes_a_column_once_if_several_keys_use_it(database: SqlDatabase) -> None:
+    query = "SELECT * FROM (SELECT id, md5(v::text) AS m FROM t) AS s ORDER BY m < 'a', m LIMIT 5"
+    assert "md5" not in str(database.rows(f"EXPLAIN {query}"))

@@ -21,7 +21,6 @@ from __future__ import annotations
 from collections.abc import Sequence, Set
 from dataclasses import replace
 from functools import partial
-from math import inf
 from typing import Final
 
 from mynode.sql import plan
@@ -29,7 +28,7 @@ from mynode.sql.optimizer import narrowing
 from mynode.sql.optimizer.bets import bet_on_few
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
 from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, cost_of_lookup, routine_calls, seeks
-from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.implied_conditions import compared, is_widening
 from mynode.sql.optimizer.join_arrays import by_elements
 from mynode.sql.optimizer.or_to_in import with_in_lists
@@ -115,7 +114,7 @@ def lookup_join(node: plan.Join, condition: Expression, *, ends_early: bool = Fa
     """The join as look-ups in the right table, through one or more access paths; None if no path fits.
 
     Args:
-        ends_early: only its first rows are needed. So a table behind a barrier is looked up, however many rows follow.
+        ends_early: only its first rows are needed. So a unique key behind a barrier serves any number of left rows.
     """
     if node.kind is plan.JoinKind.FULL or is_volatile(condition):
         return None
@@ -131,13 +130,14 @@ def lookup_join(node: plan.Join, condition: Expression, *, ends_early: bool = Fa
     if isinstance(right, plan.Scan):
         found = read(right, outer)
         return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
-    most = inf if ends_early and isinstance(unfiltered(right), plan.Scan) else _most_per_lookup(node)
-    if most > RUN:
+    most, may_find_one = _most_per_lookup(node), ends_early and isinstance(unfiltered(right), plan.Scan)
+    if most > RUN or may_find_one:
         # Anything but a comparison of a column could fail for a row that the plan would have rejected.
         tests = comparisons([as_outer(part, left_columns) for part in conjuncts(condition)])
         hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
         inside = narrowing.Narrowing(read, _chosen).of(right, hints)
-        if inside is not None and cost_of_lookup(node.kind, inside) < most:
+        finds_one = may_find_one and inside is not None and all(map(finds_single_rows, table_scans(inside)))
+        if inside is not None and (finds_one or cost_of_lookup(node.kind, inside) < most):
             found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
             return bet_on_few(plan.LookupJoin(node.kind, node.left, found, node.rows), cost_of(node.right))
     return None

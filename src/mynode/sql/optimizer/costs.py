@@ -155,7 +155,7 @@ def _cost_of_calls(condition: Expression, rows: plan.QueryNode) -> float:
 
 def _cost_of_call(call: Call) -> float:
     function = call.function
-    is_slow = function.name in _SLOW or (function.name == "@@" and function.parameters[0] is TEXT)
+    is_slow = function.name in _SLOW or (function.name == "@@" and function.parameters[:1] == (TEXT,))
     cost = _CALLED if function.routine is not None else _ANALYZED * is_slow
     return cost if cost and columns_in(call) else 0
 

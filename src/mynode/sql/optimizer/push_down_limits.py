@@ -20,6 +20,8 @@ A filter on the rank in a window without partitions is a limit, too.
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Sequence
 from dataclasses import replace
 from itertools import takewhile
 from operator import add, mul, sub
@@ -33,7 +35,7 @@ from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
 from mynode.sql.optimizer.push_down_sorts import keys_below, push_down_sorts
-from mynode.sql.optimizer.rewriting import replaced, with_first_input, would_swell
+from mynode.sql.optimizer.rewriting import replaced, with_first_input
 from mynode.sql.optimizer.selectivity import are_known_at_start, known
 from mynode.sql.plan.expressions import (
     Call,
@@ -42,11 +44,13 @@ from mynode.sql.plan.expressions import (
     Expression,
     ParameterValue,
     WindowCall,
+    children,
     columns_of,
     conjuncts,
     is_volatile,
+    walk,
 )
-from mynode.sql.plan.parts import inputs, is_plain_left_join, nodes, unfiltered
+from mynode.sql.plan.parts import inputs, is_plain_left_join, nodes, table_scans, unfiltered
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS
@@ -75,7 +79,7 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
     match below:
         case plan.Project() | plan.Apply() | plan.Barrier():
             return replace(below, input=push_down_limits(replace(node, input=below.input)))
-        case plan.Sort(plan.Project() as view, keys, None) if _can_follow(view, below) and _has_more(view, rows):
+        case plan.Sort(plan.Project() as view, keys, None) if _can_follow(view, keys, node):
             ordered = push_down_sorts(plan.Sort(view.input, keys)) if (keys := keys_below(keys, view)) else view.input
             return replace(view, input=push_down_limits(replace(node, input=ordered)))
         case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Sort() | plan.Windowed():
@@ -83,10 +87,14 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
     return node
 
 
-def _can_follow(view: plan.Project, sort: plan.Sort) -> bool:
-    """Whether the projection can wait for the page. A sort below it would run its guarded sub-queries for each row."""
-    has_effects = any(map(is_volatile, view.values)) or any(column.deferred for column in view.input.columns)
-    return not has_effects and not any(would_swell(key.value, view) for key in sort.keys)
+def _can_follow(view: plan.Project, keys: Sequence[plan.SortKey], page: plan.Limit) -> bool:
+    """Whether the projection is better computed for the page alone, although the sort then computes its keys, too."""
+    if any(map(is_volatile, view.values)) or any(column.deferred for column in view.input.columns):
+        return False  # A sort below it would run its guarded sub-queries for each row.
+    uses = Counter(part.column for key in keys for part in walk(key.value) if isinstance(part, ColumnValue))
+    if any(uses[column] > 1 and children(value) for column, value in zip(view.columns, view.values, strict=True)):
+        return False
+    return (scan := next(table_scans(view), None)) is not None and _is_short(page, view, scan)
 
 
 def _first_rows(limit: int | None, offset: int | None) -> int | None:
