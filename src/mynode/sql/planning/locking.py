@@ -7,6 +7,8 @@ another filter at the bottom leaves out the rows that are known to be locked:
       Limit
         Filter: row_is_free(key)
           Scan on job
+
+A view or a sub-query in FROM is planned with the clause of its query. Its locks then move to the top of that query.
 """
 
 from __future__ import annotations
@@ -27,10 +29,11 @@ from mynode.sql.binding.scope import Scope
 from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.functions.records import ROW_KEYS
 from mynode.sql.functions.row_locks import IS_FREE, LOCK_ROW
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, PlanColumn
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, PlanColumn, columns_of
 from mynode.sql.plan.result import ROW_KEY
 from mynode.sql.planning.select_list import Output
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.ast.walking import walk
 from mynode.values.types import TEXT
 
 _WITHOUT_ROWS: Final = "FOR UPDATE is not allowed with"
@@ -72,6 +75,11 @@ class LockedRows(Frozen):
     table: str
     mode: str
     wait: ast.LockWait
+
+    def lock(self) -> Call:
+        """The condition that notes the lock of a row."""
+        clause = Constant(f"{self.mode} {self.wait.value}".rstrip(), TEXT)
+        return Call(LOCK_ROW, (ColumnValue(self.key), Constant(self.table, TEXT), clause))
 
 
 def clauses_for(locking: Sequence[ast.Locking], name: str) -> tuple[ast.Locking, ...]:
@@ -130,9 +138,41 @@ def free_rows(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryN
     return node
 
 
-def key_outputs(locked: Sequence[LockedRows]) -> list[Output]:
+def without_passed_locks(node: plan.QueryNode, select: ast.Select) -> tuple[plan.QueryNode, list[Call]]:
+    """FROM without the locks of its views and sub-queries but with their keys, and these locks.
+
+    They stay where they are if a sub-query has its own clause, because it must lock all its rows.
+    """
+    rows, locks = _without_locks(node)
+    has_own = locks and any(isinstance(each, ast.Locking) for source in select.sources for each in walk(source))
+    return (node, []) if has_own else (rows, locks)
+
+
+def _without_locks(node: plan.QueryNode) -> tuple[plan.QueryNode, list[Call]]:
+    match node:
+        case plan.Filter(rows, Call() as lock) if lock.function is LOCK_ROW:
+            rows, locks = _without_locks(rows)
+            return rows, [*locks, lock]
+        case plan.Filter() | plan.Apply():
+            rows, locks = _without_locks(node.input)
+            return replace(node, input=rows) if locks else node, locks
+        case plan.Project():
+            rows, locks = _without_locks(node.input)
+            keys = sorted(columns_of(locks), key=lambda key: key.id)
+            wider = (
+                plan.Project(rows, (*node.values, *map(ColumnValue, keys)), (*node.columns, *keys)) if locks else node
+            )
+            return wider, locks
+        case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
+            left, locks = _without_locks(node.left)
+            right, more = _without_locks(node.right) if node.kind is plan.JoinKind.INNER else (node.right, [])
+            return replace(node, left=left, right=right) if locks or more else node, locks + more
+    return node, []
+
+
+def key_outputs(locks: Sequence[Call]) -> list[Output]:
     """The keys as the last columns of the select list."""
-    return [Output(ROW_KEY, ColumnValue(rows.key)) for rows in locked]
+    return [Output(ROW_KEY, lock.arguments[0]) for lock in locks]
 
 
 def keys_for_cursor(scope: Scope, locked: Sequence[LockedRows]) -> Output:
@@ -143,14 +183,13 @@ def keys_for_cursor(scope: Scope, locked: Sequence[LockedRows]) -> Output:
     return Output(ROW_KEY, Call(ROW_KEYS, tuple(map(ColumnValue, keys))) if keys else Constant((), ROW_KEYS.result))
 
 
-def with_locks(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryNode:
+def with_locks(node: plan.QueryNode, locks: Sequence[Call]) -> plan.QueryNode:
     """The node, whose last columns are those of `key_outputs`, with its rows locked and without these columns."""
-    if not locked:
+    if not locks:
         return node
-    shown, keys = node.columns[: -len(locked)], node.columns[-len(locked) :]
-    for rows, key in zip(locked, keys, strict=True):
-        clause = Constant(f"{rows.mode} {rows.wait.value}".rstrip(), TEXT)
-        node = plan.Filter(node, Call(LOCK_ROW, (ColumnValue(key), Constant(rows.table, TEXT), clause)))
+    shown, keys = node.columns[: -len(locks)], node.columns[-len(locks) :]
+    for lock, key in zip(locks, keys, strict=True):
+        node = plan.Filter(node, Call(LOCK_ROW, (ColumnValue(key), *lock.arguments[1:])))
     return plan.Project(node, tuple(map(ColumnValue, shown)), shown)
 
 

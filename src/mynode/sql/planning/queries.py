@@ -63,6 +63,7 @@ from mynode.sql.planning.locking import (
     refuse_functions,
     with_clauses,
     with_locks,
+    without_passed_locks,
 )
 from mynode.sql.planning.select_list import (
     HIDDEN,
@@ -270,7 +271,8 @@ class QueryPlanner:
         rows = self.rows(select.sources, locking=query.locking)
         node, scope = rows.node, rows.scope
         locked = locked_rows(query, scope, self._tables) if query.locking else ()
-        node = free_rows(node, locked)
+        node, locks = without_passed_locks(node, select) if query.locking else (node, [])
+        node, locks = free_rows(node, locked), [*locks, *(each.lock() for each in locked)]
         if select.where is not None:
             node = self.filtered(node, scope, select.where)
         scope = scope.with_nulls() if select.grouping_sets else scope
@@ -279,7 +281,7 @@ class QueryPlanner:
         binder.allow_windows(select.windows)
         outputs = self._outputs(select.items, scope, binder)
         width = len(outputs)
-        outputs += key_outputs(locked)
+        outputs += key_outputs(locks)
         pending = binder.take_pending(remember=True)
         group_binder = self.binder(scope, "GROUP BY").with_results_of(binder)
         items = group_items(select, outputs, scope, group_binder)
@@ -326,7 +328,7 @@ class QueryPlanner:
                 node = plan.Filter(with_subqueries(node, [*grouping.take_repeated(), *needed]), having)
         elif binder.groupings:
             raise wrong_grouping(min(binder.groupings.values()))
-        return with_locks(self._selected(*self._windowed(node, chosen, query), select, query), locked)
+        return with_locks(self._selected(*self._windowed(node, chosen, query), select, query), locks)
 
     def filtered(self, node: plan.QueryNode, scope: Scope, where: ast.Expression) -> plan.QueryNode:
         """The rows that pass a WHERE."""
