@@ -67,10 +67,13 @@ async def test_locks_hold_for_many_rows_in_sub_queries_and_in_views(nursery, aut
         ("SELECT id FROM (SELECT * FROM v) AS s ORDER BY minus LIMIT 1 FOR UPDATE", [1, 2]),
         ("SELECT v.id FROM t JOIN v ON v.id = t.id + 1 WHERE t.n = 10 FOR UPDATE OF v", [1, 3]),
         ("SELECT v.id FROM v LEFT JOIN t ON false ORDER BY 1 LIMIT 1 FOR UPDATE OF v", [2, 3]),
+        ("SELECT a FROM (t JOIN v ON v.id = t.id + 1) AS j (a) WHERE n = 10 FOR UPDATE", [3]),
+        ("SELECT a FROM (v JOIN t ON v.id = t.id + 1) AS j (a), t WHERE j.n = 10 AND t.n = 30 FOR UPDATE OF j", [3]),
+        ("SELECT a FROM (t LEFT JOIN t AS u ON u.id = t.id + 1) AS j (a) WHERE a = 1 FOR UPDATE", [2, 3]),
         ("SELECT id FROM (SELECT id FROM t FOR UPDATE) AS s ORDER BY -id LIMIT 1 FOR UPDATE", []),
     ],
 )
-async def test_a_query_of_a_view_locks_only_the_rows_that_it_returns(nursery, autojump_clock, query, free):
+async def test_views_and_named_joins_lock_the_rows_that_the_query_returns(nursery, autojump_clock, query, free):
     async with users(nursery, *TABLE, "CREATE VIEW v AS SELECT id, -n AS minus FROM t") as (_, (a, b, _)):
         assert len(await a("BEGIN", query)) == 1
         assert await b("SELECT id FROM t FOR SHARE SKIP LOCKED") == free

@@ -95,6 +95,7 @@ class Source(Frozen):
         is_value: it is a function with one column, so its name means this column rather than a row.
         row: in a view, the table's columns as they are now, for a whole row. `columns` are those that the view knows.
         xmax: in the RETURNING of an upsert, a hidden column that is 1 for updated rows and 0 for inserted ones.
+        joined: for the alias of a join, the sources that it hides. `FOR UPDATE` still locks them.
     """
 
     name: str
@@ -108,6 +109,7 @@ class Source(Frozen):
     marker: PlanColumn | None = None
     row: tuple[PlanColumn, ...] = ()
     xmax: PlanColumn | None = None
+    joined: tuple[Source, ...] = ()
 
     @property
     def all_columns(self) -> tuple[PlanColumn, ...]:

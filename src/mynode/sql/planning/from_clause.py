@@ -133,13 +133,16 @@ class FromPlanner:
     def _reference(self, reference: ast.TableReference, before: tuple[Scope, ...]) -> Rows:
         """One table, query, function or join. `before` contains what a LATERAL query or a function can use."""
         if isinstance(reference, ast.JoinedTables):
+            locking = self._locking
+            self._locking = locking if reference.alias is None else clauses_for(locking, reference.alias)
             rows = self._reference(reference.first, before)
             for join in reference.joins:
                 rows = self._join(rows, join, before)
+            self._locking = locking
             if reference.alias is None:
                 return rows
             columns = called(tuple(rows.scope.columns()), reference.alias, reference.columns)
-            rows = Rows(rows.node, Scope((Source(reference.alias, columns),)))
+            rows = Rows(rows.node, Scope((Source(reference.alias, columns, joined=rows.scope.sources),)))
         else:
             rows = self._single(reference, before)
         if (notes := current_notes()) is not None:

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import Final
 
 from mynode.base.frozen import Frozen
@@ -25,7 +26,7 @@ from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
-from mynode.sql.binding.scope import Scope
+from mynode.sql.binding.scope import Scope, Source
 from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.functions.records import ROW_KEYS
 from mynode.sql.functions.row_locks import IS_FREE, LOCK_ROW
@@ -114,9 +115,9 @@ def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[Lock
                 "FOR UPDATE cannot be applied to the nullable side of an outer join", position=name.position
             )
     found: list[LockedRows] = []
-    for source in scope.sources:
-        clauses = clauses_for(query.locking, source.name)
-        if clauses and source.row_key is not None and not source.optional:
+    for name_in_from, source in ((each.name, source) for each in scope.sources for source in _always_there(each)):
+        clauses = clauses_for(query.locking, name_in_from)
+        if clauses and source.row_key is not None:
             table = next(table for table in tables.used.values() if FIRST_ID + table.id == source.oid)
             if table.query is not None:
                 raise WrongObjectTypeError(f'cannot lock rows in materialized view "{table.name}"')
@@ -128,6 +129,11 @@ def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[Lock
                 tables.skipping.add(table.key)
             found.append(LockedRows(source.row_key, table.name, mode, wait))
     return found
+
+
+def _always_there(source: Source) -> list[Source]:
+    """The source and those that it hides, except on the optional side of an outer join."""
+    return [] if source.optional else [source, *chain.from_iterable(map(_always_there, source.joined))]
 
 
 def free_rows(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryNode:
