@@ -18,7 +18,6 @@ from mynode.sql.optimizer.drop_empty import drop_empty
 from mynode.sql.optimizer.fold_constants import fold_constants
 from mynode.sql.optimizer.init_plans import init_plans
 from mynode.sql.optimizer.join_arrays import join_arrays
-from mynode.sql.optimizer.join_in_order import join_in_order
 from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
@@ -176,7 +175,7 @@ RULES: Final[tuple[Rule, ...]] = (
     late_rule("read_once", _repeats_much),  # after use_index, whose look-ups it must beat
     late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
     late_rule("reduce_groups", _joins_costly_rows),  # after join_aggregates, whose groups it can reduce
-    join_in_order,
+    late_rule("join_in_order", lambda node: isinstance(node, plan.Limit | plan.Apply)),
     late_rule("limit_with_ties", _is_page_after_additions),  # where no index has the order of the joins
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has
