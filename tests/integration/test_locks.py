@@ -71,12 +71,36 @@ async def test_locks_hold_for_many_rows_in_sub_queries_and_in_views(nursery, aut
         ("SELECT a FROM (v JOIN t ON v.id = t.id + 1) AS j (a), t WHERE j.n = 10 AND t.n = 30 FOR UPDATE OF j", [3]),
         ("SELECT a FROM (t LEFT JOIN t AS u ON u.id = t.id + 1) AS j (a) WHERE a = 1 FOR UPDATE", [2, 3]),
         ("SELECT id FROM (SELECT id FROM t FOR UPDATE) AS s ORDER BY -id LIMIT 1 FOR UPDATE", []),
+        ("SELECT id FROM locking ORDER BY -id LIMIT 1 FOR UPDATE", []),
+        ("SELECT id FROM v, (SELECT FROM t WHERE id = 1 FOR UPDATE) AS s ORDER BY -id LIMIT 1 FOR UPDATE", [2]),
     ],
 )
 async def test_views_and_named_joins_lock_the_rows_that_the_query_returns(nursery, autojump_clock, query, free):
-    async with users(nursery, *TABLE, "CREATE VIEW v AS SELECT id, -n AS minus FROM t") as (_, (a, b, _)):
+    views = "CREATE VIEW v AS SELECT id, -n AS minus FROM t", "CREATE VIEW locking AS SELECT id FROM t FOR UPDATE"
+    async with users(nursery, *TABLE, *views) as (_, (a, b, _)):
         assert len(await a("BEGIN", query)) == 1
         assert await b("SELECT id FROM t FOR SHARE SKIP LOCKED") == free
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT id FROM page WHERE id > 1",
+        "SELECT id FROM page JOIN t USING (id) WHERE n = 20 FOR SHARE OF t",
+        "SELECT id FROM (TABLE t ORDER BY id LIMIT 1) s JOIN t USING (id) WHERE t.n = 20 FOR UPDATE OF s SKIP LOCKED",
+        "SELECT id FROM (TABLE t ORDER BY id LIMIT (SELECT 1) FOR UPDATE SKIP LOCKED) AS s WHERE n = 20",
+    ],
+)
+async def test_an_inner_limit_skips_a_locked_row_that_the_outer_query_would_drop(nursery, autojump_clock, query):
+    view = "CREATE VIEW page AS SELECT id FROM t ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
+    async with users(nursery, *TABLE, view) as (_, (a, b, _)):
+        await a("BEGIN", "SELECT FROM t WHERE id = 1 FOR UPDATE")
+        assert await b("BEGIN", query) == [2]
+
+
+async def test_order_by_cannot_name_the_hidden_key_of_a_lock(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, _, _)):
+        assert await a("SELECT n FROM t ORDER BY 2 FOR UPDATE") == "42P10"
 
 
 async def test_waiters_are_served_in_their_order(nursery, autojump_clock):

@@ -1,7 +1,8 @@
-"""The two functions of which FOR UPDATE consists in a plan; see `planning.locking`. SQL cannot call them by name."""
+"""The functions of which FOR UPDATE consists in a plan; see `planning.locking`. SQL cannot call them by name."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import Final, Protocol
 
@@ -41,3 +42,8 @@ IS_FREE: Final = {
 """By the words after FOR: whether SKIP LOCKED keeps the row with this key."""
 LOCK_ROW: Final = Function("lock_row", (BYTEA, TEXT, TEXT), BOOLEAN, _lock, takes_context=True, volatile=True)
 """Notes the lock on the row with this key, in this table, that the words after FOR ask for. Always true."""
+LOCK_FOR_OUTER: Final = replace(LOCK_ROW)
+"""The same in a view or sub-query, if the query around it may take over the call."""
+LOCK_PAGE: Final = replace(LOCK_ROW)
+"""The same after a LIMIT or OFFSET. It must see all rows of the page."""
+LOCKS: Final = (LOCK_ROW, LOCK_FOR_OUTER, LOCK_PAGE)

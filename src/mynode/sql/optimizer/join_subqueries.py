@@ -30,7 +30,7 @@ from itertools import takewhile
 
 from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
-from mynode.sql.functions.row_locks import LOCK_ROW
+from mynode.sql.functions.row_locks import LOCKS
 from mynode.sql.optimizer import uncorrelate
 from mynode.sql.optimizer.comparisons import equated, equated_sides
 from mynode.sql.optimizer.implied_conditions import is_plain
@@ -163,7 +163,7 @@ def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
 def only_locks(node: plan.QueryNode) -> bool:
     """Whether nothing in the sub-query is volatile but its FOR UPDATE, which returns the same rows in each run."""
     calls = (each for part in nodes(node) for top in expressions(part) for each in walk(top) if isinstance(each, Call))
-    return all(call.function is LOCK_ROW or not call.function.volatile for call in calls) and not any(
+    return all(call.function in LOCKS or not call.function.volatile for call in calls) and not any(
         isinstance(part, plan.FunctionRows) for part in nodes(node)
     )
 

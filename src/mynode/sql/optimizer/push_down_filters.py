@@ -22,6 +22,7 @@ After `FULL JOIN … USING (id)`, a comparison of `id` is copied to both sides.
 More limits:
 
 - Only plain comparisons pass INTERSECT and EXCEPT, which may remove the rows for which a computation would fail.
+- Nothing passes between a LIMIT and the locks of its rows (see `planning.locking`).
 - Only leakproof conditions pass a `Barrier` (see `barriers`).
 - DISTINCT, GROUP BY and PARTITION BY put 1.0 and 1.00 together. `n::text = '1.0'` tells them apart, and stays above.
 """
@@ -33,6 +34,7 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.functions.row_locks import LOCK_PAGE
 from mynode.sql.optimizer.barriers import admitted, guards_among
 from mynode.sql.optimizer.comparisons import comparison, comparisons, equated, equated_sides
 from mynode.sql.optimizer.condition_order import in_order
@@ -80,6 +82,8 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
     for part in conditions:
         (staying if is_volatile(part) or (merges_equals and tells_equals_apart(part)) else moving).append(part)
     match node:
+        case plan.Filter(condition=Call() as lock) if lock.function is LOCK_PAGE:
+            return _filter_above(node, conditions)
         case plan.Filter():
             return _filtered(node.input, (*conjuncts(node.condition), *conditions))
         case plan.Join():

@@ -8,7 +8,11 @@ another filter at the bottom leaves out the rows that are known to be locked:
         Filter: row_is_free(key)
           Scan on job
 
-A view or a sub-query in FROM is planned with the clause of its query. Its locks then move to the top of that query.
+Asking for a lock is how a busy row becomes known, and the query then runs again. So nothing may reject a row between a
+limit and its locks.
+
+A view or a sub-query in FROM is planned with the clause of its query. Its locks then move to the top of that query,
+unless it has a limit or a clause of its own.
 """
 
 from __future__ import annotations
@@ -29,12 +33,11 @@ from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import Scope, Source
 from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.functions.records import ROW_KEYS
-from mynode.sql.functions.row_locks import IS_FREE, LOCK_ROW
+from mynode.sql.functions.row_locks import IS_FREE, LOCK_FOR_OUTER, LOCK_PAGE, LOCK_ROW
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, PlanColumn, columns_of
 from mynode.sql.plan.result import ROW_KEY
 from mynode.sql.planning.select_list import Output
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.ast.walking import walk
 from mynode.values.types import TEXT
 
 _WITHOUT_ROWS: Final = "FOR UPDATE is not allowed with"
@@ -96,7 +99,7 @@ def with_clauses(query: ast.Query, clauses: Sequence[ast.Locking]) -> ast.Query:
     """The query with more locking clauses. VALUES has no rows to lock."""
     if not clauses or isinstance(query.body, ast.Values):
         return query
-    return replace(query, locking=(*query.locking, *clauses))
+    return replace(query, locking=(*query.locking, *(replace(clause, is_passed=True) for clause in clauses)))
 
 
 def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[LockedRows]:
@@ -144,34 +147,25 @@ def free_rows(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryN
     return node
 
 
-def without_passed_locks(node: plan.QueryNode, select: ast.Select) -> tuple[plan.QueryNode, list[Call]]:
-    """FROM without the locks of its views and sub-queries but with their keys, and these locks.
-
-    They stay where they are if a sub-query has its own clause, because it must lock all its rows.
-    """
-    rows, locks = _without_locks(node)
-    has_own = locks and any(isinstance(each, ast.Locking) for source in select.sources for each in walk(source))
-    return (node, []) if has_own else (rows, locks)
-
-
-def _without_locks(node: plan.QueryNode) -> tuple[plan.QueryNode, list[Call]]:
+def without_passed_locks(node: plan.QueryNode) -> tuple[plan.QueryNode, list[Call]]:
+    """FROM without the locks that its views and sub-queries hand over but with their keys, and these locks."""
     match node:
-        case plan.Filter(rows, Call() as lock) if lock.function is LOCK_ROW:
-            rows, locks = _without_locks(rows)
+        case plan.Filter(rows, Call() as lock) if lock.function is LOCK_FOR_OUTER:
+            rows, locks = without_passed_locks(rows)
             return rows, [*locks, lock]
         case plan.Filter() | plan.Apply():
-            rows, locks = _without_locks(node.input)
+            rows, locks = without_passed_locks(node.input)
             return replace(node, input=rows) if locks else node, locks
         case plan.Project():
-            rows, locks = _without_locks(node.input)
+            rows, locks = without_passed_locks(node.input)
             keys = sorted(columns_of(locks), key=lambda key: key.id)
             wider = (
                 plan.Project(rows, (*node.values, *map(ColumnValue, keys)), (*node.columns, *keys)) if locks else node
             )
             return wider, locks
         case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
-            left, locks = _without_locks(node.left)
-            right, more = _without_locks(node.right) if node.kind is plan.JoinKind.INNER else (node.right, [])
+            left, locks = without_passed_locks(node.left)
+            right, more = without_passed_locks(node.right) if node.kind is plan.JoinKind.INNER else (node.right, [])
             return replace(node, left=left, right=right) if locks or more else node, locks + more
     return node, []
 
@@ -181,21 +175,24 @@ def key_outputs(locks: Sequence[Call]) -> list[Output]:
     return [Output(ROW_KEY, lock.arguments[0]) for lock in locks]
 
 
-def keys_for_cursor(scope: Scope, locked: Sequence[LockedRows]) -> Output:
-    """The column for `ast.Query.with_keys`: the keys of the locked tables, or else of all."""
-    keys = [rows.key for rows in locked] or [
-        each.row_key for each in scope.sources if each.row_key and not each.optional
-    ]
-    return Output(ROW_KEY, Call(ROW_KEYS, tuple(map(ColumnValue, keys))) if keys else Constant((), ROW_KEYS.result))
+def keys_for_cursor(scope: Scope, locks: Sequence[Call]) -> Output:
+    """The column for `ast.Query.with_keys`: the keys of the locks, and of all tables in the scope."""
+    keys = [lock.arguments[0] for lock in locks]
+    keys += [ColumnValue(each.row_key) for each in scope.sources if each.row_key and not each.optional]
+    return Output(ROW_KEY, Call(ROW_KEYS, tuple(keys)) if keys else Constant((), ROW_KEYS.result))
 
 
-def with_locks(node: plan.QueryNode, locks: Sequence[Call]) -> plan.QueryNode:
+def with_locks(node: plan.QueryNode, locks: Sequence[Call], query: ast.Query) -> plan.QueryNode:
     """The node, whose last columns are those of `key_outputs`, with its rows locked and without these columns."""
     if not locks:
         return node
     shown, keys = node.columns[: -len(locks)], node.columns[-len(locks) :]
+    if query.limit is not None or query.offset is not None:
+        function = LOCK_PAGE
+    else:
+        function = LOCK_FOR_OUTER if all(clause.is_passed for clause in query.locking) else LOCK_ROW
     for lock, key in zip(locks, keys, strict=True):
-        node = plan.Filter(node, Call(LOCK_ROW, (ColumnValue(key), *lock.arguments[1:])))
+        node = plan.Filter(node, Call(function, (ColumnValue(key), *lock.arguments[1:])))
     return plan.Project(node, tuple(map(ColumnValue, shown)), shown)
 
 

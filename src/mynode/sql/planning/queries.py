@@ -271,7 +271,7 @@ class QueryPlanner:
         rows = self.rows(select.sources, locking=query.locking)
         node, scope = rows.node, rows.scope
         locked = locked_rows(query, scope, self._tables) if query.locking else ()
-        node, locks = without_passed_locks(node, select) if query.locking else (node, [])
+        node, locks = without_passed_locks(node) if query.locking else (node, [])
         node, locks = free_rows(node, locked), [*locks, *(each.lock() for each in locked)]
         if select.where is not None:
             node = self.filtered(node, scope, select.where)
@@ -296,7 +296,7 @@ class QueryPlanner:
             with binder.results_apart({part for key in group_keys for part in walk(key)}):
                 having = binder.row_filter(select.having, "HAVING")
             binder.allows_windows = True
-        keys = self._sort_keys(query.order_by, outputs, binder)
+        keys = self._sort_keys(query.order_by, outputs[:width], binder)
         distinct_on = [ordered_by(item, outputs, binder, "DISTINCT ON") for item in select.distinct_on]
         pending += binder.take_pending()
         binder.allows_windows = False
@@ -312,7 +312,7 @@ class QueryPlanner:
                 recursion.refuse_aggregates_of_round(rows.node, scope, select)
         is_grouped = bool(calls or items or sets) or having is not None
         if query.with_keys:
-            cursor_keys = keys_for_cursor(Scope() if is_grouped or select.distinct else scope, locked)
+            cursor_keys = keys_for_cursor(Scope() if is_grouped or select.distinct or query.locking else scope, locks)
             chosen = replace(chosen, outputs=[*outputs[:width], cursor_keys, *outputs[width:]])
         if is_grouped:
             group_keys, sets = with_determined(group_keys, sets, scope, binder)
@@ -328,7 +328,7 @@ class QueryPlanner:
                 node = plan.Filter(with_subqueries(node, [*grouping.take_repeated(), *needed]), having)
         elif binder.groupings:
             raise wrong_grouping(min(binder.groupings.values()))
-        return with_locks(self._selected(*self._windowed(node, chosen, query), select, query), locks)
+        return with_locks(self._selected(*self._windowed(node, chosen, query), select, query), locks, query)
 
     def filtered(self, node: plan.QueryNode, scope: Scope, where: ast.Expression) -> plan.QueryNode:
         """The rows that pass a WHERE."""

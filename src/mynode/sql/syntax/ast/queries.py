@@ -257,12 +257,14 @@ class Locking(Located):
     Attributes:
         mode: the words after FOR, such as "KEY SHARE".
         tables: their names in FROM; empty means all tables.
+        is_passed: an outer query has passed it on to this view or sub-query.
     """
 
     mode: str
     tables: tuple[Identifier, ...]
     wait: LockWait
     position: int
+    is_passed: bool = False
 
 
 class Query(Located):
