@@ -607,6 +607,8 @@ class QueryBuilder:
 
     def _set_operation(self, node: plan.SetOperation) -> Batches:
         left, right = self.query(node.left), self.query(node.right)
+        if node.order:
+            return set_operations.merged(left, right, sort_passes(node.order, node.columns))
         if node.operator is plan.SetOperator.UNION:
             return set_operations.appended(left, right)
         keys = [Compiler(side.columns).keys(tuple(map(ColumnValue, side.columns))) for side in (node.left, node.right)]

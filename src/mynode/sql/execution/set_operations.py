@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import TypeAlias
 
+from mynode.base import intake
 from mynode.base.pausing import empty, with_pauses
 from mynode.sql.execution.compiler import RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, entered
+from mynode.sql.execution.sort import SortPass, sorted_ordinals
 from mynode.sql.execution.spool import Spool
 from mynode.values.types import Row
 
@@ -22,6 +24,25 @@ def appended(left: Batches, right: Batches) -> Batches:
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         yield from left(context)
         yield from right(context)
+
+    return run
+
+
+def merged(left: Batches, right: Batches, passes: Sequence[SortPass]) -> Batches:
+    """The rows of two sorted sides, in their order. A side's next batch is read only when its last one is used up."""
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        lefts, rights = filter(None, left(context)), filter(None, right(context))
+        first, second = next(lefts, []), next(rights, [])
+        while first and second:
+            rows = first + second
+            order = sorted_ordinals(rows, passes, context)
+            ready = order[: min(order.index(len(first) - 1), order.index(len(rows) - 1)) + 1]
+            from_left = sum(map(len(first).__gt__, ready))
+            yield from intake.batches(map(rows.__getitem__, ready))
+            first, second = first[from_left:] or next(lefts, []), second[len(ready) - from_left :] or next(rights, [])
+        yield from filter(None, (first, second))
+        yield from lefts if first else rights
 
     return run
 

@@ -156,11 +156,16 @@ def in_order(rows: list[Row], passes: Sequence[SortPass], context: ExecutionCont
 
 
 def _sorted_run(rows: list[Row], passes: Sequence[SortPass], context: ExecutionContext) -> list[Row]:
+    return list(map(rows.__getitem__, sorted_ordinals(rows, passes, context)))
+
+
+def sorted_ordinals(rows: list[Row], passes: Sequence[SortPass], context: ExecutionContext) -> list[int]:
+    """The ordinals of at most a few thousand rows, in the order of the sort."""
     order = list(range(len(rows)))
     for sort_pass in passes if len(rows) > 1 else ():
         pause_if_due()
         order.sort(key=sort_pass.keys_of(rows, context).__getitem__, reverse=sort_pass.descending)
-    return list(map(rows.__getitem__, order))
+    return order
 
 
 def _pieces(rows: list[Row], passes: Sequence[SortPass], context: ExecutionContext) -> Iterator[list[Row]]:

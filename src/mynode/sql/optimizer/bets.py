@@ -12,13 +12,14 @@ Likewise, a join can have a hundred times the estimated rows. Looking each of th
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import FETCHED, VECTOR_GAIN, cost_of, cost_of_lookup, reads_most_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
-from mynode.sql.optimizer.rewriting import change_inputs, with_first_input
+from mynode.sql.optimizer.rewriting import rewrite_query
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import inputs, nodes, outer_columns, table_scans
@@ -33,26 +34,22 @@ SHARE_ON_VECTORS: Final = 0.5 / VECTOR_GAIN
 
 
 def rows_worth(ordered: plan.QueryNode, other_cost: float) -> float:
-    """How many rows the first scan of a plan may read, if another plan has this cost."""
-    return _PATIENCE * other_cost / cost_of(ordered) * estimated_rows(_first_scan(ordered))
+    """How many rows the first scans of a plan may read, if another plan has this cost."""
+    return _PATIENCE * other_cost / cost_of(ordered) * sum(map(estimated_rows, _first_scans(ordered)))
 
 
 def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
-    """The plan with this stake on its first scan; None if bets are not wanted.
+    """The plan with this stake on its first scans; None if bets are not wanted.
 
     A plan that runs for each outer row gets no stake, because one long run says little about the others.
     """
-    scan, stake = _first_scan(ordered), max(_LEAST_ROWS, round(rows))
-    if not isinstance(scan, plan.Scan) or scan.knowledge is None or outer_columns(ordered):
+    scans = _first_scans(ordered)
+    if not scans or scans[0].knowledge is None or outer_columns(ordered):
         return ordered
-    is_risky = stake < estimated_rows(scan)
-    if is_risky and not scan.knowledge.may_bet:
+    stake = max(_LEAST_ROWS, round(rows / len(scans)))
+    if not scans[0].knowledge.may_bet and any(stake < estimated_rows(scan) for scan in scans):
         return None
-
-    def staked(node: plan.QueryNode) -> plan.QueryNode:
-        return replace(scan, stake=stake if is_risky else None) if node is scan else change_inputs(node, staked)
-
-    return staked(ordered)
+    return _with_stakes(ordered, lambda scan: stake if stake < estimated_rows(scan) else None)
 
 
 def bet_on_index(rows: plan.Filter) -> plan.QueryNode | None:
@@ -70,16 +67,18 @@ def bet_on_index(rows: plan.Filter) -> plan.QueryNode | None:
 
 
 def with_smaller_stake(node: plan.QueryNode, share: float) -> plan.QueryNode:
-    """The plan with this share of the stake on its first scan."""
-    if isinstance(node, plan.Scan):
-        return replace(node, stake=node.stake and max(_LEAST_ROWS, round(node.stake * share)))
-    return with_first_input(node, with_smaller_stake(inputs(node)[0], share))
+    """The plan with this share of the stake on its first scans."""
+    return _with_stakes(node, lambda scan: scan.stake and max(_LEAST_ROWS, round(scan.stake * share)))
+
+
+def _with_stakes(node: plan.QueryNode, stake_of: Callable[[plan.Scan], int | None]) -> plan.QueryNode:
+    staked = {id(scan): replace(scan, stake=stake_of(scan)) for scan in _first_scans(node)}
+    return rewrite_query(node, lambda each: staked.get(id(each), each))
 
 
 def has_stake(node: plan.QueryNode) -> bool:
-    """Whether the plan is a bet that its first scan ends early."""
-    scan = _first_scan(node)
-    return isinstance(scan, plan.Scan) and scan.stake is not None
+    """Whether the plan is a bet that its first scans end early."""
+    return any(scan.stake is not None for scan in _first_scans(node))
 
 
 def bet_on_few(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin | None:
@@ -112,12 +111,15 @@ def knowledge_in(node: plan.QueryNode) -> Knowledge | None:
 
 def is_hedged(ordered: plan.QueryNode) -> bool:
     """Whether the statement can give up this plan."""
-    scan = _first_scan(ordered)
-    can_restart = isinstance(scan, plan.Scan) and scan.knowledge is not None and scan.knowledge.can_restart
-    return can_restart and not outer_columns(ordered)
+    scans = _first_scans(ordered)
+    knowledge = scans[0].knowledge if scans else None
+    return knowledge is not None and knowledge.can_restart and not outer_columns(ordered)
 
 
-def _first_scan(node: plan.QueryNode) -> plan.QueryNode:
-    while below := inputs(node):
-        node = below[0]
-    return node
+def _first_scans(top: plan.QueryNode) -> list[plan.Scan]:
+    """The scan with which a plan begins. A UNION ALL has one for each branch."""
+    found = [top]
+    for node in found:  # the list grows during the loop
+        is_union = isinstance(node, plan.SetOperation) and node.operator is plan.SetOperator.UNION
+        found += inputs(node) if is_union else inputs(node)[:1]
+    return [each for each in found if isinstance(each, plan.Scan)]

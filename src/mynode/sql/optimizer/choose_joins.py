@@ -32,6 +32,7 @@ from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has
 from mynode.sql.optimizer.implied_conditions import compared, is_widening
 from mynode.sql.optimizer.join_arrays import by_elements
 from mynode.sql.optimizer.or_to_in import with_in_lists
+from mynode.sql.optimizer.rewriting import rewrite_query
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import is_by_key, use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
@@ -45,7 +46,14 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, is_volatile_plan, nodes, outer_columns, table_scans, unfiltered
+from mynode.sql.plan.parts import (
+    below_filter,
+    is_volatile_plan,
+    nodes,
+    outer_columns,
+    table_scans,
+    unfiltered,
+)
 
 FEW_LOOKUPS: Final = 200
 """If the left side has at most this many rows, look-ups are used whatever their estimated cost."""
@@ -55,6 +63,7 @@ _FEWEST_ASSUMED: Final = 10
 """An estimate of fewer rows is too often wrong to repeat a costly plan for each."""
 _MUCH_SMALLER: Final = 0.5
 """Sides are swapped only if that halves the hash table; otherwise rows keep the order of FROM."""
+_STREAMING: Final = (plan.Scan, plan.Filter, plan.Project, plan.Barrier, plan.LookupJoin, plan.SetOperation)
 
 
 def choose_joins(node: plan.QueryNode) -> plan.QueryNode:
@@ -114,7 +123,8 @@ def lookup_join(node: plan.Join, condition: Expression, *, ends_early: bool = Fa
     """The join as look-ups in the right table, through one or more access paths; None if no path fits.
 
     Args:
-        ends_early: only its first rows are needed. So a unique key behind a barrier serves any number of left rows.
+        ends_early: only its first rows are needed. So a view, or a unique key behind a barrier, serves any number of
+            left rows.
     """
     if node.kind is plan.JoinKind.FULL or is_volatile(condition):
         return None
@@ -130,17 +140,28 @@ def lookup_join(node: plan.Join, condition: Expression, *, ends_early: bool = Fa
     if isinstance(right, plan.Scan):
         found = read(right, outer)
         return None if found is None else plan.LookupJoin(node.kind, node.left, found, node.rows)
-    most, may_find_one = _most_per_lookup(node), ends_early and isinstance(unfiltered(right), plan.Scan)
-    if most > RUN or may_find_one:
-        # Anything but a comparison of a column could fail for a row that the plan would have rejected.
-        tests = comparisons([as_outer(part, left_columns) for part in conjuncts(condition)])
-        hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
-        inside = narrowing.Narrowing(read, _chosen).of(right, hints)
-        finds_one = may_find_one and inside is not None and all(map(finds_single_rows, table_scans(inside)))
-        if inside is not None and (finds_one or cost_of_lookup(node.kind, inside) < most):
-            found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
-            return bet_on_few(plan.LookupJoin(node.kind, node.left, found, node.rows), cost_of(node.right))
-    return None
+    if (most := _most_per_lookup(node)) <= RUN and not ends_early:
+        return None
+    # Anything but a comparison of a column could fail for a row that the plan would have rejected.
+    tests = comparisons([as_outer(part, left_columns) for part in conjuncts(condition)])
+    hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
+    if (inside := narrowing.Narrowing(read, _chosen).of(right, hints)) is None:
+        return None
+    if ends_early and (quick := _only_by_keys(inside)) is not None:
+        inside = quick
+    elif cost_of_lookup(node.kind, inside) >= most:
+        return None
+    found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
+    return bet_on_few(plan.LookupJoin(node.kind, node.left, found, node.rows), cost_of(node.right))
+
+
+def _only_by_keys(inside: plan.QueryNode) -> plan.QueryNode | None:
+    """A narrowed view with look-ups for all its joins; None if it must do more than look up, filter and compute."""
+    if isinstance(scan := unfiltered(inside), plan.Scan):
+        return inside if finds_single_rows(scan) else None
+    chosen = rewrite_query(inside, choose_joins)
+    is_streaming = all(isinstance(each, _STREAMING) for each in nodes(chosen))
+    return chosen if is_streaming and not is_volatile_plan(chosen) else None
 
 
 def _cheap_first(own: Expression, joining: Expression, left: Set[PlanColumn]) -> list[Expression]:

@@ -84,7 +84,8 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
         case plan.Distinct() | plan.Shared():
             return replace(node, input=prune_columns(node.input))
         case plan.SetOperation(plan.SetOperator.UNION):
-            are_kept = [column in wanted for column in node.columns]
+            needed = wanted | columns_of(key.value for key in node.order)
+            are_kept = [column in needed for column in node.columns]
             left, right = _picked(node.left, are_kept), _picked(node.right, are_kept)
             return replace(node, left=left, right=right, columns=tuple(compress(node.columns, are_kept)))
         case plan.SetOperation() | plan.Recursion():

@@ -34,7 +34,7 @@ from mynode.sql.optimizer.costs import page_rows
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.implied_conditions import is_widening
-from mynode.sql.optimizer.push_down_sorts import keys_below, push_down_sorts
+from mynode.sql.optimizer.push_down_sorts import keys_below, keys_of_branch, push_down_sorts
 from mynode.sql.optimizer.rewriting import replaced, with_first_input
 from mynode.sql.optimizer.selectivity import are_known_at_start, known
 from mynode.sql.plan.expressions import (
@@ -71,6 +71,8 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
     if isinstance(node, plan.Filter) and isinstance(node.input, plan.Windowed):
         ranked = _first_ranks(node.input, node.condition)
         return node if ranked is node.input.input else replace(node, input=replace(node.input, input=ranked))
+    if isinstance(node, plan.TiedLimit):
+        return _below_view(node)
     if not isinstance(node, plan.Limit) or node.limit is None:
         return node
     below, rows = node.input, first_rows(node.limit, node.offset)
@@ -85,6 +87,15 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Sort() | plan.Windowed():
             return replace(node, input=_with_limits(below, rows))
     return node
+
+
+def _below_view(node: plan.TiedLimit) -> plan.QueryNode:
+    """The limit, below the projections that only pass its keys on."""
+    if not isinstance(view := node.input, plan.Project):
+        return node
+    keys = tuple(replaced(key, view.columns, view.values) for key in node.keys)
+    are_passed = all(isinstance(key, ColumnValue) for key in keys)
+    return replace(view, input=_below_view(replace(node, input=view.input, keys=keys))) if are_passed else node
 
 
 def _can_follow(view: plan.Project, keys: Sequence[plan.SortKey], page: plan.Limit) -> bool:
@@ -124,7 +135,8 @@ def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
         case plan.SetOperation(operator=plan.SetOperator.UNION):
             return replace(node, left=_limited(node.left, rows), right=_limited(node.right, rows))
         case plan.Sort(input=plan.SetOperation(operator=plan.SetOperator.UNION) as union, first=None):
-            left, right = (_limited(_sorted_like(node, union, side), rows) for side in (union.left, union.right))
+            sorts = (plan.Sort(side, keys_of_branch(node.keys, union, side)) for side in inputs(union))
+            left, right = (_limited(push_down_sorts(each), rows) for each in sorts)
             return replace(node, input=replace(union, left=left, right=right))
     return node
 
@@ -132,6 +144,10 @@ def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
 def _order_of(node: plan.QueryNode) -> tuple[plan.SortKey, ...]:
     while isinstance(node, plan.Windowed | plan.Barrier):
         node = node.input
+    if isinstance(node, plan.Project):
+        passed = dict(zip(node.values, map(ColumnValue, node.columns), strict=True))
+        keys = takewhile(lambda key: key.value in passed, _order_of(node.input))
+        return tuple(replace(key, value=passed[key.value]) for key in keys)
     return node.keys if isinstance(node, plan.Sort) else ()
 
 
@@ -140,7 +156,7 @@ def _first_partitions(node: plan.Windowed, sort: plan.Sort, rows: Expression) ->
     alike = takewhile(lambda pair: pair[0] == pair[1], zip(sort.keys, _order_of(node), strict=False))
     keys = tuple(takewhile(node.calls[0].window.partition.__contains__, (key.value for key, _ in alike)))
     is_limited = keys and _has_more(node.input, rows)
-    return replace(node, input=plan.TiedLimit(node.input, rows, None, keys)) if is_limited else node
+    return replace(node, input=_below_view(plan.TiedLimit(node.input, rows, None, keys))) if is_limited else node
 
 
 def _for_windows(node: plan.Windowed, rows: Expression) -> plan.QueryNode:
@@ -151,7 +167,8 @@ def _for_windows(node: plan.Windowed, rows: Expression) -> plan.QueryNode:
         return _limited(node.input, first_rows(rows, Constant(max(known), BIGINT)) if max(known) else rows)
     ends_with_peers = all(each == 0 or _ends_with_peers(call) for call, each in zip(node.calls, ahead, strict=True))
     keys = (*window.partition, *(key.value for key in window.order if ends_with_peers))
-    return plan.TiedLimit(node.input, rows, None, keys) if keys and _has_more(node.input, rows) else node.input
+    is_limited = keys and _has_more(node.input, rows)
+    return _below_view(plan.TiedLimit(node.input, rows, None, keys)) if is_limited else node.input
 
 
 def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
@@ -165,7 +182,7 @@ def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
                 return _for_windows(node, rows)
             if name is not None and window.order and set(names) <= set(_NUMBERING):
                 keys = tuple(key.value for key in window.order)
-                return plan.TiedLimit(node.input, rows, None, keys, is_dense=name == "dense_rank")
+                return _below_view(plan.TiedLimit(node.input, rows, None, keys, is_dense=name == "dense_rank"))
     return node.input
 
 
@@ -250,13 +267,6 @@ def _has_skewed_keys(joins: plan.Join) -> bool:
 
 def _starting_with(node: plan.QueryNode, old: plan.QueryNode, new: plan.QueryNode) -> plan.QueryNode:
     return new if node is old else with_first_input(node, _starting_with(inputs(node)[0], old, new))
-
-
-def _sorted_like(sort: plan.Sort, union: plan.SetOperation, side: plan.QueryNode) -> plan.QueryNode:
-    """A branch of a UNION ALL, sorted by the keys of the whole union."""
-    in_branch = list(map(ColumnValue, side.columns))
-    keys = tuple(replace(key, value=replaced(key.value, union.columns, in_branch)) for key in sort.keys)
-    return push_down_sorts(plan.Sort(side, keys))
 
 
 def _limited(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:

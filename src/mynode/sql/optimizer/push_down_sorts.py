@@ -56,6 +56,14 @@ def keys_below(keys: Sequence[plan.SortKey], node: plan.Project) -> tuple[plan.S
     return tuple(key for key in below if not isinstance(key.value, Constant))
 
 
+def keys_of_branch(
+    keys: Sequence[plan.SortKey], union: plan.SetOperation, branch: plan.QueryNode
+) -> tuple[plan.SortKey, ...]:
+    """The keys for one side of the UNION ALL."""
+    in_branch = list(map(ColumnValue, branch.columns))
+    return tuple(replace(key, value=replaced(key.value, union.columns, in_branch)) for key in keys)
+
+
 def _is_indexed(value: Expression, node: plan.QueryNode) -> bool:
     """Whether an index has this expression. Any other would only be computed twice."""
     if isinstance(node := below_filter(node), plan.Project) and not would_swell(value, node):

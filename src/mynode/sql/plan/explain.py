@@ -329,8 +329,8 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
         case plan.Project():
             return _shown(node.input, measures)
         case plan.Sort():
-            keys = f"Sort Key: {', '.join(map(describe_sort_key, node.keys))}"
-            return _Shown("Top-N Sort" if node.first else "Sort", (keys,), (_shown(node.input, measures),))
+            title = "Top-N Sort" if node.first else "Sort"
+            return _Shown(title, (_sort_keys(node.keys),), (_shown(node.input, measures),))
         case plan.Limit() | plan.TiedLimit():
             parts = (("Limit", node.limit), ("Offset", node.offset))
             said = [f"{word}: {describe(part)}" for word, part in parts if part is not None]
@@ -361,7 +361,10 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
         case plan.WithScan():
             return _Shown(f"CTE Scan on {node.name}")
         case plan.SetOperation():
-            return _Shown(node.operator.value, inputs=tuple(_shown(side, measures) for side in _sides(node)))
+            sides = tuple(_shown(side, measures) for side in _sides(node))
+            if node.order:
+                return _Shown("Merge Append", (_sort_keys(node.order),), sides)
+            return _Shown(node.operator.value, inputs=sides)
         case plan.Recursion():
             return _Shown("Recursive Union", inputs=(_shown(node.left, measures), _shown(node.right, measures)))
         case plan.Barrier():
@@ -386,6 +389,10 @@ def _with_init_plans(node: plan.QueryNode, measures: Measures) -> _Shown:
         node = node.input
     below = _shown(node, measures)
     return replace(below, inputs=(*below.inputs, *subqueries))
+
+
+def _sort_keys(keys: Sequence[plan.SortKey]) -> str:
+    return f"Sort Key: {', '.join(map(describe_sort_key, keys))}"
 
 
 def _aggregated(node: plan.Aggregation) -> Iterator[str]:

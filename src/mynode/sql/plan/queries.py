@@ -612,12 +612,16 @@ class SetOperation(Frozen):
     """UNION ALL, INTERSECT ALL or EXCEPT ALL. Without ALL, a `Distinct` is above it.
 
     Both sides have the same number of columns, with the same types.
+
+    Attributes:
+        order: some of its own columns, if both sides of a UNION ALL are sorted by them and it merges their rows.
     """
 
     operator: SetOperator
     left: QueryNode
     right: QueryNode
     columns: tuple[PlanColumn, ...]
+    order: tuple[SortKey, ...] = ()
 
 
 class Recursion(Frozen):

@@ -465,7 +465,7 @@ def has_vector_form(node: plan.QueryNode) -> bool:
         case plan.LookupJoin():
             return lookup_of(node) is not None
         case plan.SetOperation(plan.SetOperator.UNION):
-            return True
+            return not node.order
         case plan.SetOperation(_, left, right):  # Both sides are grouped, while the code for rows holds only the right.
             most = estimated_rows(right) * (10 if any(kind_of(each.type) for each in node.columns) else 0.1)
             is_worth = isinstance(left, plan.Distinct) or estimated_rows(left) < most

@@ -1,0 +1,123 @@
+"""A page reads as few rows through views, sub-queries and UNION ALL as it does from tables."""
+
+import re
+from random import Random
+
+import pytest
+
+from mynode.mvcc.transaction import Transaction
+from tests.support.examples import IS_SOAK
+from tests.support.sql_database import SqlDatabase
+
+ROWS = 6000
+FORMS = ("plain", "computed", "joined", "united")
+
+
+@pytest.fixture(scope="module")
+def database():
+    numbers = f"FROM generate_series(1, {ROWS}) AS n"
+    return SqlDatabase.after(
+        [
+            "CREATE TABLE kind (id INT PRIMARY KEY, label TEXT)",
+            "CREATE TABLE author (id INT PRIMARY KEY, name TEXT UNIQUE, kind INT)",
+            "CREATE TABLE post (id INT PRIMARY KEY, at INT, author INT, kind INT)",
+            "CREATE INDEX ON post (at)",
+            "CREATE INDEX ON post (author)",
+            "INSERT INTO kind SELECT n, 'k' || n FROM generate_series(0, 6) AS n",
+            f"INSERT INTO author SELECT n, 'a' || n, n % 7 {numbers}",
+            f"INSERT INTO post SELECT n, nullif(n * 37 % 2003, 5), nullif(n * 11 % 6007, 11), n % 3 {numbers}",
+            *(
+                statement
+                for table in ("post", "author")
+                for statement in (
+                    f"CREATE VIEW plain_{table} AS SELECT * FROM {table}",
+                    f"CREATE VIEW computed_{table} AS SELECT *, -id AS minus FROM {table} WHERE kind >= 0",
+                    f"CREATE VIEW joined_{table} AS SELECT t.*, label FROM {table} t JOIN kind k ON k.id = t.kind",
+                    f"CREATE VIEW united_{table} AS SELECT * FROM {table} WHERE kind = 0 "
+                    f"UNION ALL SELECT * FROM {table} WHERE kind = 1 UNION ALL SELECT * FROM {table} WHERE kind > 1",
+                )
+            ),
+            "ANALYZE",
+        ]
+    )
+
+
+def fetched(database, sql):
+    """The rows, and the most rows that any step of the plan has returned."""
+    counts = re.findall(r"actual[^)]* rows=(\d+)", str(database.rows(f"EXPLAIN ANALYZE {sql}")))
+    return database.rows(sql), max(map(int, counts))
+
+
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT p.id, name FROM @post p JOIN @author a ON a.id = author ORDER BY at, p.id LIMIT 5",
+        "SELECT p.id FROM @post p JOIN @author a ON a.id = author WHERE a.kind > 1 ORDER BY at DESC, 1 DESC LIMIT 5",
+        "SELECT id FROM @post WHERE author IN (SELECT id FROM @author WHERE kind > 1) ORDER BY at, id LIMIT 5",
+        "SELECT id FROM @post p WHERE NOT EXISTS (SELECT FROM @author WHERE id = author AND kind = 1) "
+        "ORDER BY at, id LIMIT 5 OFFSET 3",
+        "SELECT id FROM @post WHERE (SELECT kind > 1 FROM @author WHERE id = author) ORDER BY at, id LIMIT 5",
+        "SELECT name, count(*) FROM @author a JOIN @post ON a.id = author GROUP BY name ORDER BY name LIMIT 5",
+    ],
+)
+def test_a_page_of_joined_views_reads_few_rows(database, sql, form):
+    rows, count = fetched(database, sql.replace("@", f"{form}_"))
+    assert rows == database.rows(sql.replace("@", ""))
+    assert 5 <= count < ROWS // 10
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT at, row_number() OVER (ORDER BY at) FROM @post ORDER BY at LIMIT 5",
+        "SELECT at, sum(kind) OVER (ORDER BY at) FROM @post ORDER BY at LIMIT 5",
+        "SELECT id, sum(kind) OVER (PARTITION BY author) FROM @post ORDER BY author, id LIMIT 5",
+    ],
+)
+def test_a_page_of_windows_over_a_view_reads_few_rows(database, sql):
+    rows, count = fetched(database, sql.replace("@", "plain_"))
+    assert rows == database.rows(sql.replace("@", ""))
+    assert 5 <= count < ROWS // 10
+
+
+def test_a_queue_behind_views_locks_its_first_rows(database):
+    sql = "SELECT p.id FROM @post p JOIN @author a ON a.id = author ORDER BY at, p.id LIMIT 2 FOR UPDATE OF p"
+    rows, count = fetched(database, sql.replace("@", "computed_"))
+    assert rows == database.rows(sql.replace("@", ""))
+    assert count < ROWS // 10
+
+
+def test_a_merge_is_given_up_if_the_wanted_rows_come_last(database):
+    sql = "SELECT p.id FROM @post p JOIN author a ON a.id = author AND a.id + 0 < at - 1900 ORDER BY at, p.id LIMIT 2"
+    assert "Merge Append" in str(database.rows(f"EXPLAIN {sql.replace('@', 'united_')}"))
+    transaction = Transaction(database.view)
+    transaction.reads.is_exact = True
+    assert database.run(transaction, sql.replace("@", "united_")).rows == database.rows(sql.replace("@", ""))
+    assert 100 < len(transaction.reads.keys) < ROWS
+
+
+def test_a_view_computes_nothing_for_the_rows_that_the_join_rejects(database):
+    view = "(SELECT *, 1 / (author % 7) AS ratio FROM post) AS p"
+    sql = f"SELECT ratio FROM {view} JOIN author a ON a.id = author AND a.kind = 1 ORDER BY at LIMIT 2"
+    rows, count = fetched(database, sql)
+    assert rows == [(1,), (1,)]
+    assert count < ROWS // 10
+
+
+def test_a_page_is_a_part_of_the_whole_result(database):
+    random = Random(1)
+    for _ in range(2000 if IS_SOAK else 60):
+        post, author = (f"{random.choice(FORMS)}_{table}" for table in ("post", "author"))
+        source = random.choice(
+            [
+                f"{post} p JOIN {author} a ON a.id = author AND a.kind < 5",
+                f"{post} p LEFT JOIN {author} a ON a.id = author WHERE a.kind IS DISTINCT FROM 2",
+                f"{post} p WHERE EXISTS (SELECT FROM {author} a WHERE a.id = author AND a.kind <> p.kind)",
+            ]
+        )
+        way = random.choice(["", "DESC", "NULLS FIRST", "DESC NULLS LAST"])
+        keys = random.choice([["p.at", "p.id"], ["p.author", "p.id"], ["p.id"]])
+        sql = f"SELECT p.* FROM {source} ORDER BY {', '.join(f'{key} {way}' for key in keys)}"
+        limit, offset = random.choice([1, 7, 40]), random.choice([0, 0, 3, 60])
+        assert database.rows(f"{sql} LIMIT {limit} OFFSET {offset}") == database.rows(sql)[offset:][:limit], sql
