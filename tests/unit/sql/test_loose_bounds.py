@@ -36,6 +36,8 @@ def test_the_rows_are_those_of_a_scan(database, column):
 def test_other_patterns_find_the_rows_of_a_scan(database):
     endings = ("", "$", "*", "?a", "+", "{0}", "|_", "(?#c)*", "(b)?", ".", "\\\\", "[ab]")
     conditions = [f"{{}} ~ '^{start}{end}'" for start in ("a", "ab", "é_") for end in endings]
+    endings = ("", "%", "_%", "*", "?a", "+", "{0}%", "|_", ")?(_", ".", "\\%", "[ab]", "%' ESCAPE 'b", "%' ESCAPE '")
+    conditions += [f"{{}} SIMILAR TO '{start}{end}'" for start in ("a", "ab", "é_") for end in endings]
     for condition in conditions + [f"starts_with({{}}, '{text}')" for text in TEXTS[:12]]:
         query = f"SELECT plain FROM t WHERE {condition} ORDER BY 1"
         assert database.rows(query.replace("{}", "up")) == database.rows(query.replace("{}", "plain")), condition
@@ -66,6 +68,7 @@ def test_a_real_is_compared_with_doubles_as_in_a_scan():
         ("down LIKE '!%a%' ESCAPE '!'", True),
         ("up ~ '^ab.'", True),
         ("starts_with(down, 'a%')", True),
+        ("up SIMILAR TO 'ab[cd]%'", True),
         ("up ~ 'ab'", False),
         ("up ~* '^ab'", False),
         ("up LIKE '%ab'", False),

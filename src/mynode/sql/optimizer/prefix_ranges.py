@@ -53,6 +53,12 @@ def _regexp_prefix(pattern: str) -> str:
     return "" if found is None else found[1][:_LONGEST_PREFIX]
 
 
+def _similar_prefix(pattern: str, escape: str) -> str:
+    regular_expressions.similar("", pattern, escape)
+    found = None if "|" in pattern or ")" in pattern else _ANCHORED.match(f"^{pattern}")
+    return "" if found is None or (escape and escape in pattern) else found[1].partition("_")[0][:_LONGEST_PREFIX]
+
+
 def _text_prefix(text: str) -> str:
     return text[:_LONGEST_PREFIX]
 
@@ -76,6 +82,7 @@ def _bounds(kind: str, arguments: int, prefix: Callable[..., str]) -> tuple[Func
 _BOUNDS: Final = {
     "like": _bounds("like", 2, _like_prefix),
     "~": _bounds("regexp", 1, _regexp_prefix),
+    "similar to": _bounds("similar", 2, _similar_prefix),
     "starts_with": _bounds("text", 1, _text_prefix),
 }
 
