@@ -10,7 +10,7 @@ from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 
 ROWS = 6000
-FORMS = ("plain", "computed", "joined", "united")
+FORMS = ("plain", "computed", "counted", "joined", "united")
 
 
 @pytest.fixture(scope="module")
@@ -32,6 +32,8 @@ def database():
                 for statement in (
                     f"CREATE VIEW plain_{table} AS SELECT * FROM {table}",
                     f"CREATE VIEW computed_{table} AS SELECT *, -id AS minus FROM {table} WHERE kind >= 0",
+                    f"CREATE VIEW counted_{table} AS SELECT *, (SELECT count(*) FROM post p WHERE p.at = t.id) AS n "
+                    f"FROM {table} t",
                     f"CREATE VIEW joined_{table} AS SELECT t.*, label FROM {table} t JOIN kind k ON k.id = t.kind",
                     f"CREATE VIEW united_{table} AS SELECT * FROM {table} WHERE kind = 0 "
                     f"UNION ALL SELECT * FROM {table} WHERE kind = 1 UNION ALL SELECT * FROM {table} WHERE kind > 1",

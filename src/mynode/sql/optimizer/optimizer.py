@@ -47,6 +47,11 @@ from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import below_filter, inputs, nodes, nodes_read_whole
 
 
+def _has_view_with_subqueries(top: plan.QueryNode) -> bool:
+    views = (each for each in nodes(top) if isinstance(each, plan.Project) and each is not top)
+    return any(isinstance(below, plan.Apply) for view in views for below in islice(nodes(view), _NEAR_NODES))
+
+
 def _asks_for_groups(node: plan.QueryNode) -> bool:
     """Whether it is a sub-query with aggregates and further clauses."""
     if not isinstance(node, plan.Apply):
@@ -148,6 +153,8 @@ _NEAR_NODES: Final = 40
 _CACHED_ROWS: Final = 100_000
 """A smaller table soon has its rows in the cache, where an index finds them as fast as a sort would order them."""
 
+DROP_SUBQUERIES: Final = late_rule("drop_subqueries", _has_view_with_subqueries)
+
 FIRST_RULES: Final[tuple[Rule, ...]] = (
     fold_constants,  # first: the other rules look for constants
     or_to_in,
@@ -196,8 +203,8 @@ RULES: Final[tuple[Rule, ...]] = (
 )
 
 
-ALL_RULES: Final = (*FIRST_RULES, init_plans, *RULES, prune_columns)
-"""`init_plans` and `prune_columns` look at whole plans. Leaving out a rule changes no result, volatile calls aside."""
+ALL_RULES: Final = (DROP_SUBQUERIES, *FIRST_RULES, init_plans, *RULES, prune_columns)
+"""The three single rules look at whole plans. Leaving out a rule changes no result, volatile calls aside."""
 
 
 def with_computed_paths(node: plan.Plan) -> plan.Plan:
@@ -226,6 +233,7 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
         return [rule for rule in rules if rule is not without]
 
     def after_rules(top: plan.QueryNode) -> plan.QueryNode:
+        top = top if without is DROP_SUBQUERIES else DROP_SUBQUERIES(top)
         top = rewrite_query(top, note_knowledge(knowledge), *wanted(*FIRST_RULES))
         return rewrite_query(top if without is init_plans else init_plans(top), *wanted(*RULES), with_guards)
 
