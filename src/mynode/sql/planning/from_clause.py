@@ -359,7 +359,8 @@ class FromPlanner:
             or not all(column.nullable for column in source.columns)
         ):
             return rows
-        if not isinstance(node, plan.Project):
+        # A function is inlined only if its projection has nothing but its own columns.
+        if not isinstance(node, plan.Project) or isinstance(node.input, plan.FunctionRows):
             node = plan.Project(node, tuple(map(ColumnValue, node.columns)), node.columns)
         marker = self._ids.column("*", BOOLEAN, nullable=True, source=source.name)
         marked = plan.Project(node.input, (*node.values, Constant(True, BOOLEAN)), (*node.columns, marker))
