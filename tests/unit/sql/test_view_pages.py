@@ -30,6 +30,7 @@ def database():
                 statement
                 for table in ("post", "author")
                 for statement in (
+                    f"CREATE VIEW whole_{table} AS WITH w AS MATERIALIZED (TABLE {table}) TABLE w",
                     f"CREATE VIEW plain_{table} AS SELECT * FROM {table}",
                     f"CREATE VIEW computed_{table} AS SELECT *, -id AS minus FROM {table} WHERE kind >= 0",
                     f"CREATE VIEW counted_{table} AS SELECT *, (SELECT count(*) FROM post p WHERE p.at = t.id) AS n "
@@ -75,12 +76,30 @@ def test_a_page_of_joined_views_reads_few_rows(database, sql, form):
         "SELECT at, row_number() OVER (ORDER BY at) FROM @post ORDER BY at LIMIT 5",
         "SELECT at, sum(kind) OVER (ORDER BY at) FROM @post ORDER BY at LIMIT 5",
         "SELECT id, sum(kind) OVER (PARTITION BY author) FROM @post ORDER BY author, id LIMIT 5",
+        "SELECT at FROM @post WHERE kind < 2 ORDER BY at OFFSET 2 FETCH FIRST 5 ROWS WITH TIES",
+        "SELECT at FROM @post JOIN @author a ON a.id = author ORDER BY at DESC FETCH FIRST 5 ROWS WITH TIES",
+        "SELECT * FROM (SELECT at, dense_rank() OVER (ORDER BY at) r FROM @post WHERE kind < 2) v WHERE r < 5",
     ],
 )
-def test_a_page_of_windows_over_a_view_reads_few_rows(database, sql):
-    rows, count = fetched(database, sql.replace("@", "plain_"))
-    assert rows == database.rows(sql.replace("@", ""))
+@pytest.mark.parametrize("form", ["plain", "computed"])
+def test_a_page_with_windows_or_ties_reads_few_rows(database, sql, form):
+    rows, count = fetched(database, sql.replace("@", f"{form}_"))
+    assert rows == database.rows(re.sub(r"@(\w+)", r"whole_\1", sql))
     assert 5 <= count < ROWS // 10
+
+
+def test_a_function_is_inlined_in_a_left_join(database):
+    database.execute("CREATE FUNCTION authors() RETURNS SETOF author STABLE LANGUAGE sql AS 'TABLE author'")
+    sql = "SELECT a.name, a IS NULL FROM post p LEFT JOIN authors() a ON a.id = author WHERE p.id < 3 ORDER BY p.id"
+    assert fetched(database, sql) == ([(None, True), ("a22", False)], 2)
+
+
+def test_a_page_looks_up_no_skewed_key_in_a_view(database):
+    database.execute("CREATE TABLE skewed AS SELECT id, CASE WHEN id < 3000 THEN 1 ELSE id END k FROM post")
+    database.execute("CREATE INDEX ON skewed (k)")
+    database.execute("ANALYZE skewed")
+    sql = "SELECT name FROM author a JOIN (SELECT k FROM skewed WHERE id % 2 = 0) s ON k = a.id ORDER BY name LIMIT 2"
+    assert "Hash Join" in str(database.rows(f"EXPLAIN {sql}"))
 
 
 def test_a_queue_behind_views_locks_its_first_rows(database):

@@ -13,11 +13,10 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.bets import SHARE_ON_VECTORS, is_hedged, with_smaller_stake
+from mynode.sql.optimizer.bets import SHARE_ON_VECTORS, has_skewed_key, is_hedged, with_smaller_stake
 from mynode.sql.optimizer.join_aggregates import join_aggregates
 from mynode.sql.optimizer.join_in_order import page_by_lookups
 from mynode.sql.optimizer.rewriting import rewrite_query
-from mynode.sql.optimizer.streamed_joins import has_skewed_key
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.plan.parts import nodes
 from mynode.values.types import BIGINT

@@ -18,7 +18,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import FETCHED, VECTOR_GAIN, cost_of, cost_of_lookup, reads_most_rows
-from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, key_column
 from mynode.sql.optimizer.rewriting import rewrite_query
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.plan.knowledge import Knowledge
@@ -27,6 +27,8 @@ from mynode.sql.plan.parts import inputs, nodes, outer_columns, table_scans
 _PATIENCE: Final = 2
 """The stake is so many times the cost of the other plan. That cost assumes rows in the cache, and is often too low."""
 _LEAST_ROWS: Final = 100
+_HEAVY: Final = 0.001
+"""The share of rows above which a key is heavy. Below it, a hundred look-ups read at most a tenth of the table."""
 _WIDE: Final = 0.4
 """For a smaller share of the table, going on with an index costs less than a scan whose columns are not cached."""
 SHARE_ON_VECTORS: Final = 0.5 / VECTOR_GAIN
@@ -79,6 +81,15 @@ def _with_stakes(node: plan.QueryNode, stake_of: Callable[[plan.Scan], int | Non
 def has_stake(node: plan.QueryNode) -> bool:
     """Whether the plan is a bet that its first scans end early."""
     return any(scan.stake is not None for scan in _first_scans(node))
+
+
+def has_skewed_key(scan: plan.QueryNode) -> bool:
+    """Whether it is a look-up in which one key can find more rows than a stake is worth."""
+    if not isinstance(scan, plan.Scan) or scan.path is None or not outer_columns(scan) or finds_single_rows(scan):
+        return False
+    width = len(scan.access.keys[0]) if isinstance(scan.access, plan.KeyPoints) else len(scan.path.columns)
+    keys = (key.statistics for number in range(width) if (key := key_column(scan, number)))
+    return any(key.is_skewed and max(key.values.shares) > _HEAVY for key in keys)
 
 
 def bet_on_few(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin | None:

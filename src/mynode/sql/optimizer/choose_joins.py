@@ -25,7 +25,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer import narrowing
-from mynode.sql.optimizer.bets import bet_on_few
+from mynode.sql.optimizer.bets import bet_on_few, has_skewed_key
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
 from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, cost_of_lookup, routine_calls, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
@@ -123,8 +123,7 @@ def lookup_join(node: plan.Join, condition: Expression, *, ends_early: bool = Fa
     """The join as look-ups in the right table, through one or more access paths; None if no path fits.
 
     Args:
-        ends_early: only its first rows are needed. So a view, or a unique key behind a barrier, serves any number of
-            left rows.
+        ends_early: only its first rows are needed. So a view or a table with a policy serves any number of left rows.
     """
     if node.kind is plan.JoinKind.FULL or is_volatile(condition):
         return None
@@ -156,11 +155,11 @@ def lookup_join(node: plan.Join, condition: Expression, *, ends_early: bool = Fa
 
 
 def _only_by_keys(inside: plan.QueryNode) -> plan.QueryNode | None:
-    """A narrowed view with look-ups for all its joins; None if it must do more than look up, filter and compute."""
-    if isinstance(scan := unfiltered(inside), plan.Scan):
-        return inside if finds_single_rows(scan) else None
+    """A narrowed view with look-ups for all its joins; None if one run of it could take long."""
+    if isinstance(scan := unfiltered(inside), plan.Scan) and finds_single_rows(scan):
+        return inside
     chosen = rewrite_query(inside, choose_joins)
-    is_streaming = all(isinstance(each, _STREAMING) for each in nodes(chosen))
+    is_streaming = all(isinstance(each, _STREAMING) and not has_skewed_key(each) for each in nodes(chosen))
     return chosen if is_streaming and not is_volatile_plan(chosen) else None
 
 

@@ -15,7 +15,7 @@ after enough different sort keys, since each of them has at least one group. A j
 quick anyway. So they make the bet only if the statement can give it up.
 
 LATERAL, sub-queries and filters above the joins keep the order as well. If an index has only the first key, the sort
-stays, but its input ends early.
+stays, but its input ends early. A limit with ties, as for a rank, also starts a filtered table in its order.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet, is_hedged, rows_worth
 from mynode.sql.optimizer.comparisons import equated
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows, wanted_rows
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.estimate import estimated_rows, tied_rows
 from mynode.sql.optimizer.order_joins import collect_inner_joins
 from mynode.sql.optimizer.push_down_limits import first_rows
 from mynode.sql.optimizer.selectivity import known
@@ -56,10 +56,20 @@ def join_in_order(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Limit(limit=limit) if limit is not None:
             first = _first_rows(node, node.input, limit)
             return node if first is None else replace(node, input=first)
+        case plan.TiedLimit(plan.Sort(rows, keys) as sort, limit) if limit is not None and _may_bet_on_ties(rows):
+            wanted = _wanted((limit,) if node.offset is None else (limit, node.offset), rows)
+            ties = tied_rows(node.keys, rows) * (wanted if node.is_dense else 1)
+            first = _in_order(rows, keys, sort, wanted + ties)
+            return node if first is None else replace(node, input=first)
         case plan.Apply(question=plan.AnyRow(), subquery=plan.Project(input=plan.Join() as joins) as row):
             first = _in_order(joins, (), plan.Limit(joins, _ONE, None), 1) if is_hedged(joins) else None
             return node if first is None else replace(node, subquery=replace(row, input=first))
     return node
+
+
+def _may_bet_on_ties(rows: plan.QueryNode) -> bool:
+    """A whole table needs no bet: `sort_by_index` reads it in order anyway."""
+    return not isinstance(rows, plan.Scan) and is_hedged(rows)
 
 
 def page_by_lookups(page: plan.Limit, usual: plan.QueryNode) -> plan.QueryNode | None:

@@ -183,7 +183,7 @@ RULES: Final[tuple[Rule, ...]] = (
     late_rule("read_once", _repeats_much),  # after use_index, whose look-ups it must beat
     late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
     late_rule("reduce_groups", _joins_costly_rows),  # after join_aggregates, whose groups it can reduce
-    late_rule("join_in_order", lambda node: isinstance(node, plan.Limit | plan.Apply)),
+    late_rule("join_in_order", lambda node: isinstance(node, plan.Limit | plan.TiedLimit | plan.Apply)),
     late_rule("limit_with_ties", _is_page_after_additions),  # where no index has the order of the joins
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has

@@ -90,10 +90,11 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _below_view(node: plan.TiedLimit) -> plan.QueryNode:
-    """The limit, below the projections that only pass its keys on."""
-    if not isinstance(view := node.input, plan.Project):
+    """The limit, below the projections and barriers that only pass its keys on."""
+    if not isinstance(view := node.input, plan.Project | plan.Barrier):
         return node
-    keys = tuple(replaced(key, view.columns, view.values) for key in node.keys)
+    values = view.values if isinstance(view, plan.Project) else tuple(map(ColumnValue, view.columns))
+    keys = tuple(replaced(key, view.columns, values) for key in node.keys)
     are_passed = all(isinstance(key, ColumnValue) for key in keys)
     return replace(view, input=_below_view(replace(node, input=view.input, keys=keys))) if are_passed else node
 

@@ -11,9 +11,9 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.bets import is_hedged
+from mynode.sql.optimizer.bets import has_skewed_key, is_hedged
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS, hashed_join, lookup_join
-from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, key_column
+from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.order_joins import collect_inner_joins
 from mynode.sql.optimizer.push_down_sorts import keys_below, keys_of_branch
 from mynode.sql.optimizer.rewriting import with_first_input, would_swell
@@ -27,12 +27,10 @@ from mynode.sql.plan.expressions import (
     conjunction,
     is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, inputs, is_volatile_plan, nodes, outer_columns, unfiltered
+from mynode.sql.plan.parts import below_filter, inputs, is_volatile_plan, nodes, unfiltered
 from mynode.values.types import BIGINT
 
 _KEEP_LEFT: Final = (*plan.ONE_SIDED, plan.JoinKind.LEFT)
-_HEAVY: Final = 0.001
-"""The share of rows above which a key is heavy. Below it, a hundred look-ups read at most a tenth of the table."""
 _MOST_TRIES: Final = 3
 
 
@@ -141,15 +139,6 @@ def _may_reject_many(condition: Expression, joined: plan.QueryNode) -> bool:
     """Whether it tests rows that are looked up by a skewed key."""
     used = columns_in(condition)
     return any(has_skewed_key(each) for each in nodes(joined) if not used.isdisjoint(each.columns))
-
-
-def has_skewed_key(scan: plan.QueryNode) -> bool:
-    """Whether it is a look-up in which one key can find more rows than a stake is worth."""
-    if not isinstance(scan, plan.Scan) or scan.path is None or not outer_columns(scan) or finds_single_rows(scan):
-        return False
-    width = len(scan.access.keys[0]) if isinstance(scan.access, plan.KeyPoints) else len(scan.path.columns)
-    keys = (key.statistics for number in range(width) if (key := key_column(scan, number)))
-    return any(key.is_skewed and max(key.values.shares) > _HEAVY for key in keys)
 
 
 def _by_small_set(node: plan.Join) -> plan.Join | None:
