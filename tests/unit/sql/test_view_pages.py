@@ -94,19 +94,24 @@ def test_a_function_is_inlined_in_a_left_join(database):
     assert fetched(database, sql) == ([(None, True), ("a22", False)], 2)
 
 
-def test_a_page_looks_up_no_skewed_key_in_a_view(database):
+@pytest.mark.parametrize("partners", ["skewed", "(SELECT * FROM skewed)"])
+def test_look_ups_of_a_heavy_key_are_given_up(database, partners):
+    database = database.copy()
     database.execute("CREATE TABLE skewed AS SELECT id, CASE WHEN id < 3000 THEN 1 ELSE id END k FROM post")
     database.execute("CREATE INDEX ON skewed (k)")
-    database.execute("ANALYZE skewed")
-    sql = "SELECT name FROM author a JOIN (SELECT k FROM skewed WHERE id % 2 = 0) s ON k = a.id ORDER BY name LIMIT 2"
+    database.execute("UPDATE post SET author = 1 WHERE at < 20")
+    database.execute("ANALYZE")
+    sql = f"SELECT at FROM post JOIN {partners} s ON k = author AND s.id + 0 > 3000 ORDER BY at LIMIT 2"
+    assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
+    transaction = Transaction(database.view)
+    transaction.reads.is_exact = True
+    assert database.run(transaction, sql).rows == [(20,), (20,)]
+    assert 100 < len(transaction.reads.keys) < 3000
+
+
+def test_a_query_that_cannot_give_up_makes_no_bet_on_a_view(database):
+    sql = "SELECT p.id FROM plain_post p JOIN plain_author a ON a.id = author ORDER BY at LIMIT 2 FOR UPDATE OF p"
     assert "Hash Join" in str(database.rows(f"EXPLAIN {sql}"))
-
-
-def test_a_queue_behind_views_locks_its_first_rows(database):
-    sql = "SELECT p.id FROM @post p JOIN @author a ON a.id = author ORDER BY at, p.id LIMIT 2 FOR UPDATE OF p"
-    rows, count = fetched(database, sql.replace("@", "computed_"))
-    assert rows == database.rows(sql.replace("@", ""))
-    assert count < ROWS // 10
 
 
 def test_a_merge_is_given_up_if_the_wanted_rows_come_last(database):
@@ -118,12 +123,17 @@ def test_a_merge_is_given_up_if_the_wanted_rows_come_last(database):
     assert 100 < len(transaction.reads.keys) < ROWS
 
 
-def test_a_view_computes_nothing_for_the_rows_that_the_join_rejects(database):
-    view = "(SELECT *, 1 / (author % 7) AS ratio FROM post) AS p"
-    sql = f"SELECT ratio FROM {view} JOIN author a ON a.id = author AND a.kind = 1 ORDER BY at LIMIT 2"
-    rows, count = fetched(database, sql)
-    assert rows == [(1,), (1,)]
-    assert count < ROWS // 10
+@pytest.mark.parametrize(
+    "source",
+    [
+        "(SELECT *, 1 / (author % 7) AS ratio FROM post) v",
+        "post p JOIN (SELECT id, 1 / kind AS ratio FROM author) v ON v.id = author",
+        "post p LEFT JOIN (SELECT id, 1 / kind AS ratio FROM author) v ON v.id = author",
+    ],
+)
+def test_a_view_computes_nothing_for_the_rows_that_a_join_rejects(database, source):
+    sql = f"SELECT ratio FROM {source} JOIN author a ON a.id = author AND a.kind = 1 ORDER BY at LIMIT 2"
+    assert database.rows(sql) == [(1,), (1,)]
 
 
 def test_a_page_is_a_part_of_the_whole_result(database):

@@ -37,6 +37,7 @@ def merged(left: Batches, right: Batches, passes: Sequence[SortPass]) -> Batches
         while first and second:
             rows = first + second
             order = sorted_ordinals(rows, passes, context)
+            # The sort is stable. Later batches can have no row before the earlier of the two last rows.
             ready = order[: min(order.index(len(first) - 1), order.index(len(rows) - 1)) + 1]
             from_left = sum(map(len(first).__gt__, ready))
             yield from intake.batches(map(rows.__getitem__, ready))

@@ -14,6 +14,7 @@ dozens of short executions.
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from functools import partial
@@ -152,7 +153,8 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) 
     The same values would probably lose again. So they get the other plan at once, for the next `_CAREFUL_RUNS` runs.
 
     Args:
-        knowledge: that of the bold plan. It is a key of `ExecutionContext.kept` while the plan may give up.
+        knowledge: that of the bold plan. It is a key of `ExecutionContext.kept` while the plan may give up, and
+            leads to the rows that each `staked` operator has returned.
     """
     loser, careful_runs = 0, 0
 
@@ -163,7 +165,7 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) 
             return (yield from careful()(context))
         kept, held = context.kept.copy(), len(context.held)
         execution = bold(context)
-        context.kept[knowledge] = True
+        context.kept[knowledge] = Counter()
         try:
             first = next(execution)
         except StopIteration as stop:
@@ -186,22 +188,23 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) 
 
 
 def staked(source: Batches, stake: int, knowledge: Knowledge | None, *, is_read_whole: bool = False) -> Batches:
-    """An operator that makes its plan give up after so many rows, if it is `hedged`.
+    """An operator that makes its plan give up after so many rows in all its runs, if it is `hedged`.
 
     If all rows are needed, it counts the first ones before it returns any, so that a bet is lost early and cheaply.
     """
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        seen, seen_bytes, held = 0, 0, list[list[Row]]()
+        seen_bytes, held = 0, list[list[Row]]()
         for batch in source(context):
             held.append(batch)
-            seen += len(batch)
             may_hold = is_read_whole and knowledge in context.kept
             if not may_hold or (seen_bytes := seen_bytes + estimated_bytes(batch)) > _MOST_HELD_BYTES:
                 yield from held
                 held.clear()
-            if seen > stake and knowledge in context.kept:
-                raise _BetLostError
+            if (seen := context.kept.get(knowledge)) is not None:
+                seen[run] += len(batch)
+                if seen[run] > stake:
+                    raise _BetLostError
         yield from held
 
     return run

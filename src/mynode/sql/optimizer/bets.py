@@ -22,7 +22,7 @@ from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, key
 from mynode.sql.optimizer.rewriting import rewrite_query
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import inputs, nodes, outer_columns, table_scans
+from mynode.sql.plan.parts import inputs, is_union, nodes, outer_columns, table_scans
 
 _PATIENCE: Final = 2
 """The stake is so many times the cost of the other plan. That cost assumes rows in the cache, and is often too low."""
@@ -51,7 +51,25 @@ def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
     stake = max(_LEAST_ROWS, round(rows / len(scans)))
     if not scans[0].knowledge.may_bet and any(stake < estimated_rows(scan) for scan in scans):
         return None
-    return _with_stakes(ordered, lambda scan: stake if stake < estimated_rows(scan) else None)
+    return _with_stakes(ordered, scans, lambda scan: stake if stake < estimated_rows(scan) else None)
+
+
+def bet_on_lookups(ordered: plan.QueryNode, other_cost: float) -> plan.QueryNode | None:
+    """The plan with a stake on each join's scan in which one key can find many rows; None if bets are not wanted.
+
+    A few such look-ups can take longer than the other plan, while the first scan has hardly begun.
+    """
+    joins = (each for each in nodes(ordered) if isinstance(each, plan.LookupJoin) and each.rows is not None)
+    scans = [scan for join in joins for scan in table_scans(join.right) if _may_find_many(scan)]
+    if not scans or not is_hedged(ordered):
+        return ordered
+    if not all(scan.knowledge and scan.knowledge.may_bet for scan in scans):
+        return None
+    return _with_stakes(ordered, scans, lambda _: max(_LEAST_ROWS, round(_PATIENCE * other_cost / FETCHED)))
+
+
+def _may_find_many(scan: plan.Scan) -> bool:
+    return has_skewed_key(scan) or (bool(outer_columns(scan)) and estimated_rows(scan) > _LEAST_ROWS)
 
 
 def bet_on_index(rows: plan.Filter) -> plan.QueryNode | None:
@@ -70,11 +88,14 @@ def bet_on_index(rows: plan.Filter) -> plan.QueryNode | None:
 
 def with_smaller_stake(node: plan.QueryNode, share: float) -> plan.QueryNode:
     """The plan with this share of the stake on its first scans."""
-    return _with_stakes(node, lambda scan: scan.stake and max(_LEAST_ROWS, round(scan.stake * share)))
+    scans = _first_scans(node)
+    return _with_stakes(node, scans, lambda scan: scan.stake and max(_LEAST_ROWS, round(scan.stake * share)))
 
 
-def _with_stakes(node: plan.QueryNode, stake_of: Callable[[plan.Scan], int | None]) -> plan.QueryNode:
-    staked = {id(scan): replace(scan, stake=stake_of(scan)) for scan in _first_scans(node)}
+def _with_stakes(
+    node: plan.QueryNode, scans: list[plan.Scan], stake_of: Callable[[plan.Scan], int | None]
+) -> plan.QueryNode:
+    staked = {id(scan): replace(scan, stake=stake_of(scan)) for scan in scans}
     return rewrite_query(node, lambda each: staked.get(id(each), each))
 
 
@@ -128,9 +149,8 @@ def is_hedged(ordered: plan.QueryNode) -> bool:
 
 
 def _first_scans(top: plan.QueryNode) -> list[plan.Scan]:
-    """The scan with which a plan begins. A UNION ALL has one for each branch."""
+    """The scan with which a plan begins, if it begins with one. A UNION ALL can have one for each branch."""
     found = [top]
     for node in found:  # the list grows during the loop
-        is_union = isinstance(node, plan.SetOperation) and node.operator is plan.SetOperator.UNION
-        found += inputs(node) if is_union else inputs(node)[:1]
+        found += inputs(node) if is_union(node) else inputs(node)[:1]
     return [each for each in found if isinstance(each, plan.Scan)]

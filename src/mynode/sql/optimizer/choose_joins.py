@@ -25,7 +25,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer import narrowing
-from mynode.sql.optimizer.bets import bet_on_few, has_skewed_key
+from mynode.sql.optimizer.bets import bet_on_few, is_hedged
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
 from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, cost_of_lookup, routine_calls, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
@@ -48,6 +48,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import (
     below_filter,
+    is_union,
     is_volatile_plan,
     nodes,
     outer_columns,
@@ -63,7 +64,8 @@ _FEWEST_ASSUMED: Final = 10
 """An estimate of fewer rows is too often wrong to repeat a costly plan for each."""
 _MUCH_SMALLER: Final = 0.5
 """Sides are swapped only if that halves the hash table; otherwise rows keep the order of FROM."""
-_STREAMING: Final = (plan.Scan, plan.Filter, plan.Project, plan.Barrier, plan.LookupJoin, plan.SetOperation)
+_STREAMING: Final = (plan.Scan, plan.Filter, plan.Project, plan.Barrier, plan.LookupJoin)
+"""These nodes pass each row on at once."""
 
 
 def choose_joins(node: plan.QueryNode) -> plan.QueryNode:
@@ -123,7 +125,8 @@ def lookup_join(node: plan.Join, condition: Expression, *, ends_early: bool = Fa
     """The join as look-ups in the right table, through one or more access paths; None if no path fits.
 
     Args:
-        ends_early: only its first rows are needed. So a view or a table with a policy serves any number of left rows.
+        ends_early: only its first rows are needed. So a view or a table with a policy serves any number of left rows,
+            if the statement can give up the plan. A unique key behind a policy always does.
     """
     if node.kind is plan.JoinKind.FULL or is_volatile(condition):
         return None
@@ -146,20 +149,19 @@ def lookup_join(node: plan.Join, condition: Expression, *, ends_early: bool = Fa
     hints = [test.source for test in tests if isinstance(test.operand, ColumnValue)]
     if (inside := narrowing.Narrowing(read, _chosen).of(right, hints)) is None:
         return None
-    if ends_early and (quick := _only_by_keys(inside)) is not None:
-        inside = quick
-    elif cost_of_lookup(node.kind, inside) >= most:
+    finds_one = ends_early and isinstance(scan := unfiltered(inside), plan.Scan) and finds_single_rows(scan)
+    if ends_early and is_hedged(node) and (chosen := _without_hash_tables(inside)) is not None:
+        inside = chosen
+    elif not finds_one and cost_of_lookup(node.kind, inside) >= most:
         return None
     found = plan.Filter(inside, conjunction(tuple(outer)) or condition)
     return bet_on_few(plan.LookupJoin(node.kind, node.left, found, node.rows), cost_of(node.right))
 
 
-def _only_by_keys(inside: plan.QueryNode) -> plan.QueryNode | None:
-    """A narrowed view with look-ups for all its joins; None if one run of it could take long."""
-    if isinstance(scan := unfiltered(inside), plan.Scan) and finds_single_rows(scan):
-        return inside
+def _without_hash_tables(inside: plan.QueryNode) -> plan.QueryNode | None:
+    """A narrowed view with look-ups for all its joins; None if it has a step that collects rows."""
     chosen = rewrite_query(inside, choose_joins)
-    is_streaming = all(isinstance(each, _STREAMING) and not has_skewed_key(each) for each in nodes(chosen))
+    is_streaming = all(isinstance(each, _STREAMING) or is_union(each) for each in nodes(chosen))
     return chosen if is_streaming and not is_volatile_plan(chosen) else None
 
 

@@ -47,16 +47,29 @@ _DEEPEST: Final = 12
 
 
 def compute_late(node: plan.QueryNode) -> plan.QueryNode:
-    rows, later = _without_late(node, frozenset(), node, _DEEPEST)
+    return _with_values_above(node, node)
+
+
+def compute_last(node: plan.QueryNode) -> plan.QueryNode:
+    """Likewise if only the first rows are read. Then it does not matter how many rows the joins reject or repeat."""
+    return _with_values_above(node, None)
+
+
+def _with_values_above(node: plan.QueryNode, top: plan.QueryNode | None) -> plan.QueryNode:
+    rows, later = _without_late(node, frozenset(), top, _DEEPEST)
     for values in later:
         rows = projected(rows, values)
     return plan.Project(rows, tuple(map(ColumnValue, node.columns)), node.columns) if later else node
 
 
 def _without_late(
-    node: plan.QueryNode, used: Set[PlanColumn], top: plan.QueryNode, depth: int
+    node: plan.QueryNode, used: Set[PlanColumn], top: plan.QueryNode | None, depth: int
 ) -> tuple[plan.QueryNode, list[Values]]:
-    """The node without the values that can be computed above the `top`, and these in the order of their projections."""
+    """The node without the values that can be computed above the `top`, and these in the order of their projections.
+
+    Args:
+        top: None for `compute_last`.
+    """
     if not depth or not isinstance(node, (plan.Project, *_PASSED)) or any(map(is_volatile, expressions(node))):
         return node, []
     if any(column.deferred for side in inputs(node) for column in side.columns):  # A move would run them for each row.
@@ -65,21 +78,21 @@ def _without_late(
         return _without_own(node, used, top, depth)
     used = used | columns_of(expressions(node)).union(*map(outer_columns, inputs(node)[1:]))
     first, later = _without_late(inputs(node)[0], used, top, depth - 1)
-    if later and isinstance(node, plan.Join | plan.LookupJoin) and _may_repeat_left(node):
-        later = []
+    if later and isinstance(node, plan.Join | plan.LookupJoin):
+        later = [] if node.kind is plan.JoinKind.FULL or (top is not None and _may_repeat_left(node)) else later
     changed = with_first_input(node, first) if later else node
     if not isinstance(changed, plan.Join) or changed.kind not in (plan.JoinKind.INNER, plan.JoinKind.LEFT):
         return changed, later
     right, of_right = _without_late(changed.right, used, top, depth - 1)
-    if not of_right or _may_repeat_left(replace(changed, left=changed.right, right=changed.left)):
+    if not of_right or (top is not None and _may_repeat_left(replace(changed, left=changed.right, right=changed.left))):
         return changed, later
     of_right = _for_partners(changed, of_right) if changed.kind is plan.JoinKind.LEFT else of_right
     return replace(changed, right=right) if of_right else changed, later + of_right
 
 
 def _may_repeat_left(join: plan.Join | plan.LookupJoin) -> bool:
-    """If it can, a wrong estimate could multiply the work. A full join counts, too, since it adds rows."""
-    if not isinstance(join, plan.Join) or join.kind is plan.JoinKind.FULL:
+    """If it can, a wrong estimate could multiply the work."""
+    if not isinstance(join, plan.Join):
         return not adds_no_rows(join)
     places = filter(None, (origin(key, (join.right,)) for key in _right_keys(join)))
     has_unique_key = any(values_in_table(scan, ordinal) >= scan.table_rows for scan, ordinal in places)
@@ -94,13 +107,13 @@ def _right_keys(join: plan.Join) -> list[Expression]:
 
 
 def _without_own(
-    node: plan.Project, used: Set[PlanColumn], top: plan.QueryNode, depth: int
+    node: plan.Project, used: Set[PlanColumn], top: plan.QueryNode | None, depth: int
 ) -> tuple[plan.QueryNode, list[Values]]:
     values = dict(zip(node.columns, node.values, strict=True))
     late = {column: value for column, value in values.items() if column not in used and _is_short(value, node.input)}
     early = {column: value for column, value in values.items() if column not in late}
     below, later = _without_late(node.input, columns_of(early.values()), top, depth - 1)
-    if not later and not (any(map(children, late.values())) and _has_far_more_rows(node, top)):
+    if not later and not (any(map(children, late.values())) and (top is None or _has_far_more_rows(node, top))):
         return node, []
     return projected(below, early), [*later, late]
 

@@ -25,8 +25,9 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.bets import bet, is_hedged, rows_worth
+from mynode.sql.optimizer.bets import bet, bet_on_lookups, is_hedged, rows_worth
 from mynode.sql.optimizer.comparisons import equated
+from mynode.sql.optimizer.compute_late import compute_last
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, tied_rows
 from mynode.sql.optimizer.order_joins import collect_inner_joins
@@ -175,7 +176,8 @@ def _in_order(
     """The joined rows in the order of the keys, if so many of them cost less than the `usual` plan."""
     if not first_inputs(joins) or (part := UNEVEN * wanted / max(1, estimated_rows(joins))) >= 1:
         return None
-    joined = streamed(joins, keys, part / UNEVEN)
+    joined = streamed(compute_last(joins) if is_hedged(joins) else joins, keys, part / UNEVEN)
     if joined is None or cost_of(joined) * part >= (usual_cost := final_cost(usual)):
         return None
-    return bet(joined, rows_worth(joined, usual_cost))
+    staked = bet_on_lookups(joined, usual_cost)
+    return staked and bet(staked, rows_worth(joined, usual_cost))

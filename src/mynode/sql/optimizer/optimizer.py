@@ -105,8 +105,7 @@ def _joins_costly_rows(node: plan.QueryNode) -> bool:
 
 
 def _rejects_computed_rows(node: plan.QueryNode) -> bool:
-    may_reject = isinstance(node, plan.Join | plan.LookupJoin | plan.Filter | plan.FirstOfEach)
-    near = islice(nodes(node), _NEAR_NODES) if may_reject else ()
+    near = islice(nodes(node), _NEAR_NODES) if isinstance(node, plan.Join | plan.Filter | plan.FirstOfEach) else ()
     return any(isinstance(each, plan.Project) and any(map(children, each.values)) for each in near)
 
 

@@ -72,7 +72,7 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
         ranked = _first_ranks(node.input, node.condition)
         return node if ranked is node.input.input else replace(node, input=replace(node.input, input=ranked))
     if isinstance(node, plan.TiedLimit):
-        return _below_view(node)
+        return _pushed_down(node)
     if not isinstance(node, plan.Limit) or node.limit is None:
         return node
     below, rows = node.input, first_rows(node.limit, node.offset)
@@ -89,14 +89,14 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
     return node
 
 
-def _below_view(node: plan.TiedLimit) -> plan.QueryNode:
+def _pushed_down(node: plan.TiedLimit) -> plan.QueryNode:
     """The limit, below the projections and barriers that only pass its keys on."""
     if not isinstance(view := node.input, plan.Project | plan.Barrier):
         return node
     values = view.values if isinstance(view, plan.Project) else tuple(map(ColumnValue, view.columns))
     keys = tuple(replaced(key, view.columns, values) for key in node.keys)
     are_passed = all(isinstance(key, ColumnValue) for key in keys)
-    return replace(view, input=_below_view(replace(node, input=view.input, keys=keys))) if are_passed else node
+    return replace(view, input=_pushed_down(replace(node, input=view.input, keys=keys))) if are_passed else node
 
 
 def _can_follow(view: plan.Project, keys: Sequence[plan.SortKey], page: plan.Limit) -> bool:
@@ -157,7 +157,7 @@ def _first_partitions(node: plan.Windowed, sort: plan.Sort, rows: Expression) ->
     alike = takewhile(lambda pair: pair[0] == pair[1], zip(sort.keys, _order_of(node), strict=False))
     keys = tuple(takewhile(node.calls[0].window.partition.__contains__, (key.value for key, _ in alike)))
     is_limited = keys and _has_more(node.input, rows)
-    return replace(node, input=_below_view(plan.TiedLimit(node.input, rows, None, keys))) if is_limited else node
+    return replace(node, input=_pushed_down(plan.TiedLimit(node.input, rows, None, keys))) if is_limited else node
 
 
 def _for_windows(node: plan.Windowed, rows: Expression) -> plan.QueryNode:
@@ -169,7 +169,7 @@ def _for_windows(node: plan.Windowed, rows: Expression) -> plan.QueryNode:
     ends_with_peers = all(each == 0 or _ends_with_peers(call) for call, each in zip(node.calls, ahead, strict=True))
     keys = (*window.partition, *(key.value for key in window.order if ends_with_peers))
     is_limited = keys and _has_more(node.input, rows)
-    return _below_view(plan.TiedLimit(node.input, rows, None, keys)) if is_limited else node.input
+    return _pushed_down(plan.TiedLimit(node.input, rows, None, keys)) if is_limited else node.input
 
 
 def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
@@ -183,7 +183,7 @@ def _first_ranks(node: plan.Windowed, condition: Expression) -> plan.QueryNode:
                 return _for_windows(node, rows)
             if name is not None and window.order and set(names) <= set(_NUMBERING):
                 keys = tuple(key.value for key in window.order)
-                return _below_view(plan.TiedLimit(node.input, rows, None, keys, is_dense=name == "dense_rank"))
+                return _pushed_down(plan.TiedLimit(node.input, rows, None, keys, is_dense=name == "dense_rank"))
     return node.input
 
 

@@ -27,7 +27,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, inputs, is_volatile_plan, nodes, unfiltered
+from mynode.sql.plan.parts import below_filter, inputs, is_union, is_volatile_plan, nodes, unfiltered
 from mynode.values.types import BIGINT
 
 _KEEP_LEFT: Final = (*plan.ONE_SIDED, plan.JoinKind.LEFT)
@@ -52,15 +52,15 @@ def streamed(joins: plan.QueryNode, keys: Sequence[plan.SortKey], share: float) 
 def first_inputs(joins: plan.QueryNode) -> list[tuple[plan.QueryNode, plan.Scan]]:
     """The inputs with which the joins can begin, each with its first table, which has statistics."""
     parts, _ = collect_inner_joins(split_joins(joins)[0])
-    return [(each, scan) for each in parts if (scan := _first_table(each)) is not None]
+    return [(each, scan) for each in parts if (scan := _first_table(each, joins)) is not None]
 
 
-def _first_table(part: plan.QueryNode) -> plan.Scan | None:
+def _first_table(part: plan.QueryNode, joins: plan.QueryNode) -> plan.Scan | None:
+    """It looks into a view only if the statement can give up the plan."""
     if isinstance(table := unfiltered(part), plan.Scan):
         return table if has_statistics(table) else None
-    is_union = isinstance(part, plan.SetOperation) and part.operator is plan.SetOperator.UNION
     is_view = isinstance(part, plan.Project) and not any(map(is_volatile, part.values))
-    branches = inputs(part) if is_view or (is_union and is_hedged(part)) else ()
+    branches = inputs(part) if (is_view or is_union(part)) and is_hedged(joins) else ()
     return next((scan for each in branches for _, scan in first_inputs(each)), None)
 
 

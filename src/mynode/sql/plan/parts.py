@@ -136,6 +136,11 @@ def unfiltered(node: plan.QueryNode) -> plan.QueryNode:
     return unfiltered(node.input) if isinstance(node, plan.Filter | plan.Barrier) else node
 
 
+def is_union(node: plan.QueryNode) -> bool:
+    """Whether it is a UNION ALL."""
+    return isinstance(node, plan.SetOperation) and node.operator is plan.SetOperator.UNION
+
+
 def filter_conditions(node: plan.QueryNode) -> Sequence[Expression]:
     """The conjuncts of a filter. Other nodes have none."""
     return conjuncts(node.condition) if isinstance(node, plan.Filter) else ()
