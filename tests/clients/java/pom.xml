@@ -3,11 +3,14 @@
   <groupId>mynode</groupId>
   <artifactId>clients</artifactId>
   <version>1</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
-      <version>42.7.4</version>
+      <version>42.7.15</version>
     </dependency>
   </dependencies>
 </project>
