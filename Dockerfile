@@ -1,5 +1,5 @@
-# One image for every node: `docker build --build-arg BASE_IMAGE=…` takes any image with Python 3.11 to 3.15 and pip.
-ARG BASE_IMAGE=python:3.12-slim
+# One image for every node: `docker build --build-arg BASE_IMAGE=…` takes any image with Python 3.15 and pip.
+ARG BASE_IMAGE=python:3.15-slim
 
 FROM ${BASE_IMAGE} AS build
 WORKDIR /build

@@ -8,7 +8,7 @@ PARALLEL := --numprocesses auto --maxprocesses 8 --dist worksteal
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
-.PHONY: help cluster sql status bench versus test lint unit floors soak metamorphic comparison isolation regression applications clients jepsen simulate planted torture format protos clean distclean
+.PHONY: help cluster sql status bench versus test lint unit soak metamorphic comparison isolation regression applications clients jepsen simulate planted torture format protos clean distclean
 
 help: ## Show this list
 	@awk -F ': .*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -30,7 +30,7 @@ versus: .venv/.runtime ## Measure five nodes against a replicated PostgreSQL; ne
 	@$(BIN)/python benches/postgres.py $(OPTIONS)
 
 # Without cached bytecode, each worker and each node that a test starts would compile hundreds of modules.
-unit floors soak: export PYTHONDONTWRITEBYTECODE :=
+unit soak: export PYTHONDONTWRITEBYTECODE :=
 
 test: .venv/.dev ## Run lint, types and all tests
 	@log=$$(mktemp); nice -n 4 $(MAKE) --no-print-directory lint >$$log 2>&1 & lint=$$!; \
@@ -43,17 +43,11 @@ lint: .venv/.dev ## Check style, types and layers
 	$(MYPY)
 	$(BIN)/lint-imports
 
-unit: .venv/.dev ## Run all tests, with a worker for each processor
+unit: .venv/.dev .venv-release/.done ## Run all tests, with a worker for each processor
 	@$(BIN)/python -m compileall -q -j 0 src
 	$(BIN)/pytest $(PARALLEL) $(PYTEST_FLAGS)
 
-floors: .venv/.runtime ## Run the tests (or TESTS=…) on a wheel, with the lowest version of each dependency; needs Python 3.11
-	$(BIN)/python -m venv --clear .venv-floors
-	$(BIN)/python tools/floors.py >.venv-floors/floors.txt
-	.venv-floors/bin/pip install --quiet --disable-pip-version-check --constraint .venv-floors/floors.txt '.[test]'
-	.venv-floors/bin/pytest $(or $(TESTS),$(PARALLEL))
-
-soak: .venv/.dev ## Run the long forms of all tests, and the async tests with other schedules
+soak: .venv/.dev .venv-release/.done ## Run the long forms of all tests, and the async tests with other schedules
 	MYNODE_LONG=1 $(BIN)/pytest $(PARALLEL)
 	@for round in 1 2 3 4 5; do \
 	(set -x; $(BIN)/pytest tests/integration tests/unit -m trio --schedule $$(date +%s) --numprocesses auto --maxprocesses 8) || exit; done
@@ -103,10 +97,10 @@ clean: ## Remove the data of the cluster and all caches
 	rm -rf data .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache
 
 distclean: clean ## Remove the virtual environments too
-	rm -rf .venv .venv-applications .venv-clients .venv-floors
+	rm -rf .venv .venv-applications .venv-clients .venv-release
 
 # The stamps say what is installed, so that a second start installs nothing: .runtime what a node needs, .dev what the
-# tests need on top of it. The pip that comes with Python 3.11 would take twice as long.
+# tests need on top of it.
 .venv/.pip: constraints.txt tools/venv
 	@tools/venv
 	@$(PIP_INSTALL) --upgrade pip
@@ -121,3 +115,6 @@ distclean: clean ## Remove the virtual environments too
 	@echo "installing MyNode and what the tests need into .venv (once)"
 	@$(PIP_INSTALL) --no-compile --editable '.[dev]'
 	@touch .venv/.runtime $@
+
+.venv-release/.done: tools/install_release | .venv/.pip
+	@tools/install_release

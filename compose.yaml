@@ -16,7 +16,7 @@ x-node: &node
   build:
     context: .
     args:
-      BASE_IMAGE: ${BASE_IMAGE:-python:3.12-slim}
+      BASE_IMAGE: ${BASE_IMAGE:-python:3.15-slim}
   depends_on:
     token: {condition: service_completed_successfully}
   restart: unless-stopped

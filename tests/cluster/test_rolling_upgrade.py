@@ -1,11 +1,8 @@
-"""A cluster of the last release is upgraded node by node, and works all the time."""
+"""A cluster of the last release is upgraded node by node, Python included, and works all the time."""
 
 from __future__ import annotations
 
-import compileall
-import os
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -18,31 +15,16 @@ from mynode.testing.cluster import NodeProcess, real_cluster
 from mynode.trio import connect
 from tests.support.forked_nodes import open_node
 
-OLDER = "d7b95e6"
-REPOSITORY = Path(__file__).parents[2]
+RELEASE = Path(__file__).parents[2] / ".venv-release"
 
-pytestmark = [pytest.mark.cluster, pytest.mark.may_skip]
-
-
-def older_source(directory: Path) -> Path:
-    """The source code of an older commit; skips the test if git does not have it."""
-    if sys.version_info >= (3, 14):
-        pytest.skip("older versions need trio-asyncio, which needs Python below 3.14")
-    archive = directory / "older.tar"
-    command = ["git", "-C", str(REPOSITORY), "archive", "--output", str(archive), OLDER, "src"]
-    try:
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-    except OSError as error:
-        pytest.skip(f"git is not installed: {error}")
-    if done.returncode:
-        pytest.skip(f"there is no older commit: {done.stderr.strip()}")
-    subprocess.run(["tar", "-xf", archive], cwd=directory, check=True)
-    compileall.compile_dir(directory / "src", quiet=1)  # once, instead of in each node
-    return directory / "src"
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.may_skip,
+    pytest.mark.skipif(not (RELEASE / ".done").exists(), reason="tools/install_release has not installed the release"),
+]
 
 
 async def test_a_mixed_cluster_works(tmp_path: Path) -> None:
-    source = older_source(tmp_path)
     upgraded: set[NodeId] = set()
 
     async def open_either(plan: ClusterPlan, node_id: NodeId, log: Path) -> NodeProcess:
@@ -50,11 +32,11 @@ async def test_a_mixed_cluster_works(tmp_path: Path) -> None:
             return await open_node(plan, node_id, log)
         with log.open("ab") as file:
             return await trio.lowlevel.open_process(
-                node_command(plan, node_id),
+                [RELEASE / "bin" / "python", *node_command(plan, node_id)[1:]],
                 stdin=subprocess.PIPE,
                 stdout=file,
                 stderr=file,
-                env={**node_environment(), "PYTHONPATH": str(source) + os.pathsep + os.environ.get("PYTHONPATH", "")},
+                env={**node_environment(), "PYTHONPATH": ""},
                 start_new_session=True,
             )
 

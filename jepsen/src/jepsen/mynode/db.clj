@@ -29,7 +29,7 @@
     (let [target (str root "/" (last (str/split wheel #"/")))]
       (c/exec :mkdir :-p root)
       (c/upload wheel target)
-      (c/exec :python3 :-m :venv venv)
+      (c/exec :python3.15 :-m :venv venv)
       (c/exec (str venv "/bin/pip") :install :--quiet target)
       (c/exec :touch (str venv "/done")))))
 
