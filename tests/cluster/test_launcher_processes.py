@@ -27,6 +27,14 @@ def any_lives(process_ids: list[int]) -> bool:
     return any(Path(f"/proc/{process_id}").exists() for process_id in process_ids)
 
 
+def is_running(process_id: int) -> bool:
+    """An orphan that has ended stays a zombie until the system collects it, and a zombie has no command line."""
+    try:
+        return bool(Path(f"/proc/{process_id}/cmdline").read_bytes())
+    except FileNotFoundError, ProcessLookupError:
+        return False
+
+
 async def test_it_says_how_to_connect_and_ctrl_c_stops_all(tmp_path: Path) -> None:
     async with launched(tmp_path) as cluster:
         await cluster.hear("MyNode is ready: 3 nodes")
@@ -52,16 +60,15 @@ async def test_a_killed_node_comes_back(tmp_path: Path) -> None:
         assert await cluster.end() == 0
 
 
-@pytest.mark.skipif(not hasattr(os, "pidfd_open"), reason="this build of Python has no process descriptors")
 async def test_kill_9_of_the_launcher_leaves_no_node(tmp_path: Path) -> None:
     async with launched(tmp_path, forked=True) as cluster:
         await cluster.hear("MyNode is ready")
-        ends = [os.pidfd_open(node) for node in node_process_ids(cluster.process.pid)]
+        nodes = node_process_ids(cluster.process.pid)
+        assert all(map(is_running, nodes))
         cluster.process.send_signal(signal.SIGKILL)
         with trio.fail_after(TIMEOUT_S):
-            for end in ends:
-                await trio.lowlevel.wait_readable(end)  # a process descriptor is readable once the process is gone
-                os.close(end)
+            while any(map(is_running, nodes)):  # noqa: ASYNC110
+                await trio.sleep(0.05)
 
 
 async def test_a_second_launcher_on_the_directory_is_one_line(tmp_path: Path) -> None:
