@@ -4,18 +4,14 @@ from __future__ import annotations
 
 import gc
 import sys
-import traceback
 from collections.abc import Iterator
 from contextlib import suppress
+lazy import traceback
 
-from mynode.base.process.loaders import postponed
 from mynode.base.process.standard_streams import flush_streams, prepare_streams
 from mynode.cli import servers
-from mynode.cli.lean_imports import POSTPONED_FIRST
-
-with postponed(*POSTPONED_FIRST):
-    from mynode.base.errors import InvariantViolation, MyNodeError
-    from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED, EXIT_INTERRUPTED, exit_code
+lazy from mynode.base.errors import InvariantViolation, MyNodeError
+lazy from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED, EXIT_INTERRUPTED, exit_code
 
 
 def main() -> None:

@@ -12,12 +12,13 @@ from contextlib import contextmanager
 from importlib import import_module
 from typing import Final
 
-from mynode.base.process.loaders import borrowed, hidden, postponed, without_docstrings
+from mynode.base.process.loaders import borrowed, hidden, postponed, strip_imports
 
-_UNUSED: Final = ("pydantic", "rich", "bz2", "lzma")
-"""betterproto2, structlog and shutil import these if they can."""
-_WORDY: Final = ("mynode", "trio", "trio_util", "sortedcontainers", "attr", "structlog", "asyncio", "grpclib", "h2")
-"""Their docstrings take two megabytes, and a node reads none."""
+_UNUSED: Final = ("pydantic", "rich", "bz2", "lzma", "compression.zstd")
+"""betterproto2, structlog and zipfile import these if they can."""
+_WORDY: Final = """
+    mynode trio trio_util sortedcontainers attr structlog asyncio grpclib h2 hpack hyperframe betterproto2 sqlparse"""
+"""Their docstrings and annotations take eight megabytes, and a node reads none."""
 _FOR_A_VERSION: Final = (
     "importlib.metadata",
     "email",
@@ -27,10 +28,10 @@ _FOR_A_VERSION: Final = (
     "importlib.abc",
     "importlib.resources",
 )
-"""betterproto2 needs these, more than a megabyte, only to read its own version while it is imported."""
+"""betterproto2 and hyperframe need these, more than a megabyte, only to read their versions while imported."""
 _OF_LIBRARIES: Final = """
-    calendar difflib h11 idna locale shutil sqlparse.cli sqlparse.engine sqlparse.filters sqlparse.formatter
-    structlog.stdlib structlog.threadlocal tempfile"""
+    calendar difflib h11 idna locale msgspec.inspect msgspec.toml msgspec.yaml shutil sqlparse.cli sqlparse.engine
+    sqlparse.filters sqlparse.formatter sqlparse.sql structlog.stdlib structlog.threadlocal tempfile"""
 _OWN: Final = """
     backup.extraction cluster.survey mvcc.spill postgres.copying postgres.function_calls session.index_build
     session.together sql.binding.definition_text sql.binding.ordered_sets sql.execution.alter_table
@@ -56,15 +57,15 @@ _OWN: Final = """
     sql.execution.batched_lookups sql.execution.schema_changes sql.binding.window_calls sql.execution.carried
     sql.execution.copied sql.execution.foreign_keys sql.execution.prepared_calls sql.syntax.parser.indexes
     sql.execution.batched_subqueries sql.execution.digests"""
-POSTPONED_FIRST: Final = ("msgspec.inspect", "msgspec.toml", "msgspec.yaml")
-"""These come with `mynode.base.errors`, before the command line is read."""
 POSTPONED: Final = (*_OF_LIBRARIES.split(), *(f"mynode.{name}" for name in _OWN.split()))
 
 
 @contextmanager
 def lean_imports() -> Iterator[None]:
     """The block in which a process imports a node's code."""
-    with hidden(*_UNUSED), without_docstrings(*_WORDY), postponed(*POSTPONED):
+    strip_imports(*_WORDY.split())
+    with hidden(*_UNUSED), postponed(*POSTPONED):
         with borrowed(*_FOR_A_VERSION):  # This comes first, so that the other imports use the freed memory.
+            import_module("hyperframe")
             import_module("mynode.rpc.generated.mynode.v1")
         yield

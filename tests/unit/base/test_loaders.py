@@ -1,4 +1,4 @@
-"""Modules that are postponed, borrowed, or loaded without their docstrings."""
+"""Modules that are postponed, borrowed, or loaded without their docstrings and annotations."""
 
 from __future__ import annotations
 
@@ -8,12 +8,13 @@ from importlib import import_module
 import pytest
 
 from mynode.base.errors import LoadError
-from mynode.base.process.loaders import borrowed, postponed, without_docstrings
+from mynode.base.process.loaders import borrowed, postponed, strip_imports
 
 
 @pytest.fixture
 def write(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "meta_path", sys.meta_path.copy())
     yield lambda name, source: (tmp_path / f"{name}.py").write_text(source)
     for path in tmp_path.glob("*.py"):
         sys.modules.pop(path.stem, None)
@@ -57,7 +58,35 @@ def echo():
     return "The same."
 ''',
     )
-    with without_docstrings("sample"):
-        module = import_module("sample")
+    strip_imports("sample")
+    module = import_module("sample")
     assert not any((module.__doc__, module.Shape.__doc__, module.Shape.area.__doc__))
     assert (module.Shape().area(), module.plain(), module.echo()) == ((["kept"], "also"), "a text", "The same.")
+
+
+def test_functions_lose_their_annotations_but_classes_and_other_modules_keep_theirs(write):
+    write("sample_other", "def kept(x: int) -> None: ...")
+    write(
+        "sample",
+        """
+from contextlib import contextmanager
+from dataclasses import dataclass
+from sample_other import kept
+lazy import sample_missing
+@dataclass
+class Shape:
+    sides: int
+    @property
+    def area(self) -> int: ...
+    @classmethod
+    def of(cls, sides: int) -> Shape: ...
+@contextmanager
+def wrapped(x: int):
+    yield x
+""",
+    )
+    strip_imports("sample")
+    module = import_module("sample")
+    functions = module.Shape.area.fget, module.Shape.of, module.wrapped, module.wrapped.__wrapped__
+    assert [each.__annotations__ for each in functions] == [{}] * 4
+    assert (module.Shape.__annotations__, module.kept.__annotations__) == ({"sides": int}, {"x": int, "return": None})

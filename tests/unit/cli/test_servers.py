@@ -11,14 +11,14 @@ import pytest
 
 from mynode.base.security.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.cli import servers, subcommands
-from mynode.cli.lean_imports import POSTPONED, POSTPONED_FIRST
+from mynode.cli.lean_imports import POSTPONED
 from mynode.sql.functions.late import MEMBERS
 from mynode.testing.cluster import free_addresses
 
 UNWANTED = {
     "typer", "pydantic", "rich", "prometheus_client", "re2", "google.protobuf", "cryptography", "starlette",
     "http.client", "xml", "lzma", "mynode.console", "mynode.shell", "mynode.testing", "email", "zipfile",
-    "argparse", "importlib.metadata", "importlib.resources", "mynode.postgres.copy_data", *POSTPONED, *POSTPONED_FIRST,
+    "argparse", "importlib.metadata", "importlib.resources", "mynode.postgres.copy_data", *POSTPONED,
     *(f"mynode.sql.{module}" for module in MEMBERS),
 }  # fmt: skip
 MAX_SOURCE_BYTES = 4_650_000

@@ -1,20 +1,20 @@
-"""Changes how a block imports modules, so that they take less memory. For the start of a process."""
+"""Changes how modules are imported, so that they take less memory. For the start of a process."""
 
 from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from opcode import hasconst
 from threading import RLock
-from types import CodeType, ModuleType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any, Final
 
 _RUNNING_A_MODULE: Final = RLock()
 _IS_FUNCTION: Final = 0x1
-_MAY_HAVE_DOCSTRING: Final = 0x400_0000 if sys.version_info >= (3, 14) else _IS_FUNCTION
+_HAS_DOCSTRING: Final = 0x400_0000
 """The flags `CO_OPTIMIZED` and `CO_HAS_DOCSTRING`. A docstring is its function's first constant."""
 _uses_docstring: Final = re.compile(b"[%s]\0" % re.escape(bytes(each for each in hasconst if each < 256))).search
 """Finds an instruction that uses the first constant, as in a function whose body repeats the text of its docstring."""
@@ -33,30 +33,33 @@ def hidden(*libraries: str) -> Iterator[None]:
             del modules[name]
 
 
+class _Finder:
+    """Gives some modules another loader."""
+
+    def __init__(self, loader: type[SourceFileLoader], applies: Callable[[str], bool]) -> None:
+        self._loader = loader
+        self._applies = applies
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
+        spec = PathFinder.find_spec(name, path) if self._applies(name) else None
+        if spec is not None and isinstance(spec.loader, SourceFileLoader):
+            spec.loader = self._loader(name, spec.loader.path)
+        return spec
+
+
 @contextmanager
-def _loaded_by(loader: type[SourceFileLoader], applies: Callable[[str], bool]) -> Iterator[None]:
-    class Finder:
-        @staticmethod
-        def find_spec(name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
-            spec = PathFinder.find_spec(name, path) if applies(name) else None
-            if spec is not None and isinstance(spec.loader, SourceFileLoader):
-                spec.loader = loader(name, spec.loader.path)
-            return spec
-
-    sys.meta_path.insert(0, Finder)
-    try:
-        yield
-    finally:
-        sys.meta_path.remove(Finder)
-
-
-def postponed(*modules: str) -> AbstractContextManager[None]:
+def postponed(*modules: str) -> Iterator[None]:
     """If this block imports one of these modules, its code runs only when one of its names is first used.
 
     That use can raise `LoadError`; afterwards the module is like any other. `from module import name` is a use.
-    `importlib.util.LazyLoader` will not do: in Python 3.11 a second `import` runs the module, and a failure is final.
+    `lazy import` will not do: it would raise a bare `OSError` in the middle of an actor.
     """
-    return _loaded_by(_PostponingLoader, frozenset(modules).__contains__)
+    finder = _Finder(_PostponingLoader, frozenset(modules).__contains__)
+    sys.meta_path.insert(0, finder)
+    try:
+        yield
+    finally:
+        sys.meta_path.remove(finder)
 
 
 class _PostponingLoader(SourceFileLoader):
@@ -77,7 +80,7 @@ class _Postponed(ModuleType):
                 module: ModuleType = self
                 module.__class__ = _Running
                 try:
-                    SourceFileLoader(self.__name__, str(self.__file__)).exec_module(self)
+                    _StrippingLoader(self.__name__, str(self.__file__)).exec_module(self)
                 except BaseException:
                     module.__class__ = _Postponed
                     raise
@@ -112,12 +115,14 @@ def borrowed(*packages: str) -> Iterator[None]:
             vars(sys.modules.pop(name)).clear()
 
 
-def without_docstrings(*packages: str) -> AbstractContextManager[None]:
-    """Free the docstrings of the modules that the block imports from these packages.
+def strip_imports(*packages: str) -> None:
+    """From now on, import the modules of these packages without docstrings, and their functions without annotations.
 
-    `python -OO` does the same, but it also removes assertions, and installers do not compile for it.
+    `python -OO` frees docstrings too, but it also removes assertions, and installers do not compile for it.
+    The annotations of a function are a second function with its own code. Those of a class stay: they are its fields.
     """
-    return _loaded_by(_StrippingLoader, lambda name: name.partition(".")[0] in packages)
+    finder = _Finder(_StrippingLoader, lambda name: name.partition(".")[0] in packages)
+    sys.meta_path.insert(sys.meta_path.index(PathFinder), finder)
 
 
 class _StrippingLoader(SourceFileLoader):
@@ -128,9 +133,23 @@ class _StrippingLoader(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
         module.__doc__ = None
-        for each in vars(module).values():
-            if isinstance(each, type) and each.__module__ == self.name:
-                each.__doc__ = None
+        vars(module).pop("__annotations__", None)
+        self._strip_all(vars(module).values())
+
+    def _strip_all(self, objects: Iterable[object]) -> None:
+        """`isinstance` will not do here: it asks a stand-in for its class, which can load a module."""
+        for each in objects:
+            if type(each) is FunctionType:
+                if each.__module__ == self.name:
+                    each.__annotate__ = None
+                    self._strip_all([getattr(each, "__wrapped__", None)])
+            elif type(each) is property:
+                self._strip_all([each.fget, each.fset])
+            elif type(each) is classmethod or type(each) is staticmethod:
+                self._strip_all([each.__func__])
+            elif issubclass(type(each), type) and each.__module__ == self.name and "__firstlineno__" in vars(each):
+                each.__doc__ = ""  # A class that is written in C has no first line, and cannot be changed.
+                self._strip_all(member for member in vars(each).values() if not issubclass(type(member), type))
 
 
 def _stripped(code: CodeType) -> CodeType:
@@ -140,7 +159,6 @@ def _stripped(code: CodeType) -> CodeType:
         return code.replace(
             co_consts=tuple([_stripped(each) if type(each) is CodeType else each for each in constants])
         )
-    may_have_one = code.co_flags & _MAY_HAVE_DOCSTRING and code.co_name[0] != "<"
-    if may_have_one and constants and type(constants[0]) is str and not _uses_docstring(code.co_code):
+    if code.co_flags & _HAS_DOCSTRING and not _uses_docstring(code.co_code):
         return code.replace(co_consts=("", *constants[1:]))
     return code
