@@ -10,7 +10,6 @@ import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from mynode.base.disk import Disk
 from mynode.base.disk.memory import MemoryDisk
@@ -24,10 +23,8 @@ ENTRIES_PER_BATCH = 64
 ENTRIES = BATCHES * ENTRIES_PER_BATCH
 PAYLOAD_BYTES = 200
 
-T = TypeVar("T")
 
-
-def measure(label: str, run: Callable[[], T]) -> T:
+def measure[T](label: str, run: Callable[[], T]) -> T:
     wall, cpu = time.perf_counter(), time.process_time()
     result = run()
     wall, cpu = time.perf_counter() - wall, time.process_time() - cpu

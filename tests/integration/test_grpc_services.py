@@ -6,7 +6,7 @@ import json
 import queue
 import sys
 from collections.abc import AsyncIterator, Callable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 import msgpack
@@ -21,8 +21,6 @@ from mynode.session.api import StatementRequest
 from tests.support.grpc import IndependentClient, independent_client, make, serving
 from tests.support.ports import STATUS, ScriptedNode
 
-T = TypeVar("T")
-
 SESSION_ID = bytes(range(16))
 
 
@@ -33,7 +31,7 @@ class Port:
         self.node = node
         self.address = address
 
-    async def ask(self, function: Callable[[IndependentClient], T]) -> T:
+    async def ask[T](self, function: Callable[[IndependentClient], T]) -> T:
         def run() -> T:
             with independent_client(self.address) as client:
                 return function(client)

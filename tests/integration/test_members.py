@@ -40,7 +40,7 @@ async def change(cluster: InProcessCluster, kind: ChangeKind, node_id: NodeId) -
     while True:
         try:
             await cluster.nodes[await cluster.leader()].change_members(wanted)
-        except (NotLeaderError, NotYetError):
+        except NotLeaderError, NotYetError:
             await trio.sleep(0.1)
         else:
             return

@@ -16,7 +16,6 @@ from functools import partial
 from ipaddress import ip_interface
 from pathlib import Path
 from random import Random
-from typing import TypeVar
 from uuid import UUID
 
 import asyncpg
@@ -32,7 +31,6 @@ from mynode.postgres.replies import message
 from mynode.postgres.server import PostgresServer
 from tests.support.postgres_clients import in_thread, postgres_node
 
-T = TypeVar("T")
 ID = UUID("7e57ab1e-0000-4000-8000-000000000001")
 
 

@@ -46,7 +46,7 @@ async def transfer_until_power_fails(cluster: InProcessCluster) -> set[int]:
                 acknowledged.add(number)
                 if number % TRANSACTIONS_PER_CHECKPOINT == TRANSACTIONS_PER_CHECKPOINT - 1:
                     cluster.engines[1].checkpoint()
-            except (MyNodeError, DiskError):
+            except MyNodeError, DiskError:
                 return acknowledged
         if scope.cancelled_caught:
             return acknowledged

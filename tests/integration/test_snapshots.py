@@ -66,7 +66,7 @@ async def write(cluster: InProcessCluster, first: int, rows: int, *, value: str 
                 await client.execute("INSERT INTO t VALUES (?, ?)", number, f"{number} {value}", timeout_s=2)
             except UniqueViolationError:
                 break  # by an attempt before, whose answer was lost
-            except (NoQuorumError, OutcomeUnknownError, ConnectionFailedError, ShuttingDownError, KeyError):
+            except NoQuorumError, OutcomeUnknownError, ConnectionFailedError, ShuttingDownError, KeyError:
                 await trio.sleep(0.2)
             else:
                 break

@@ -215,7 +215,9 @@ def time_text(random: Random) -> str:
 def time_function(random: Random) -> str:
     kind = random.choice(("DATE", "TIMESTAMP", "TIMESTAMPTZ"))
     value, unit = f"{kind} '{some_time(random)}'", random.choice(_UNITS)
-    zone = random.choice(("Europe/Berlin", "America/New_York", "Asia/Tokyo", "EST", "-03:30", "+02", "UTC+3", "nowhere"))
+    zone = random.choice(
+        ("Europe/Berlin", "America/New_York", "Asia/Tokyo", "EST", "-03:30", "+02", "UTC+3", "nowhere")
+    )
     return random.choice(
         (
             f"extract({unit} FROM {value})",

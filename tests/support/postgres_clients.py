@@ -7,15 +7,12 @@ from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
 from random import Random
-from typing import TypeVar
 
 import trio
 
 from mynode.embedded import open_embedded
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.switchboard import Switchboard
-
-T = TypeVar("T")
 
 
 @asynccontextmanager
@@ -30,7 +27,7 @@ async def postgres_node(directory: Path) -> AsyncIterator[str]:
         nursery.cancel_scope.cancel()
 
 
-async def in_thread(work: Callable[[], T]) -> T:
+async def in_thread[T](work: Callable[[], T]) -> T:
     """Run a client, for at most 30 seconds."""
     with trio.fail_after(30):
         return await trio.to_thread.run_sync(work, abandon_on_cancel=True)

@@ -12,7 +12,7 @@ from contextvars import copy_context
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from random import Random
-from typing import Final, TypeVar, assert_never
+from typing import Final, assert_never
 
 from mynode.base.errors import InvariantViolation, MyNodeError, OutcomeUnknownError
 from mynode.base.ids import SessionId
@@ -42,9 +42,6 @@ from mynode.session.steps import Steps
 from mynode.sql.engine import SqlEngine
 from tests.support.local_numbers import LocalNumbers
 from tests.support.page_engine import memory_engine
-
-Effect = TypeVar("Effect")
-T = TypeVar("T")
 
 NOW: Final = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
 
@@ -200,7 +197,7 @@ class LocalSession:
         invariant(answer.status is not None, "a statement ends with a final reply")
         return answer
 
-    def in_context(self, work: Callable[[], T]) -> T:
+    def in_context[T](self, work: Callable[[], T]) -> T:
         """Do `work` with the session's time zone and styles."""
         return self._context.run(work)
 
@@ -216,7 +213,7 @@ class LocalSession:
         return replies
 
 
-def _driven(steps: Generator[Effect, Answer, T], perform: Callable[[Effect], Answer]) -> T:
+def _driven[Effect, T](steps: Generator[Effect, Answer, T], perform: Callable[[Effect], Answer]) -> T:
     """`mynode.actors.plumbing.driving.drive`, without waits."""
     answer: Answer = None
     error: MyNodeError | None = None

@@ -106,7 +106,7 @@ class TypedCase:
         """Into both, unless a key or a unique index is in the way."""
         try:
             self._database.execute(_INSERT, row)
-        except (UniqueViolationError, NotNullViolationError):
+        except UniqueViolationError, NotNullViolationError:
             return
         self._setup.append(f"{_INSERT}; -- {row}")
         self._plain.execute(_INSERT, row)

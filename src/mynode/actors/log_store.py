@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Final, Protocol, TypeVar, assert_never
+from typing import Final, Protocol, assert_never
 
 import structlog
 import trio
@@ -29,8 +29,6 @@ from mynode.raft.effects import Load
 from mynode.raft.events import Compacted
 from mynode.storage.raft_log import RaftLog
 
-T = TypeVar("T")
-
 log = structlog.get_logger(__name__)
 
 FULL_DISK_RETRY_S: Final = 1.0
@@ -39,17 +37,17 @@ FULL_DISK_RETRY_S: Final = 1.0
 class RunBlocking(Protocol):
     """Runs a function that waits for the disk: in a worker thread, or directly if the disk is in memory."""
 
-    def __call__(self, function: Callable[[], T], /) -> Awaitable[T]:
+    def __call__[T](self, function: Callable[[], T], /) -> Awaitable[T]:
         """Call the function and return its result."""
         ...
 
 
-async def in_thread(function: Callable[[], T]) -> T:
+async def in_thread[T](function: Callable[[], T]) -> T:
     """Run the function in a worker thread."""
     return await trio.to_thread.run_sync(function)
 
 
-async def inline(function: Callable[[], T]) -> T:
+async def inline[T](function: Callable[[], T]) -> T:
     """Run the function directly, for disks in memory."""
     return function()
 

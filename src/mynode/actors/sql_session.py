@@ -85,7 +85,7 @@ async def run_session(inbox: Inbox[RunAlone], services: Services) -> None:
                 await _Statement(job, services).run()
                 services.front.post(SessionBack(job.session, job.slot))
                 del job  # Its request may be long.
-    except (trio.EndOfChannel, trio.ClosedResourceError):
+    except trio.EndOfChannel, trio.ClosedResourceError:
         return
 
 

@@ -12,11 +12,9 @@ Errors caused by a statement's text, types or data are in `sql_errors`. `remote_
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
+from typing import Any
 
 from mynode.base.frozen import Frozen
-
-E = TypeVar("E", bound=Exception)
 
 
 def recipe(error: Exception) -> tuple[object, ...]:
@@ -24,7 +22,7 @@ def recipe(error: Exception) -> tuple[object, ...]:
     return without_init, (type(error), error.args), error.__dict__
 
 
-def without_init(cls: type[E], args: tuple[object, ...]) -> E:
+def without_init[E: Exception](cls: type[E], args: tuple[object, ...]) -> E:
     """Recreate an exception from its `args`, without calling `__init__`, whose other arguments are not known."""
     return cls.__new__(cls, *args)
 

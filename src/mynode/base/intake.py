@@ -8,11 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import TypeVar
 
 from mynode.base.limits import MIB, ROWS_PER_BATCH
-
-T = TypeVar("T")
 
 _BATCH_BYTES = 4 * MIB
 read_bytes = 0
@@ -24,7 +21,7 @@ def batch_limit() -> int:
     return read_bytes + _BATCH_BYTES
 
 
-def one_batch(items: Iterator[T], most: int = ROWS_PER_BATCH) -> Iterator[T]:
+def one_batch[T](items: Iterator[T], most: int = ROWS_PER_BATCH) -> Iterator[T]:
     """The next items, at least one if there is any. What the caller reads for an item counts too."""
     limit = batch_limit()
     for item in islice(items, most):
@@ -33,14 +30,14 @@ def one_batch(items: Iterator[T], most: int = ROWS_PER_BATCH) -> Iterator[T]:
             return
 
 
-def batches(items: Iterable[T], most: int = ROWS_PER_BATCH) -> Iterator[list[T]]:
+def batches[T](items: Iterable[T], most: int = ROWS_PER_BATCH) -> Iterator[list[T]]:
     """All items, in batches."""
     rest = iter(items)
     while batch := list(one_batch(rest, most)):
         yield batch
 
 
-def merged(parts: Iterable[Iterable[T]], enough: int) -> Iterator[list[T]]:
+def merged[T](parts: Iterable[Iterable[T]], enough: int) -> Iterator[list[T]]:
     """Batches of whole parts. A batch ends once it has `enough` items, or enough has been read."""
     batch: list[T] = []
     limit = batch_limit()

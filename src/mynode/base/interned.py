@@ -4,14 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import ParamSpec, TypeVar
 from weakref import WeakValueDictionary
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
-
-def interned(make: Callable[P, T]) -> Callable[P, T]:
+def interned[**P, T](make: Callable[P, T]) -> Callable[P, T]:
     """Return the same object for equal arguments, as long as anybody holds it. The arguments must not hold it."""
     known: WeakValueDictionary[object, T] = WeakValueDictionary()
 

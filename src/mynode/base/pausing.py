@@ -22,20 +22,13 @@ from collections.abc import Callable, Collection, Generator, Iterable, Iterator,
 from contextlib import contextmanager
 from itertools import chain, count, islice
 from time import perf_counter
-from typing import Any, Final, NoReturn, Protocol, TypeVar, TypeVarTuple
+from typing import Any, Final, NoReturn, Protocol
 
 from greenlet import GreenletExit, getcurrent, greenlet
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
-
-Effect = TypeVar("Effect")
-Answer = TypeVar("Answer")
-T = TypeVar("T")
-Key = TypeVar("Key", bound=bytes | tuple[Any, ...])
-Arguments = TypeVarTuple("Arguments")
-Value = TypeVar("Value")
 
 TURN_S: Final = 0.002
 """How long work runs before it pauses."""
@@ -108,7 +101,7 @@ class TooLongError(MyNodeError):
     """See `without_pause`."""
 
 
-def without_pause(work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+def without_pause[*Arguments, T](work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
     """Call `work` outside `paced`. It ends with `TooLongError` after one or two turns, instead of pausing."""
     _idle.turns_left = _clock.short_turns
     try:
@@ -151,7 +144,7 @@ def wait_for(effect: object) -> Any:
     return worker.wait_for(effect)
 
 
-def in_place(steps: Generator[Any, Any, T]) -> T:
+def in_place[T](steps: Generator[Any, Any, T]) -> T:
     """Like `yield from steps`, for a function that is not a generator. Each effect is passed to `wait_for`."""
     try:
         effect = steps.send(None)
@@ -174,10 +167,7 @@ class Loan(Protocol):
         """Return what is unused. The work may go on, and borrow more."""
 
 
-Lent = TypeVar("Lent", bound=Loan)
-
-
-def borrowed(make: Callable[[], Lent]) -> Lent:
+def borrowed[Lent: Loan](make: Callable[[], Lent]) -> Lent:
     """The running work's object from `make`, which is called once.
 
     Its `give_back` is called whenever the work's generator yields an effect, and when it ends. Outside `paced`, each
@@ -192,7 +182,7 @@ def borrowed(make: Callable[[], Lent]) -> Lent:
     return loan
 
 
-def with_pauses(items: Iterable[T]) -> Iterator[T]:
+def with_pauses[T](items: Iterable[T]) -> Iterator[T]:
     """The same items, with calls of `pause_if_due` in between, for loops inside C functions such as `set(items)`."""
     rest = iter(items)
     if (type(items) is tuple or type(items) is list) and len(items) <= _FEW_ITEMS:
@@ -201,13 +191,13 @@ def with_pauses(items: Iterable[T]) -> Iterator[T]:
     return chain.from_iterable(between_pauses(rest))
 
 
-def in_portions(items: Collection[T]) -> Iterable[Collection[T]]:
+def in_portions[T](items: Collection[T]) -> Iterable[Collection[T]]:
     """The items in groups with pauses in between, for loops that take less than a microsecond for each item."""
     pause_if_due()
     return (items,) if len(items) <= _QUICK_ITEMS else portions_of(items, _QUICK_ITEMS)
 
 
-def portions_of(items: Iterable[T], most: int) -> Iterator[list[T]]:
+def portions_of[T](items: Iterable[T], most: int) -> Iterator[list[T]]:
     """The items in lists of at most so many, with a call of `pause_if_due` for each."""
     rest = iter(items)
     while portion := list(islice(rest, most)):
@@ -215,7 +205,7 @@ def portions_of(items: Iterable[T], most: int) -> Iterator[list[T]]:
         yield portion
 
 
-def sorted_with_pauses(keys: Iterable[Key]) -> list[Key]:
+def sorted_with_pauses[Key: bytes | tuple[Any, ...]](keys: Iterable[Key]) -> list[Key]:
     """Like `sorted`, but with pauses: it sorts portions, and merges them range by range."""
     portions = list(map(sorted, portions_of(keys, _SORTED_AT_ONCE)))
     if len(portions) <= 1:
@@ -232,7 +222,7 @@ def sorted_with_pauses(keys: Iterable[Key]) -> list[Key]:
     return found
 
 
-def between_pauses(items: Iterator[T]) -> Iterator[tuple[T, ...]]:
+def between_pauses[T](items: Iterator[T]) -> Iterator[tuple[T, ...]]:
     """The items in small groups, with a call of `pause_if_due` for each.
 
     The calls come after 1 item, then after 4 more, then after every 16; after a pause they start again at 1. So even if
@@ -256,7 +246,7 @@ def join(thread: threading.Thread) -> None:
             pause_if_due()
 
 
-def empty(held: list[T] | set[T] | dict[T, Value]) -> None:
+def empty[T, Value](held: list[T] | set[T] | dict[T, Value]) -> None:
     """Remove all items, with pauses, since freeing a million rows at once takes a tenth of a second.
 
     Raises nothing, so that it can be used in any `finally`. If the statement is ended during a pause, the next call of
@@ -381,7 +371,7 @@ class _Idle(threading.local):
 _idle: Final = _Idle()
 
 
-def paced(steps: Generator[Effect, Answer, T]) -> Generator[Effect | Pause, Answer, T]:
+def paced[Effect, Answer, T](steps: Generator[Effect, Answer, T]) -> Generator[Effect | Pause, Answer, T]:
     """The same generator, which also yields `Pause` when it calls `pause_if_due` at the end of its turn.
 
     An error that is thrown into the generator at a pause is raised by that call, so that `finally` blocks run. If the

@@ -4,15 +4,11 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from mynode.base.limits import PLAN_CACHE_CHARS
 
-Key = TypeVar("Key")
-Entry = TypeVar("Entry")
 
-
-class RecentlyUsed(Generic[Key, Entry]):
+class RecentlyUsed[Key, Entry]:
     """The most recently used entries: at most `size`, with at most `limits.PLAN_CACHE_CHARS` of text in total."""
 
     __slots__ = ("_chars", "_entries", "_size")

@@ -5,18 +5,16 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from threading import Lock
-from typing import TypeVar
-
-Text = TypeVar("Text", str, bytes)
-Result = TypeVar("Result")
 
 
-def text_cache(entries: int, chars: int) -> Callable[[Callable[[Text], Result]], Callable[[Text], Result]]:
+def text_cache[Result, Text: (str, bytes)](
+    entries: int, chars: int
+) -> Callable[[Callable[[Text], Result]], Callable[[Text], Result]]:
     """Keeps the results for the newest texts, up to this number and this total length. It is thread-safe."""
     return lambda compute: _Results(compute, entries, chars).__getitem__
 
 
-class _Results(dict[Text, Result]):
+class _Results[Text: (str, bytes), Result](dict[Text, Result]):
     """A hit runs no Python code, so entries leave in the order in which they came."""
 
     __slots__ = ("_chars", "_compute", "_entries", "_lock", "_order", "_room")

@@ -11,7 +11,7 @@ from contextlib import AbstractAsyncContextManager, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, field
 from functools import cache, partial
-from typing import Final, Generic, TypeVar, cast
+from typing import Final, cast
 
 import trio
 
@@ -27,14 +27,12 @@ from mynode.client.statement_kind import is_control
 from mynode.session.api import TransactionStatus
 from mynode.session.signals import Notification
 
-T = TypeVar("T")
-
 CANCEL_TIMEOUT_S: Final = 2.0
 """How long an interrupted caller waits for its statement to end."""
 
 
 @dataclass(slots=True, eq=False)
-class _Call(Generic[T]):
+class _Call[T]:
     """Work that a caller's thread hands to the loop's thread; `answer` is set exactly once."""
 
     work: Callable[[Session], Awaitable[T]]
@@ -159,7 +157,7 @@ class BackgroundSession:
 
     # --- the caller's thread -----------------------------------------------------------------------------------------
 
-    def _call(self, work: Callable[[Session], Awaitable[T]]) -> T:
+    def _call[T](self, work: Callable[[Session], Awaitable[T]]) -> T:
         self.owner.check("connection")
         call = _Call(work)
         token = self._token.result()
@@ -218,7 +216,7 @@ class BackgroundSession:
                     finally:
                         self._nursery = None
 
-    def _begin(self, call: _Call[T]) -> None:
+    def _begin[T](self, call: _Call[T]) -> None:
         if self._nursery is None or self._session is None:
             call.answer.set_exception(ClientClosedError("the connection is closed"))
         else:

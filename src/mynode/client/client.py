@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from random import Random, SystemRandom
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
@@ -33,8 +33,6 @@ from mynode.client.statement_kind import StatementKind, kind_of
 from mynode.client.status import StatusReport
 from mynode.client.transport import Transport
 from mynode.session.api import TransactionStatus
-
-T = TypeVar("T")
 
 STATUS_TIMEOUT_S: Final = 2.0
 FIRST_PAUSE_S: Final = 0.01
@@ -143,7 +141,7 @@ class Client:
         finally:
             self._return(session)
 
-    async def in_transaction(
+    async def in_transaction[T](
         self,
         work: Callable[[Session], Awaitable[T]],
         *,

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 @asynccontextmanager
-async def without_group(manager: AbstractAsyncContextManager[T]) -> AsyncIterator[T]:
+async def without_group[T](manager: AbstractAsyncContextManager[T]) -> AsyncIterator[T]:
     """Like `manager`, but if the group contains only the block's own error, that error is raised instead."""
     raised: BaseException | None = None
     try:

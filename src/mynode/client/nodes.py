@@ -100,7 +100,7 @@ class Node:
         """Try to open the shared link. If that works, the node becomes usable."""
         try:
             await self.link()
-        except (ConnectionFailedError, NotProvenError):
+        except ConnectionFailedError, NotProvenError:
             self.suspect()
 
     async def exclusive_link(self) -> Link:

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
@@ -31,8 +31,6 @@ from mynode.client.result import Result
 from mynode.client.retry import RetryState
 from mynode.client.subscription import Subscription
 from mynode.session.api import ColumnInfo, Row, StatementReply, StatementRequest
-
-T = TypeVar("T")
 
 ANSWER_MARGIN_S: Final = 0.25
 """The node's time limit is shorter than the client's by this much, or by a tenth if that is less. So the node's more
@@ -221,7 +219,7 @@ class Statement:
 
     # --- attempts -----------------------------------------------------------------------------------------------------
 
-    async def _until_answered(self, take: Callable[[], Awaitable[T]]) -> T:
+    async def _until_answered[T](self, take: Callable[[], Awaitable[T]]) -> T:
         try:
             while True:
                 node, attempt = await self._begin()

@@ -22,7 +22,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 from secrets import token_urlsafe
-from typing import Final, TypeVar
+from typing import Final
 from uuid import uuid4
 
 import hypercorn.trio
@@ -56,8 +56,6 @@ from mynode.console.statements import SqlBox
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_transfer
 from mynode.trio import connect
-
-T = TypeVar("T", bound=Frozen)
 
 STATIC: Final = Path(__file__).parent / "static"
 
@@ -213,7 +211,7 @@ async def _list_lessons(_: Request) -> Response:
     return JSONResponse([{"name": name, "title": each.title, "about": each.about} for name, each in LESSONS.items()])
 
 
-async def _body(request: Request, kind: type[T]) -> T:
+async def _body[T: Frozen](request: Request, kind: type[T]) -> T:
     try:
         unchecked = kind(**msgspec.json.decode(await request.body()))
         return msgspec.convert(msgspec.structs.astuple(unchecked), kind)

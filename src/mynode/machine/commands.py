@@ -369,7 +369,7 @@ def _is_newer(payload: bytes) -> bool:
     """Whether the payload is an array that begins with a tag which this version does not have."""
     try:
         fields = msgpack.unpackb(payload)
-    except (ValueError, TypeError, msgpack.UnpackException):
+    except ValueError, TypeError, msgpack.UnpackException:
         return False
     return type(fields) is list and bool(fields) and type(fields[0]) is int and fields[0] > _LAST_TAG
 

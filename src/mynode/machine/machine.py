@@ -281,7 +281,7 @@ class Machine:
         self._write(editor, entry.index, ((keyspace.GARBAGE + key, b""),))
         return Committed(entry.index, b"", replayed=False)
 
-    def _write_parts(self, editor: TreeEditor, version: Version, keys: Sequence[bytes]) -> Generator[None, None, None]:
+    def _write_parts(self, editor: TreeEditor, version: Version, keys: Sequence[bytes]) -> Generator[None]:
         for key in keys:
             yield
             _, payload = editor.get(key) or (0, None)
@@ -290,9 +290,7 @@ class Machine:
                 yield from self._write_in_steps(editor, version, part.writes)
             editor.remove(key)
 
-    def _write_in_steps(
-        self, editor: TreeEditor, version: Version, writes: Sequence[Write]
-    ) -> Generator[None, None, None]:
+    def _write_in_steps(self, editor: TreeEditor, version: Version, writes: Sequence[Write]) -> Generator[None]:
         if writes and writes[-1][0] >= keyspace.NOTIFICATIONS:
             stored = bisect_left(writes, keyspace.NOTIFICATIONS, key=itemgetter(0))
             self.notifications.setdefault(version, []).extend(writes[stored:])

@@ -6,7 +6,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate
 from operator import add, lt
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -15,8 +15,7 @@ from mynode.base.limits import STAGED_PART_BYTES, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import TABLE_BYTES, after_prefix
 
-V = TypeVar("V")
-Chunk: TypeAlias = tuple[list[bytes], list[V]]
+type Chunk[V] = tuple[list[bytes], list[V]]
 """Ascending keys and their values, in parallel lists that nobody changes."""
 WriteChunk: TypeAlias = Chunk[bytes | None]
 """A value of None is a deletion."""
@@ -59,7 +58,7 @@ def bytes_of(keys: Iterable[bytes], values: Iterable[bytes | None]) -> int:
     return len(b"".join(keys)) + sum(map(len, filter(None, values)))
 
 
-def within(chunk: Chunk[V], low: bytes, high: bytes | None) -> Chunk[V]:
+def within[V](chunk: Chunk[V], low: bytes, high: bytes | None) -> Chunk[V]:
     """The part with low <= key < high (None: to the end)."""
     keys, values = chunk
     first, end = bisect_left(keys, low), len(keys) if high is None else bisect_left(keys, high)
@@ -92,7 +91,7 @@ def in_parts(chunks: Iterable[WriteChunk]) -> Iterator[Part]:
             yield Part.of(piece)
 
 
-def aligned(sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> Iterator[list[Chunk[V]]]:
+def aligned[V](sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> Iterator[list[Chunk[V]]]:
     """Cut several sequences at the same keys. Each list has what they hold in one range, in the order of the sources.
 
     With `reverse`, the chunks of each source come in descending order, and so do the ranges. For example:
@@ -122,20 +121,20 @@ def aligned(sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> 
         yield from ([chunk] for chunk in source if chunk[0])
 
 
-def _next(source: Iterator[Chunk[V]]) -> Chunk[V] | None:
+def _next[V](source: Iterator[Chunk[V]]) -> Chunk[V] | None:
     return next((chunk for chunk in source if chunk[0]), None)
 
 
-def _joined(below: Chunk[V], above: Chunk[V]) -> Chunk[V]:
+def _joined[V](below: Chunk[V], above: Chunk[V]) -> Chunk[V]:
     return below[0] + above[0], below[1] + above[1]
 
 
-def merged(sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> Iterator[Chunk[V]]:
+def merged[V](sources: Iterable[Iterator[Chunk[V]]], *, reverse: bool = False) -> Iterator[Chunk[V]]:
     """The sources as one sequence. Of the values of one key, that of the last source counts."""
     return map(_united, aligned(sources, reverse=reverse))
 
 
-def _united(chunks: Sequence[Chunk[V]]) -> Chunk[V]:
+def _united[V](chunks: Sequence[Chunk[V]]) -> Chunk[V]:
     if len(chunks) == 1:
         return chunks[0]
     latest: dict[bytes, V] = {}

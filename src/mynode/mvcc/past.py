@@ -97,7 +97,7 @@ class Past:
         if record[0] < version:
             editor.keep_record(key, record, history_key(version, key))
 
-    def end_entry(self, editor: TreeEditor, index: LogIndex, time_ms: int) -> Generator[None, None, None]:
+    def end_entry(self, editor: TreeEditor, index: LogIndex, time_ms: int) -> Generator[None]:
         """Call this after each entry. May pause."""
         sample = (yield from self._samples.add(editor, index, time_ms)) if self._samples.is_due(time_ms) else None
         if self._trickle is not None:

@@ -59,7 +59,7 @@ class Trickle:
 
     def collect(
         self, editor: TreeEditor, version: Version, watermark: Version, sample: bytes | None
-    ) -> Generator[None, None, None]:
+    ) -> Generator[None]:
         """Collect after entry `version`, which has added the `sample` of time, if any. May pause."""
         for _ in range(2):
             first = None if sample is None else editor.first_key(TIMES)
@@ -217,7 +217,7 @@ class History:
         self._records += 1
         self._replaced_now += 1
 
-    def collect(self, editor: TreeEditor, version: Version, watermark: Version) -> Generator[None, None, None]:
+    def collect(self, editor: TreeEditor, version: Version, watermark: Version) -> Generator[None]:
         """After entry `version`, remove some of the records that are too old or over the limit. May pause."""
         left = max(TOMBSTONES_PER_ENTRY, 2 * self._replaced_now)
         self._replaced_now = 0

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Generic, TypeAlias, TypeVar
+from typing import TypeAlias
 
 import trio
 
@@ -16,13 +16,11 @@ from mynode.machine.machine import MachineStatus
 from mynode.raft.effects import RaftStatus, Role
 from mynode.raft.membership import Membership
 
-T = TypeVar("T")
-
 FindAddress: TypeAlias = Callable[[NodeId, Membership], Address | None]
 """Returns a member's address; see `PeerLinks.address`."""
 
 
-class SharedAsk(Generic[T]):
+class SharedAsk[T]:
     """Answers concurrent calls with one request to the actors, so that many calls cannot fill their inboxes.
 
     Each caller gets the answer to a request that was sent after its call, so the answer is never outdated.

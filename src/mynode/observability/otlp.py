@@ -107,7 +107,7 @@ def _decode(body: bytes) -> _Body:
     """Only the status counts if the body is not OTLP's JSON, as with the error page of a proxy."""
     try:
         return msgspec.json.decode(body, type=_Body, strict=False)  # Protobuf's JSON has 64-bit numbers as strings.
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         return _Body()
 
 

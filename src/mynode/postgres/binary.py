@@ -210,7 +210,7 @@ def decode_date(data: bytes) -> date:
     (days,) = _INT32.unpack(of_size(data, 4))
     try:
         return date.fromordinal(days + _EPOCH)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         if sign := sign_of_extreme(days, 32):
             return infinite_date(sign)
         raise DatetimeOverflowError("date out of range") from None

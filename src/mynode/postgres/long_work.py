@@ -8,14 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from time import perf_counter
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
 from mynode.base.limits import LONG_BYTES, PORTION
 from mynode.base.pausing import Pause, paced
-
-T = TypeVar("T")
 
 _SLOW_S: Final = 0.02
 _REST_S: Final = 0.002
@@ -23,7 +21,7 @@ _REST_S: Final = 0.002
 _TURN: Final = trio.lowlevel.RunVar[trio.Lock]("the turn of the connections")
 
 
-async def in_turns(length: int, work: Callable[[], T]) -> T:
+async def in_turns[T](length: int, work: Callable[[], T]) -> T:
     """Run sync work that calls `pause_if_due`, and let other tasks run at each pause.
 
     `length` is the size of the work's input. Short input cannot take long.
@@ -48,7 +46,7 @@ async def in_turns(length: int, work: Callable[[], T]) -> T:
         steps.close()
 
 
-def _steps(work: Callable[[], T]) -> Generator[Pause, None, T]:
+def _steps[T](work: Callable[[], T]) -> Generator[Pause, None, T]:
     """The work as a generator without steps of its own."""
     yield from ()
     return work()

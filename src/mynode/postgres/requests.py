@@ -369,7 +369,7 @@ def _parse(kind: int, body: bytes | bytearray) -> Request:
     try:
         request = _PARSERS[kind](fields)
         fields.end()
-    except (struct_error, ValueError):
+    except struct_error, ValueError:
         return Malformed(ProtocolViolationError("insufficient data left in message"), kind in b"QF")
     except MyNodeError as error:
         return Malformed(error.with_traceback(None), kind in b"QF")

@@ -135,7 +135,7 @@ class PostgresServer:
         last = b""
         try:
             await self._serve(stream, opening)
-        except (trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError):
+        except trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError:
             return
         except (trio.Cancelled, ShuttingDownError) as error:
             last = _fatal(_CANNOT_CONNECT)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from itertools import compress, count, repeat
 from operator import attrgetter, is_
-from typing import Any, Final, Literal, TypeAlias, TypeVar
+from typing import Any, Final, Literal, TypeAlias
 
 import msgpack
 
@@ -100,9 +100,6 @@ _FIRST_ROLE_ID: Final = 16_384
 _uncommitted_versions = count(-1, -1)
 _bases = count(1)
 
-Owned = TypeVar("Owned", Table, View, Sequence, Schema, Routine)
-T = TypeVar("T", Table, View, Sequence)
-Term = TypeVar("Term", bound=Hashable)
 _NONE: Final[Mapping[Any, Any]] = {}
 
 
@@ -255,7 +252,9 @@ class Catalog:
         """The table, view or sequence with this key."""
         return self.tables.get(key) or self.views.get(key) or self.sequences.get(key)
 
-    def having(self, relations: Mapping[Any, T], terms_of: Callable[[T], Iterable[Term]], *terms: Term) -> list[T]:
+    def having[Term: Hashable, T: (Table, View, Sequence)](
+        self, relations: Mapping[Any, T], terms_of: Callable[[T], Iterable[Term]], *terms: Term
+    ) -> list[T]:
         """Those of its tables, views or sequences that have one of the terms, sorted by key."""
         found = self.memory.by_term(relations, terms_of)
         by_key = {each.key: each for term in terms for each in found.get(term, ())}
@@ -734,7 +733,7 @@ def drop_schema(transaction: Transaction, name: str) -> None:
 # --- owners and roles -------------------------------------------------------------------------------------------------
 
 
-def with_owner(transaction: Transaction, new: Owned) -> Owned:
+def with_owner[Owned: (Table, View, Sequence, Schema, Routine)](transaction: Transaction, new: Owned) -> Owned:
     """A new object with its owner, and with the privileges that this role gives by ALTER DEFAULT PRIVILEGES."""
     owner = roles(transaction).get(identity().role)
     if owner is None:

@@ -11,14 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from itertools import compress
 from operator import is_not, ne
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from mynode.mvcc.view import ReadView
-
-Key = TypeVar("Key")
-Term = TypeVar("Term", bound=Hashable)
-T = TypeVar("T")
-Result = TypeVar("Result")
 
 _NOTHING: Final[tuple[Any, Any]] = {}, {}
 _GONE: Final = object()
@@ -55,7 +50,7 @@ class CatalogMemory:
         self._last[decode] = records, kinds
         return kinds
 
-    def by_term(
+    def by_term[T, Term: Hashable](
         self, objects: Mapping[Any, T], terms_of: Callable[[T], Iterable[Term]]
     ) -> Mapping[Term, tuple[T, ...]]:
         """For each term, the objects that have it, as often as they have it, and in any order."""
@@ -75,7 +70,7 @@ class CatalogMemory:
         result: Mapping[Term, tuple[T, ...]] = found
         return result
 
-    def reused(self, compute: Callable[[Sequence[T]], Result], objects: Sequence[T], basis: int) -> Result:
+    def reused[T, Result](self, compute: Callable[[Sequence[T]], Result], objects: Sequence[T], basis: int) -> Result:
         """`compute(objects)`, which may also depend on what a `Catalog.basis` stands for."""
         state = basis, list(map(id, objects))
         known, found = self._last.get(compute, _NOTHING)
@@ -86,7 +81,7 @@ class CatalogMemory:
         return result
 
 
-def _differences(old: Mapping[Key, T], new: Mapping[Key, T], differ: Callable[[Any, Any], object]) -> list[Key]:
+def _differences[Key, T](old: Mapping[Key, T], new: Mapping[Key, T], differ: Callable[[Any, Any], object]) -> list[Key]:
     """The keys that are in one mapping only, or whose values differ."""
     if old is new:
         return []
@@ -96,7 +91,7 @@ def _differences(old: Mapping[Key, T], new: Mapping[Key, T], differ: Callable[[A
     return keys
 
 
-def _changed(old: Mapping[Any, T], changes: Mapping[Any, Any]) -> dict[Any, T]:
+def _changed[T](old: Mapping[Any, T], changes: Mapping[Any, Any]) -> dict[Any, T]:
     new = {**old, **changes}
     has_grown = len(new) > len(old)
     for key in [key for key, each in changes.items() if each is _GONE]:

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Final, Protocol, TypeVar, TypeVarTuple
+from typing import Final, Protocol
 
 import msgpack
 
@@ -39,9 +39,6 @@ from mynode.relation.counter_records import (
 )
 from mynode.relation.schema import Sequence
 from mynode.values.types import INTEGER, MAX_INTEGER, MAX_OID
-
-T = TypeVar("T")
-Arguments = TypeVarTuple("Arguments")
 
 _FIRST_TAKEN_ID: Final = 2**29 + 1
 _FIRST_OID: Final = 2**24
@@ -155,7 +152,7 @@ class Numbers:
         self._rows = 0
         self.last = {} if last is None else last
 
-    def for_rows(self, count: int, compute: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+    def for_rows[*Arguments, T](self, count: int, compute: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
         """The result of `compute`, which will take at least this many numbers from each sequence that it uses."""
         before, self._rows = self._rows, count
         try:

@@ -21,15 +21,13 @@ from heapq import merge
 from itertools import chain, groupby, islice
 from math import prod
 from operator import itemgetter
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, sorted_with_pauses, with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES
-
-T = TypeVar("T")
 
 _MOST_SORTED: Final = 200_000
 """The most entries that a search for a prefix sorts in memory. With more, it does not narrow the search."""
@@ -71,7 +69,7 @@ def _is_dense(search: Search) -> bool:
     return isinstance(search, _Term | _Prefix)
 
 
-def _in_batches(transaction: Transaction, rows: Iterator[T]) -> Iterator[list[T]]:
+def _in_batches[T](transaction: Transaction, rows: Iterator[T]) -> Iterator[list[T]]:
     """They grow slowly if what they read ahead can conflict."""
     count, divisor = 0, 3 if transaction.record_reads else 1
     longest = 1 if transaction.notes.reads_exactly and transaction.record_reads else ROWS_PER_BATCH

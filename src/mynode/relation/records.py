@@ -113,7 +113,8 @@ class StoredRows(Sequence[Row]):
         return self._rows[index]
 
     def __iter__(self) -> Iterator[Row]:
-        return iter(self[:])
+        rows: list[Row] = self[:]
+        return iter(rows)
 
 
 def _shortened(record: bytes, most_bytes: int) -> tuple[bytes, list[int]]:

@@ -19,7 +19,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Gener
 from contextlib import asynccontextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
-from typing import Any, Generic, NoReturn, TypeVar, TypeVarTuple
+from typing import Any, NoReturn
 
 import structlog
 import trio
@@ -27,9 +27,6 @@ import trio
 from mynode.base.invariant import invariant, unreachable
 from mynode.base.log_throttle import LogThrottle
 from mynode.rpc.loop import Running, TrioDrivenLoop
-
-T = TypeVar("T")
-Ts = TypeVarTuple("Ts")
 
 log = structlog.get_logger(__name__)
 _throttle = LogThrottle()
@@ -110,7 +107,7 @@ def as_asyncio() -> Running:
     return Running(_bridge())
 
 
-async def in_asyncio(coroutine: Coroutine[Any, Any, T]) -> T:
+async def in_asyncio[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Await a coroutine of asyncio from a Trio task.
 
     The coroutine starts directly, and becomes an asyncio task only when it has to wait, which most sends never do. So
@@ -127,7 +124,7 @@ async def in_asyncio(coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 @trio.lowlevel.enable_ki_protection
-async def await_in_asyncio(coroutine: Coroutine[Any, Any, T]) -> T:
+async def await_in_asyncio[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Await a coroutine of asyncio from a Trio task. It is an asyncio task from the start.
 
     Cancelling the Trio task cancels the asyncio task, and waits for its end.
@@ -148,12 +145,12 @@ async def await_in_asyncio(coroutine: Coroutine[Any, Any, T]) -> T:
     return task.result()
 
 
-async def _continue(coroutine: Coroutine[Any, Any, T], waits_for: object) -> T:
+async def _continue[T](coroutine: Coroutine[Any, Any, T], waits_for: object) -> T:
     return await _rest(coroutine, waits_for)
 
 
 @types.coroutine
-def _rest(coroutine: Coroutine[Any, Any, T], waits_for: object) -> Generator[object, Any, T]:
+def _rest[T](coroutine: Coroutine[Any, Any, T], waits_for: object) -> Generator[object, Any, T]:
     """Run the rest of a coroutine, whose first step yielded `waits_for`."""
     while True:
         try:
@@ -168,7 +165,7 @@ def _rest(coroutine: Coroutine[Any, Any, T], waits_for: object) -> Generator[obj
             return result
 
 
-def in_trio(function: Callable[[*Ts], Awaitable[T]], *args: *Ts) -> asyncio.Future[T]:
+def in_trio[*Ts, T](function: Callable[[*Ts], Awaitable[T]], *args: *Ts) -> asyncio.Future[T]:
     """Start a Trio task from asyncio, and return a future for its result.
 
     Cancelling the future cancels the task. As with a task of asyncio, the future is done only when the task has ended.
@@ -179,7 +176,7 @@ def in_trio(function: Callable[[*Ts], Awaitable[T]], *args: *Ts) -> asyncio.Futu
     return task
 
 
-class _TrioTask(asyncio.Future[T]):
+class _TrioTask[T](asyncio.Future[T]):
     def __init__(self, bridge: _Bridge) -> None:
         super().__init__(loop=bridge)
         self._scope = trio.CancelScope(shield=True)
@@ -201,7 +198,7 @@ class _TrioTask(asyncio.Future[T]):
             super().cancel()  # no effect if it has a result
 
 
-class Crossing(Generic[T]):
+class Crossing[T]:
     """A queue from asyncio to one Trio task, which takes all waiting items at once.
 
     The queue itself is not bounded: `on_taken` tells the sender when it may add more.

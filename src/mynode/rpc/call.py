@@ -7,7 +7,7 @@ import os
 import ssl
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import grpclib.stream
 import trio
@@ -32,9 +32,6 @@ from mynode.rpc.http2 import BoundedChannel
 from mynode.rpc.internals import stream_of
 from mynode.rpc.methods import GREET, Method
 from mynode.rpc.protobuf import Encoded, MessageCodec, ProtoMessage
-
-Request = TypeVar("Request", bound=ProtoMessage)
-Response = TypeVar("Response", bound=ProtoMessage)
 
 CONNECT_TIMEOUT_S: Final = 5.0
 
@@ -64,7 +61,7 @@ def open_channel(address: Address, access: Access = PLAIN, node_id: NodeId | Non
         channel.close()
 
 
-async def ask(
+async def ask[Request: ProtoMessage, Response: ProtoMessage](
     address: Address,
     method: Method[Request, Response],
     request: Request,
@@ -94,7 +91,7 @@ def _reason(failure: Exception) -> str:
     return str(failure)
 
 
-async def _ask(
+async def _ask[Request: ProtoMessage, Response: ProtoMessage](
     channel: BoundedChannel,
     method: Method[Request, Response],
     request: Request,
@@ -134,7 +131,7 @@ async def greet(channel: BoundedChannel, address: Address, token: ClusterToken) 
     return greeting
 
 
-async def prove(
+async def prove[Request: ProtoMessage, Response: ProtoMessage](
     channel: BoundedChannel,
     method: Method[Request, Response],
     first_message: Request,
@@ -152,7 +149,7 @@ async def prove(
     return {PROOF: token.caller_proof(greeting, method.route, first_message.SerializeToString())}
 
 
-class StreamCall(Generic[Request, Response]):
+class StreamCall[Request: ProtoMessage, Response: ProtoMessage]:
     """A call with a streaming request. An asyncio task keeps it open and receives; Trio tasks call `send` and
     `receive`.
 
@@ -279,7 +276,7 @@ class StreamCall(Generic[Request, Response]):
 
 
 @asynccontextmanager
-async def open_call(
+async def open_call[Request: ProtoMessage, Response: ProtoMessage](
     address: Address,
     method: Method[Request, Response],
     *,

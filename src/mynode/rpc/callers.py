@@ -6,7 +6,7 @@ The password is checked once per connection. Later calls with the same credentia
 from __future__ import annotations
 
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from grpclib.server import Stream
 
@@ -19,12 +19,10 @@ from mynode.rpc.http2 import BoundedStream
 from mynode.rpc.internals import socket_names, stream_of
 from mynode.rpc.protobuf import ProtoMessage
 
-Request = TypeVar("Request", bound=ProtoMessage)
-
 _AUTHORIZATION: Final = "authorization"
 
 
-async def user_of_call(stream: Stream[Request, ProtoMessage], logins: Logins) -> str:
+async def user_of_call[Request: ProtoMessage](stream: Stream[Request, ProtoMessage], logins: Logins) -> str:
     """The user who makes this call. Raises `InvalidPasswordError` or `NotProvenError`, and closes the connection."""
     connection, header = bounded(stream).connection, _header(stream)
     if connection.login is not None and connection.login[0] == header:
@@ -42,33 +40,35 @@ async def user_of_call(stream: Stream[Request, ProtoMessage], logins: Logins) ->
     return user
 
 
-async def check_watcher(stream: Stream[Request, ProtoMessage], logins: Logins) -> None:
+async def check_watcher[Request: ProtoMessage](stream: Stream[Request, ProtoMessage], logins: Logins) -> None:
     """Raises an error unless the caller is a user. Like all monitoring, this works without a quorum."""
     await in_trio(logins.log_in, _caller(stream), *read_credentials(_header(stream)))
 
 
-async def check_operator(stream: Stream[Request, ProtoMessage], logins: Logins, *, needs_proof: bool = True) -> None:
+async def check_operator[Request: ProtoMessage](
+    stream: Stream[Request, ProtoMessage], logins: Logins, *, needs_proof: bool = True
+) -> None:
     """Raise an error unless the caller authenticates as an operator; with `needs_proof`, by password or certificate."""
     name, password = read_credentials(_header(stream))
     await in_trio(partial(logins.check_operator, needs_proof=needs_proof), _caller(stream), name, password)
 
 
-def has_login(stream: Stream[Request, ProtoMessage]) -> bool:
+def has_login[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> bool:
     """Whether the call carries a password, or its connection has a user's certificate."""
     return bool(_header(stream)) or _caller(stream).certified is not None
 
 
-def bounded(stream: Stream[Request, ProtoMessage]) -> BoundedStream:
+def bounded[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> BoundedStream:
     """The HTTP/2 stream of a call."""
     found = stream_of(stream)
     return found if isinstance(found, BoundedStream) else unreachable("every stream is a `BoundedStream`")
 
 
-def _header(stream: Stream[Request, ProtoMessage]) -> str:
+def _header[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> str:
     found = None if stream.metadata is None else stream.metadata.get(_AUTHORIZATION)
     return found if isinstance(found, str) else ""
 
 
-def _caller(stream: Stream[Request, ProtoMessage]) -> Caller:
+def _caller[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> Caller:
     peer, own = socket_names(bounded(stream).connection)
     return Caller.of(peer, own, stream.peer.cert())

@@ -19,7 +19,7 @@ import asyncio
 from bisect import bisect_right
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 import structlog
@@ -36,9 +36,6 @@ from mynode.rpc.generated.mynode.v1 import ErrorDetail
 from mynode.rpc.methods import Method
 from mynode.rpc.protobuf import ProtoMessage
 from mynode.session.api import ErrorInfo
-
-Request = TypeVar("Request", bound=ProtoMessage)
-Response = TypeVar("Response", bound=ProtoMessage)
 
 log = structlog.get_logger(__name__)
 
@@ -147,7 +144,7 @@ def error_of(failure: GRPCError, trailers: Mapping[str, str | bytes]) -> MyNodeE
     return error_from_wire(sqlstate, failure.message or "", hint=text("sql-hint"), detail=text("sql-detail"))
 
 
-def handler(
+def handler[Request: ProtoMessage, Response: ProtoMessage](
     method: Method[Request, Response], answer: Callable[[Stream[Request, ProtoMessage]], Awaitable[None]]
 ) -> Handler:
     """Make a grpclib handler for `method` that calls `answer`. Typed errors become statuses, all others INTERNAL."""
@@ -175,7 +172,7 @@ def handler(
     return Handler(handle, method.cardinality, method.request, method.response)
 
 
-async def _fail(stream: Stream[Request, ProtoMessage], error: ErrorInfo) -> None:
+async def _fail[Request: ProtoMessage](stream: Stream[Request, ProtoMessage], error: ErrorInfo) -> None:
     error = fitted(error)
     with suppress(StreamClosedError):  # The caller has left.
         await stream.send_trailing_metadata(

@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 import structlog
 from grpclib.const import Handler
@@ -36,9 +35,6 @@ from mynode.rpc.generated.mynode import v1
 from mynode.rpc.http2 import BoundedConnection
 from mynode.rpc.methods import Method
 from mynode.rpc.protobuf import ProtoMessage
-
-Request = TypeVar("Request", bound=ProtoMessage)
-Response = TypeVar("Response", bound=ProtoMessage)
 
 log = structlog.get_logger(__name__)
 
@@ -77,7 +73,7 @@ class Guard:
             )
         )
 
-    def handler(
+    def handler[Request: ProtoMessage, Response: ProtoMessage](
         self,
         method: Method[Request, Response],
         answer: Callable[[Stream[Request, ProtoMessage], Request], Awaitable[None]],
@@ -114,7 +110,7 @@ class Guard:
 
         return handler(method, check_and_answer)
 
-    def _check(
+    def _check[Request: ProtoMessage, Response: ProtoMessage](
         self, method: Method[Request, Response], stream: Stream[Request, ProtoMessage], request: Request
     ) -> None:
         token = self._held_token()
@@ -131,7 +127,7 @@ class Guard:
         _trust(connection)
 
     def _log(self, route: str, caller: tuple[str, int] | None, error: MyNodeError | GRPCError) -> None:
-        left_out = self._throttle.due((route, type(error)))
+        left_out = self._throttle.due((route, type(error).__name__))
         if left_out is not None:
             host = None if caller is None else caller[0]
             log.warning("call refused", call=route, caller=host, reason=error.message, **left_out)
@@ -150,7 +146,7 @@ def _trust(connection: BoundedConnection) -> None:
     connection.is_on_trial = False
 
 
-async def first_message(stream: Stream[Request, ProtoMessage]) -> Request:
+async def first_message[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> Request:
     """The message of a unary call, or the first message of a stream. It must be small and arrive soon.
 
     Raises:
@@ -168,7 +164,7 @@ async def first_message(stream: Stream[Request, ProtoMessage]) -> Request:
     return request
 
 
-def refuse_on_trial(stream: Stream[Request, ProtoMessage]) -> None:
+def refuse_on_trial[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> None:
     """Raise `NodeBusyError` on a connection that is beyond the limit for clients; see `http2.OpenConnections`."""
     if bounded(stream).connection.is_on_trial:
         raise NodeBusyError(f"the node has {MAX_CONNECTIONS} connections open", hint="Use another node.")

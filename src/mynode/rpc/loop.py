@@ -23,11 +23,9 @@ from _asyncio import _get_running_loop, _set_running_loop  # trio-asyncio replac
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextvars import Context
-from typing import Any, Final, TypeVarTuple
+from typing import Any, Final
 
 import trio
-
-Ts = TypeVarTuple("Ts")
 
 _WAITS: Final = {selectors.EVENT_READ: trio.lowlevel.wait_readable, selectors.EVENT_WRITE: trio.lowlevel.wait_writable}
 
@@ -175,7 +173,7 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
         """Whether `drive` runs."""
         return self._is_driven
 
-    def call_soon(
+    def call_soon[*Ts](
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.Handle:
         """Schedule a callback, and wake the task that runs it."""
@@ -183,7 +181,7 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
         self._sleep.cancel()
         return handle
 
-    def call_at(
+    def call_at[*Ts](
         self, when: float, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.TimerHandle:
         """Set a timer, and have the task that runs it wake up in time."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from grpclib.const import Cardinality
 
@@ -32,12 +32,9 @@ from mynode.rpc.generated.mynode.v1 import (
 )
 from mynode.rpc.protobuf import ProtoMessage
 
-Request = TypeVar("Request", bound=ProtoMessage)
-Response = TypeVar("Response", bound=ProtoMessage)
-
 
 @dataclass(frozen=True, slots=True)
-class Method(Generic[Request, Response]):
+class Method[Request: ProtoMessage, Response: ProtoMessage]:
     """A gRPC method: its route, which side streams, and the types of its messages."""
 
     route: str

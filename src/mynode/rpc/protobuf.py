@@ -6,7 +6,7 @@ https://protobuf.dev/programming-guides/encoding.
 
 from __future__ import annotations
 
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from grpclib.const import Status
 from grpclib.encoding.base import CodecBase, StatusDetailsCodecBase
@@ -32,11 +32,7 @@ class ProtoMessage(Protocol):
     def SerializeToString(self) -> bytes: ...
 
     @classmethod
-    def FromString(cls: type[M], data: bytes, /) -> M: ...
-
-
-Data = TypeVar("Data", bytes, memoryview)
-M = TypeVar("M", bound=ProtoMessage)
+    def FromString[M: ProtoMessage](cls: type[M], data: bytes, /) -> M: ...
 
 
 class Encoded:
@@ -87,7 +83,7 @@ def _unless_default(field: int, value: int | bytes) -> bytes:
     return delimited(field, value) if isinstance(value, bytes) else bytes((field_tag(field, VARINT),)) + varint(value)
 
 
-def only_value(field: int, data: Data) -> Data | None:
+def only_value[Data: (bytes, memoryview)](field: int, data: Data) -> Data | None:
     """The value of a field, if the message has only that field, with bytes as its value; otherwise None."""
     if not data or data[0] != field << 3 | DELIMITED:
         return None
@@ -110,7 +106,7 @@ class MessageCodec(CodecBase):
     def encode(self, message: ProtoMessage, message_type: type[ProtoMessage]) -> bytes:
         return message.SerializeToString()
 
-    def decode(self, data: bytes, message_type: type[M]) -> M:
+    def decode[M: ProtoMessage](self, data: bytes, message_type: type[M]) -> M:
         try:
             return message_type.FromString(data)
         except Exception as error:  # betterproto2 and protobuf have no common error class

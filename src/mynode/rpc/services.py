@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import TypeVar
 
 import trio
 from grpclib.const import Handler
@@ -54,8 +53,6 @@ from mynode.rpc.session import SessionCall
 from mynode.rpc.status import members_to_message, status_to_message
 from mynode.rpc.watch import send_reports
 
-Request = TypeVar("Request", bound=ProtoMessage)
-
 
 class SqlService:
     """`mynode.v1.SqlService`. It keeps track of open calls, so that a stopping node can finish them."""
@@ -84,7 +81,7 @@ class SqlService:
             await self._idle.wait()
 
     @contextmanager
-    def _counted(self, stream: Stream[Request, ProtoMessage]) -> Iterator[None]:
+    def _counted[Request: ProtoMessage](self, stream: Stream[Request, ProtoMessage]) -> Iterator[None]:
         if self._stopping:
             raise ShuttingDownError.of_node()
         refuse_on_trial(stream)
@@ -181,11 +178,13 @@ class ClusterService:
     async def _back_up(self, stream: Stream[v1.BackupRequest, ProtoMessage], request: v1.BackupRequest) -> None:
         await in_trio(send_backup, stream, request, self._cluster)
 
-    async def _change(self, stream: Stream[Request, ProtoMessage], change: MembershipChange) -> None:
+    async def _change[Request: ProtoMessage](
+        self, stream: Stream[Request, ProtoMessage], change: MembershipChange
+    ) -> None:
         await in_trio(self._cluster.change_members, change)
         await self._send_members(stream)
 
-    async def _send_members(self, stream: Stream[Request, ProtoMessage]) -> None:
+    async def _send_members[Request: ProtoMessage](self, stream: Stream[Request, ProtoMessage]) -> None:
         await stream.send_message(members_to_message(await in_trio(self._cluster.members)))
 
 

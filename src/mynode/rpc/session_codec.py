@@ -35,7 +35,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import astuple
 from operator import attrgetter
-from typing import Annotated, Any, Final, Literal, TypeAlias, TypeVar, assert_never
+from typing import Annotated, Any, Final, Literal, TypeAlias, assert_never
 
 import msgspec
 from msgspec import Meta
@@ -85,7 +85,6 @@ MAX_NUMBER: Final = 2**63 - 1
 _VALUE_TYPES: Final = frozenset({type(None), bool, int, float, str, bytes, tuple}) | EXTENSION_TYPES
 _name_and_type: Final = attrgetter("name", "type_name")
 
-T = TypeVar("T")
 _SessionId: TypeAlias = Annotated[bytes, Meta(min_length=SESSION_ID_BYTES, max_length=SESSION_ID_BYTES)]
 _Integer: TypeAlias = Annotated[int, Meta(ge=_INT64_MIN, le=MAX_NUMBER)]
 _State: TypeAlias = Annotated[bytes, Meta(max_length=MAX_SESSION_STATE_BYTES)]
@@ -133,7 +132,7 @@ class _Reply(Frozen):
     timeout_ms: Natural | None = None
 
 
-def _checked(item: object, form: type[T]) -> T:
+def _checked[T](item: object, form: type[T]) -> T:
     try:
         return msgspec.convert(item, form, builtin_types=(bytes,))
     except ValueError as error:

@@ -24,9 +24,11 @@ _ROLES: Final = {
 _ROLES_BACK: Final = {message: role for role, message in _ROLES.items()}
 
 
-def _fields(cls: type[NodeStatus | PeerStatus | Members | MemberStatus], source: object) -> dict[str, Any]:
-    """The values of the fields of `cls`, from an object with the same fields."""
-    return {field.name: getattr(source, field.name) for field in fields(cls)}
+def _fields(
+    cls: type[NodeStatus | PeerStatus | MemberStatus], source: object, /, **converted: object
+) -> dict[str, Any]:
+    """The values of the fields of `cls`: the converted ones, and the others from an object with the same fields."""
+    return {field.name: getattr(source, field.name) for field in fields(cls)} | converted
 
 
 def status_to_message(status: NodeStatus) -> v1.StatusResponse:
@@ -37,9 +39,9 @@ def status_to_message(status: NodeStatus) -> v1.StatusResponse:
         "leader_address": str(status.leader_address or ""),
         "troubles": list(status.troubles),
         "warnings": list(status.warnings),
-        "peers": [v1.PeerStatus(**_fields(PeerStatus, peer) | {"address": str(peer.address)}) for peer in status.peers],
+        "peers": [v1.PeerStatus(**_fields(PeerStatus, peer, address=str(peer.address))) for peer in status.peers],
     }
-    return v1.StatusResponse(**_fields(NodeStatus, status) | converted)
+    return v1.StatusResponse(**_fields(NodeStatus, status, **converted))
 
 
 def status_from_message(message: v1.StatusResponse) -> NodeStatus:
@@ -52,13 +54,12 @@ def status_from_message(message: v1.StatusResponse) -> NodeStatus:
             "troubles": tuple(message.troubles),
             "warnings": tuple(message.warnings),
             "peers": tuple(
-                PeerStatus(**_fields(PeerStatus, peer) | {"address": Address.parse(peer.address)})
-                for peer in message.peers
+                PeerStatus(**_fields(PeerStatus, peer, address=Address.parse(peer.address))) for peer in message.peers
             ),
         }
     except (KeyError, ConfigError) as error:
         raise ProtocolViolationError(f"the node's status is invalid: {error}") from error
-    return NodeStatus(**_fields(NodeStatus, message) | converted)
+    return NodeStatus(**_fields(NodeStatus, message, **converted))
 
 
 def members_to_message(members: Members) -> v1.MembersResponse:

@@ -315,7 +315,7 @@ class Autocommit:
                 submission.is_unsure |= write.is_retry  # The error must keep an older attempt from committing.
                 raise
             return None
-        except (DeadlockError, LockNotAvailableError):
+        except DeadlockError, LockNotAvailableError:
             raise
         except SqlError as error:
             answer = error

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -15,10 +15,8 @@ if TYPE_CHECKING:
     from mynode.session.data import SessionData
     from mynode.session.state import SessionState
 
-T = TypeVar("T")
 
-
-class EarlyQuery(Struct, Generic[T], eq=False):
+class EarlyQuery[T](Struct, eq=False):
     """An effect like `OpenFreshView`. Before its driver answers, it may call `run_early`.
 
     Invariant: what an early run returns, and what it sets in the session, count only if the fresh view has the same

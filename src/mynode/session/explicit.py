@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Final, TypeVar, assert_never
+from typing import Final, assert_never
 
 from mynode.base.sql_errors import (
     ActiveTransactionError,
@@ -42,7 +42,6 @@ BEGUN: Final = WriteResult(Completion("BEGIN", -1))
 COMMITTED: Final = WriteResult(Completion("COMMIT", -1))
 ROLLED_BACK: Final = WriteResult(Completion("ROLLBACK", -1))
 ENCODED_COMMIT: Final = encode_result(COMMITTED)
-T = TypeVar("T")
 _RUN_AGAIN: Final = "Run the whole transaction again; it may then succeed."
 _ACTIVE: Final = "there is already a transaction in progress"
 _NOT_ACTIVE: Final = "there is no transaction in progress"
@@ -75,7 +74,7 @@ class ExplicitTransactions:
         result = yield from self.locked(coordinator, parsed, partial(runner.collect, request, parsed, block.now), block)
         yield from runner.send(request, coordinator.transaction.version, result.columns, result.again())
 
-    def locked(
+    def locked[T](
         self,
         coordinator: Coordinator,
         parsed: ParsedStatement,

@@ -178,7 +178,7 @@ class IndexBuild:
             coordinator = Coordinator(transaction, Level.SERIALIZABLE, locks, Catalog.load)
             submission = Submission(self._session, self._sequence, transaction.version)
             outcome = yield from coordinator.commit(submission, encode_result(_DONE), waits=False)
-        except (OutcomeUnknownError, NodeBusyError, NoQuorumError, DeadlockError):
+        except OutcomeUnknownError, NodeBusyError, NoQuorumError, DeadlockError:
             return None
         finally:
             locks.release_all()

@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from random import Random
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias
 
 from msgspec.structs import replace as changed
 
@@ -69,7 +69,6 @@ from mynode.values.sizes import has_long_value
 from mynode.values.text import shortened
 from mynode.values.types import SqlType
 
-T = TypeVar("T")
 _WithArguments: TypeAlias = Callable[[Transaction], StatementRequest]
 
 _LEVELS: Final = {level.value: level for level in Level}
@@ -243,7 +242,7 @@ class Runner:
         if block.deferral.has_notes:
             yield from self.locked((yield from self.opened(block)), check, block)
 
-    def locked(
+    def locked[T](
         self,
         coordinator: Coordinator,
         work: Callable[[Transaction], T],

@@ -195,5 +195,5 @@ def read_time_zone(name: str, text: str) -> str:
             return setting_zone(text).name
         offset = format_offset(east)
         return setting_zone(f"<{offset}>{'-' if offset[0] == '+' else '+'}{offset[1:]}").name
-    except (SqlError, OverflowError):
+    except SqlError, OverflowError:
         raise invalid(name, text) from None

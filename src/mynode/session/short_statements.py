@@ -258,7 +258,7 @@ class ShortStatements:
         context, settings = data.context(), data.state.settings.effective
         try:
             parameters = pack(request.parameters)
-        except (OverflowError, TypeError, ValueError):
+        except OverflowError, TypeError, ValueError:
             return None
         if len(parameters) + len(context) > SHORT_PARAMETER_BYTES or settings.is_read_only or settings.is_replica:
             return None

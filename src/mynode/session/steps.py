@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Generator
 from dataclasses import astuple, dataclass, field
 from functools import lru_cache
-from typing import TYPE_CHECKING, TypeAlias, TypeVar
+from typing import TYPE_CHECKING
 
 import msgpack
 
@@ -29,8 +29,7 @@ from mynode.values.packing import pack
 if TYPE_CHECKING:
     from mynode.session.index_build import IndexBuild
 
-T = TypeVar("T")
-Steps: TypeAlias = Generator[SessionEffect, Answer, T]
+type Steps[T] = Generator[SessionEffect, Answer, T]
 
 
 @dataclass(slots=True)
@@ -80,7 +79,7 @@ def store_error(
     return (yield from propose_command(command, is_clean_up=is_clean_up))
 
 
-def conclusively(submission: Submission, steps: Steps[T]) -> Steps[T | Committed | Refused]:
+def conclusively[T](submission: Submission, steps: Steps[T]) -> Steps[T | Committed | Refused]:
     """Run the steps that commit a statement, so that an error means that it was not executed.
 
     If they fail while an entry of the statement may still be applied, the log decides between the error and that entry.

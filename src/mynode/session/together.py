@@ -71,7 +71,7 @@ class Together:
                 results = yield from runner.locked(coordinator, self._work, self._block, waits=False)
             else:
                 results = self._work(coordinator.transaction)
-        except (SqlError, _StatementFailed):
+        except SqlError, _StatementFailed:
             return []
         finally:
             if not results:

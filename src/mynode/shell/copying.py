@@ -326,7 +326,7 @@ class Incoming:
             error.hint = self._layout.hint_for(line)
 
 
-def file_data(path: Path, encoding: str) -> Generator[bytes, None, None]:
+def file_data(path: Path, encoding: str) -> Generator[bytes]:
     """The content of a file in pieces, without a byte order mark. If the mark says so, it is converted from UTF-16.
 
     Raises `ConfigError` if it cannot be read.

@@ -193,6 +193,6 @@ def _history() -> History:
         state = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "mynode"
         state.mkdir(parents=True, exist_ok=True, mode=0o700)
         (state / "history").touch(mode=0o600)
-    except (OSError, RuntimeError):  # RuntimeError: the user has no home
+    except OSError, RuntimeError:  # RuntimeError: the user has no home
         return InMemoryHistory()
     return _History(str(state / "history"))

@@ -208,7 +208,7 @@ def read_identity(disk: Disk) -> Identity:
             lines[3].removeprefix("cluster "),
             lines[4].removeprefix("incarnation "),
         )
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         identity = None
     if identity is None or data != _encode(identity):
         raise CorruptionError("the checksum is wrong", file=IDENTITY_FILE, offset=0)

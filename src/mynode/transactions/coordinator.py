@@ -31,7 +31,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Set
 from dataclasses import replace
 from enum import Enum
 from itertools import chain
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec import Struct
 
@@ -69,8 +69,6 @@ from mynode.transactions.large_commits import fold, needs_staging, send_ahead, s
 from mynode.transactions.lock_messages import Busy, TurnedAway
 from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
 from mynode.transactions.schema_locks import SchemaGuard
-
-T = TypeVar("T")
 
 _THOROUGH_RUNS: Final = 2
 """So many runs of a statement are repeated even if only its searches have changed; a busy table always changes."""
@@ -231,7 +229,7 @@ class Coordinator:
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
-    def run(self, work: Callable[[Transaction], T], *, waits: bool = True, in_step: bool = False) -> Steps[T]:
+    def run[T](self, work: Callable[[Transaction], T], *, waits: bool = True, in_step: bool = False) -> Steps[T]:
         """Run a statement until it has its locks and its result is valid. `work` can be called several times.
 
         Raises the errors of `work` and of `Lock`, or `SerializationFailureError`. Without `waits`, it also raises that
@@ -256,7 +254,7 @@ class Coordinator:
         finally:
             writes.release(savepoint)
 
-    def _run_until_valid(
+    def _run_until_valid[T](
         self, work: Callable[[Transaction], T], savepoint: int, mark: int, waits: bool, in_step: bool
     ) -> Steps[T]:
         transaction, locks = self.transaction, self.locks
@@ -390,7 +388,7 @@ class Coordinator:
             raise serialization_failure(self.level)
         return bool(tables)
 
-    def _without_locks(
+    def _without_locks[T](
         self, statement: Transaction, answer: tuple[T] | SqlError, mark: int, written: Mapping[bytes, bytes | None]
     ) -> T:
         """Leave the statement to the gate and to validation."""
@@ -470,7 +468,7 @@ class Coordinator:
             self._loads = replace(before, predicates=[*before.predicates, *added])
             self._loaded, self._room = self._loaded | tables, max(self._room, MAX_ROW_LOCKS // 16)
 
-    def _why_not(self, work: Callable[[Transaction], T], needs: Needs, newest: ReadView) -> SqlError:
+    def _why_not[T](self, work: Callable[[Transaction], T], needs: Needs, newest: ReadView) -> SqlError:
         """The error of a statement whose rows have changed: a violated constraint if a new row explains it."""
         is_deleted = any(newest.get(key) is None for key in with_pauses(needs.guard.reads.present))
         if self.keeps_view and not is_deleted and self._reads_hold(newest):
@@ -627,7 +625,7 @@ def _recheck(statement: Transaction, needs: Needs, newest: ReadView, *, has_fail
     return notes.recheck or Recheck(snapshot, reads.keys if is_settled else None)
 
 
-def _answer(work: Callable[[Transaction], T], statement: Transaction) -> tuple[T] | SqlError:
+def _answer[T](work: Callable[[Transaction], T], statement: Transaction) -> tuple[T] | SqlError:
     """The result of one run, or its error, which may only be due to an outdated view."""
     try:
         return (work(statement),)

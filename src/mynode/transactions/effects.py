@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import ProposalId, Version
@@ -13,8 +13,6 @@ from mynode.machine.outcomes import Outcome
 from mynode.mvcc.locks import Locks
 from mynode.mvcc.view import ReadView
 from mynode.transactions.lock_messages import Holder, TurnedAway
-
-T = TypeVar("T")
 
 
 class OpenView(Frozen):
@@ -58,7 +56,7 @@ class KeepStep(Frozen):
 
 
 TransactionEffect: TypeAlias = OpenView | OpenFreshView | Lock | Propose | KeepStep
-Steps: TypeAlias = Generator[TransactionEffect, object, T]
+type Steps[T] = Generator[TransactionEffect, object, T]
 
 
 def open_view(effect: OpenView | OpenFreshView) -> Steps[ReadView]:

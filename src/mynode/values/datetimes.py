@@ -116,7 +116,7 @@ def date_plus_days(value: date, days: int) -> date:
         return date.fromordinal(value.toordinal() + days)
     except DatetimeOverflowError:  # It is infinite.
         return value
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise DatetimeOverflowError("date out of range") from None
 
 

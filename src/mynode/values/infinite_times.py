@@ -8,12 +8,10 @@ infinite time fails clearly, instead of computing with the year 9999.
 from __future__ import annotations
 
 from datetime import UTC, date, datetime, timedelta, tzinfo
-from typing import Any, Final, NoReturn, TypeVar
+from typing import Any, Final, NoReturn
 
 from mynode.base.sql_errors import DatetimeOverflowError, FeatureNotSupportedError
 from mynode.base.versions import ALL_UPGRADED
-
-T = TypeVar("T")
 
 
 def _refuse(*_: object, **__: object) -> NoReturn:
@@ -118,7 +116,7 @@ def infinite_timestamp(sign: int, aware: bool) -> InfiniteTimestamp:
     return _TIMESTAMPS[sign, aware]
 
 
-def admitted(value: T) -> T:
+def admitted[T](value: T) -> T:
     """An infinite value that enters a statement. Raises `FeatureNotSupportedError` while a node could not read it."""
     if not ALL_UPGRADED.get()():
         raise FeatureNotSupportedError(

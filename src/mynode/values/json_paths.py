@@ -143,7 +143,7 @@ def _unescaped(match: re.Match[str]) -> str:
     try:
         units = [int(code, 16) for code in _CODE.findall(text)]
         plain = "".join(map(chr, units)).encode("utf-16", "surrogatepass").decode("utf-16")
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise InvalidTextRepresentationError("invalid Unicode escape sequence in jsonpath") from None
     if not units or "\0" in plain:
         raise InvalidTextRepresentationError("invalid or unsupported escape sequence in jsonpath")

@@ -19,7 +19,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from itertools import repeat
 from json.encoder import encode_basestring
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from msgspec import Raw
 
@@ -33,8 +33,6 @@ from mynode.base.sql_errors import (
 from mynode.values import short_json
 from mynode.values.numeric import format_numeric, parse_numeric
 from mynode.values.portions import change, joined
-
-Folded = TypeVar("Folded")
 
 _SPACE: Final = r"[ \t\n\r]*+"
 _CHARACTERS: Final = r'(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})|(?!))'
@@ -158,7 +156,7 @@ def _why_no_token(text: str, start: int) -> str:
     return f"Character with value 0x{ord(string[1]):02x} must be escaped."
 
 
-def fold(
+def fold[Folded](
     text: str,
     scalar: Callable[[str], Folded],
     array: Callable[[list[Folded]], Folded],

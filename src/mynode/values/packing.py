@@ -197,7 +197,7 @@ def _unpack_ranges(code: int, data: bytes) -> Range | Multirange:
         if code == RANGE_CODE:
             return between(*fields) if fields else EMPTY
         return united(between(*each) for each in fields)
-    except (MyNodeError, TypeError, LookupError, struct.error, RecursionError):
+    except MyNodeError, TypeError, LookupError, struct.error, RecursionError:
         raise ValueError("invalid bounds of a range") from None
 
 
@@ -319,7 +319,7 @@ def unpack_value(code: int, data: bytes) -> Value:
             return with_offset(after_midnight(microseconds * MICROSECOND), seconds * SECOND)
         if code == INTERVAL_CODE and len(data) == _INTERVAL.size:
             return Interval(*_INTERVAL.unpack(data))
-    except (OverflowError, ValueError, DatetimeOverflowError):
+    except OverflowError, ValueError, DatetimeOverflowError:
         sign = sign_of_extreme(int.from_bytes(data, signed=True), 8 * len(data))
         if sign and code in (DATE_CODE, TIMESTAMP_CODE, TIMESTAMPTZ_CODE):
             return infinite_date(sign) if code == DATE_CODE else infinite_timestamp(sign, code == TIMESTAMPTZ_CODE)

@@ -13,14 +13,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import dropwhile
 from re import Pattern
-from typing import AnyStr, Final, NoReturn, TypeVar
+from typing import AnyStr, Final, NoReturn
 
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ProgramLimitExceededError
-
-Source = TypeVar("Source", str, bytes)
-Target = TypeVar("Target", str, bytes)
 
 
 def too_long() -> NoReturn:
@@ -28,14 +25,14 @@ def too_long() -> NoReturn:
     raise ProgramLimitExceededError("requested length too large")
 
 
-def join(parts: Sequence[AnyStr], between: AnyStr) -> AnyStr:
+def join[AnyStr: (bytes, str)](parts: Sequence[AnyStr], between: AnyStr) -> AnyStr:
     """`between.join(parts)`, for a few thousand parts. Raises `ProgramLimitExceededError`."""
     if sum(map(len, parts)) + len(between) * (len(parts) - 1) > MAX_ROW_BYTES:
         too_long()
     return between.join(parts)
 
 
-def joined(parts: Iterable[AnyStr], between: AnyStr) -> AnyStr:
+def joined[AnyStr: (bytes, str)](parts: Iterable[AnyStr], between: AnyStr) -> AnyStr:
     """`between.join(parts)`, for many or large parts. No further part is computed after the result is too long."""
     found: list[AnyStr] = []
     pieces: list[AnyStr] = []
@@ -55,7 +52,7 @@ def joined(parts: Iterable[AnyStr], between: AnyStr) -> AnyStr:
 _JOINED_AT_ONCE: Final = 4_096
 
 
-def portions(value: AnyStr, size: int = PORTION) -> Iterator[AnyStr]:
+def portions[AnyStr: (bytes, str)](value: AnyStr, size: int = PORTION) -> Iterator[AnyStr]:
     """The value in parts of `size` characters or bytes.
 
     The last one can be shorter. There can be a pause before each.
@@ -65,7 +62,9 @@ def portions(value: AnyStr, size: int = PORTION) -> Iterator[AnyStr]:
         yield value[start : start + size]
 
 
-def change(value: Source, work: Callable[[Source], Target], nothing: Target) -> Target:
+def change[Source: (str, bytes), Target: (str, bytes)](
+    value: Source, work: Callable[[Source], Target], nothing: Target
+) -> Target:
     """`work(value)`, for a function that changes each character or byte independently of the others.
 
     Args:
@@ -88,7 +87,7 @@ def contains(text: str, character: Pattern[str]) -> bool:
     return bool(character.search(text)) if len(text) <= PORTION else any(map(character.search, portions(text)))
 
 
-def find(value: AnyStr, part: AnyStr, start: int = 0) -> int:
+def find[AnyStr: (bytes, str)](value: AnyStr, part: AnyStr, start: int = 0) -> int:
     """`value.find(part, start)`."""
     if len(value) <= PORTION:
         return value.find(part, start)
@@ -102,7 +101,7 @@ def find(value: AnyStr, part: AnyStr, start: int = 0) -> int:
     return value.find(part, start)
 
 
-def split(value: AnyStr, separator: AnyStr) -> Iterator[list[AnyStr]]:
+def split[AnyStr: (bytes, str)](value: AnyStr, separator: AnyStr) -> Iterator[list[AnyStr]]:
     """`value.split(separator)`, as several lists.
 
     A separator can cross the border between two portions. So each portion reaches to the next separator, and what
@@ -122,7 +121,7 @@ def split(value: AnyStr, separator: AnyStr) -> Iterator[list[AnyStr]]:
     yield value[start:].split(separator)
 
 
-def unescape(value: AnyStr, escape: AnyStr, decode: Callable[[AnyStr], AnyStr]) -> AnyStr | None:
+def unescape[AnyStr: (bytes, str)](value: AnyStr, escape: AnyStr, decode: Callable[[AnyStr], AnyStr]) -> AnyStr | None:
     """Replaces the escapes in a value. A doubled escape character stands for itself; `decode` gets what follows a
     single one.
 

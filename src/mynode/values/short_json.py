@@ -5,14 +5,12 @@ This module reports no errors. For a text that is long, invalid or unusual it re
 
 from __future__ import annotations
 
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from msgspec import DecodeError, Raw, json
 
 from mynode.base.limits import KIB, MAX_JSON_DEPTH
 from mynode.base.pausing import pause_if_due
-
-T = TypeVar("T")
 
 _LONGEST: Final = 256 * KIB
 """Decoding so many characters takes a few milliseconds."""
@@ -22,17 +20,17 @@ _ELEMENTS: Final = json.Decoder(list[Raw])
 _VALUES: Final[json.Decoder[Any]] = json.Decoder(float_hook=Raw)
 
 
-def _decoded(decoder: json.Decoder[T], text: str) -> T | None:
+def _decoded[T](decoder: json.Decoder[T], text: str) -> T | None:
     if len(text) > MAX_JSON_DEPTH and (len(text) > _LONGEST or text.count("[") + text.count("{") > MAX_JSON_DEPTH):
         return None
     return _attempted(decoder, text)
 
 
-def _attempted(decoder: json.Decoder[T], text: str) -> T | None:
+def _attempted[T](decoder: json.Decoder[T], text: str) -> T | None:
     pause_if_due()
     try:
         return decoder.decode(text.encode())  # A `str` would keep a copy of itself in UTF-8.
-    except (DecodeError, RecursionError, UnicodeError):
+    except DecodeError, RecursionError, UnicodeError:
         return None
 
 
@@ -54,7 +52,7 @@ def elements(text: str) -> list[Raw] | None:
     return _decoded(_ELEMENTS, text)
 
 
-def each(decoder: json.Decoder[list[T]], texts: list[str]) -> list[T] | None:
+def each[T](decoder: json.Decoder[list[T]], texts: list[str]) -> list[T] | None:
     """Many documents, read as the elements of one array."""
     if sum(map(len, texts)) > _LONGEST:
         half = len(texts) // 2

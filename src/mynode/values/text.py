@@ -264,7 +264,7 @@ def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
         if not re.fullmatch(f"(?:{form}\0|(?!))*+", joined):
             return None
         values = list(map(convert, texts))
-    except (ValueError, OverflowError, SqlError):  # `parse_text` knows what is wrong.
+    except ValueError, OverflowError, SqlError:  # `parse_text` knows what is wrong.
         return None
     most = _MOST_INTEGERS.get(target)
     return values if most is None or -most - 1 <= min(values, default=0) <= max(values, default=0) <= most else None

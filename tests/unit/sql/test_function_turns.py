@@ -28,7 +28,7 @@ def longest_turn_s(session: LocalSession, sql: str, errors: Sequence[str] = ()) 
     """The longest time between two pauses of a statement, which may fail by errors of these classes."""
     turns: list[float] = []
 
-    def timed(steps: Generator[Any, Any, None]) -> Generator[Any, Any, None]:
+    def timed(steps: Generator[Any, Any]) -> Generator[Any, Any]:
         answer = None
         while True:
             began = thread_time()

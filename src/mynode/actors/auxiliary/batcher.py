@@ -8,7 +8,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from itertools import islice
 from math import inf
-from typing import Any, Final, TypeVar, assert_never
+from typing import Any, Final, assert_never
 
 import trio
 from msgspec import Struct
@@ -45,8 +45,6 @@ from mynode.session.batch_messages import (
 )
 from mynode.session.effects import Answer, SessionEffect
 from mynode.transactions.lock_messages import TurnedAway
-
-T = TypeVar("T")
 
 MOST_WAITING: Final = 2 * MAX_SESSIONS
 """Further jobs are returned to their sessions."""
@@ -342,7 +340,7 @@ class BatcherActor:
         self._answers.clear()
 
 
-async def _in_few_turns(steps: Generator[SessionEffect | Pause, Answer, T]) -> tuple[T, int]:
+async def _in_few_turns[T](steps: Generator[SessionEffect | Pause, Answer, T]) -> tuple[T, int]:
     """The result of the steps, and how often they paused. They get `TooLongError` if they wait, or pause too often."""
     turns = 0
 

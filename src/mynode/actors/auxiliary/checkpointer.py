@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Final, TypeVar, assert_never
+from typing import Final, assert_never
 
 import structlog
 import trio
@@ -43,8 +43,6 @@ from mynode.storage.pages import PageEngine
 from mynode.storage.pages.compaction import LENIENT, THOROUGH, WORTHWHILE_PAGES, compact
 from mynode.storage.pages.format import PAGE_BYTES
 from mynode.storage.pages.held import HeldCheckpoint
-
-T = TypeVar("T")
 
 log = structlog.get_logger(__name__)
 
@@ -232,7 +230,7 @@ class CheckpointerActor:
         await self._raft.send(CheckpointDone(checkpoint.applied_index, engine.log_needed_after, margin))
         return checkpoint.pages_written
 
-    async def _between_entries(self, work: Callable[[], T]) -> T:
+    async def _between_entries[T](self, work: Callable[[], T]) -> T:
         """The state machine does this work, since it may be inside a large entry now."""
         results: list[T] = []
         done = trio.Event()

@@ -130,7 +130,7 @@ class FrontConnection:
                 replies += await self._outbox.receive()
             while True:
                 replies += self._outbox.receive_nowait()
-        except (trio.WouldBlock, trio.EndOfChannel, trio.ClosedResourceError):
+        except trio.WouldBlock, trio.EndOfChannel, trio.ClosedResourceError:
             refused, self._refused, self.overflow, self._posted = self.overflow + self._refused, [], [], 0
             if self._parts.value < CONNECTION_OUTBOX_PARTS:
                 self._until_taken.unpark_all()

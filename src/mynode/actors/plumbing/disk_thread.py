@@ -7,13 +7,10 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from queue import SimpleQueue
-from typing import TypeVar
 
 import trio
 
 from mynode.actors.log_store import RunBlocking
-
-T = TypeVar("T")
 
 
 @contextmanager
@@ -34,7 +31,7 @@ def disk_thread() -> Iterator[RunBlocking]:
                 errors.append(error)
             os.write(tell_done, b".")
 
-    async def run(function: Callable[[], T], /) -> T:
+    async def run[T](function: Callable[[], T], /) -> T:
         results: list[T] = []
         jobs.put(lambda: results.append(function()))
         await trio.lowlevel.wait_readable(done)

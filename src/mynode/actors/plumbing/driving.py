@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Generator
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
@@ -12,13 +12,11 @@ from mynode.base.errors import MyNodeError
 from mynode.base.pausing import Pause
 from mynode.session.effects import Answer, SessionEffect
 
-T = TypeVar("T")
-
 FIRST_BACKOFF_S: Final = 0.002
 LAST_BACKOFF_S: Final = 0.25
 
 
-async def drive(
+async def drive[T](
     steps: Generator[SessionEffect | Pause, Answer, T],
     perform: Callable[[SessionEffect | Pause], Awaitable[Answer]],
 ) -> T:

@@ -102,7 +102,7 @@ class PeerLinks:
         setting = self._addresses.get(node_id)
         try:
             recorded = Address.parse(membership.members[node_id])
-        except (KeyError, ConfigError):
+        except KeyError, ConfigError:
             return setting
         return (
             recorded if setting is None or setting.is_wildcard or self._announced.get(node_id) == recorded else setting

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import trio
 from trio.lowlevel import current_task, reschedule, wait_task_rescheduled
@@ -11,10 +11,8 @@ from trio.lowlevel import current_task, reschedule, wait_task_rescheduled
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import invariant, unreachable
 
-T = TypeVar("T")
 
-
-class Inbox(Generic[T]):
+class Inbox[T]:
     """An actor's bounded queue of messages.
 
     Senders either `post`, which never waits and returns False if the inbox is full, or `send`, which waits. The owner
@@ -50,7 +48,7 @@ class Inbox(Generic[T]):
             return False
         try:
             self._sender.send_nowait(message)
-        except (trio.WouldBlock, trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.WouldBlock, trio.BrokenResourceError, trio.ClosedResourceError:
             return False
         self._waiting += 1
         if (sleeper := self._sleeper) is not None:
@@ -92,7 +90,7 @@ class Inbox(Generic[T]):
             try:
                 for _ in range(min(self._waiting, most or self._capacity + 1) - 1):
                     batch.append(receive_nowait())
-            except (trio.WouldBlock, trio.EndOfChannel):
+            except trio.WouldBlock, trio.EndOfChannel:
                 pass  # A sender that waited was cancelled.
         self._waiting -= len(batch)
         return batch
@@ -107,7 +105,7 @@ class Inbox(Generic[T]):
         try:
             while True:
                 left.append(self._receiver.receive_nowait())
-        except (trio.WouldBlock, trio.EndOfChannel, trio.ClosedResourceError):
+        except trio.WouldBlock, trio.EndOfChannel, trio.ClosedResourceError:
             self._waiting -= len(left)
             return left
 
@@ -122,7 +120,7 @@ class Inbox(Generic[T]):
         return left
 
 
-class Reply(Generic[T]):
+class Reply[T]:
     """The single answer to a request between actors. Answering never waits.
 
     This uses Trio's scheduling directly, because a memory channel with one slot takes 50 % more time.
@@ -183,7 +181,7 @@ class Reply(Generic[T]):
         return trio.lowlevel.Abort.SUCCEEDED
 
 
-class Forwarded(Reply[T]):
+class Forwarded[T](Reply[T]):
     """A reply for an actor that waits only at its inbox: once it is answered, it is posted there as a message.
 
     Attributes:

@@ -16,7 +16,7 @@ from __future__ import annotations
 from itertools import repeat
 from math import inf
 from random import Random
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 import trio
 
@@ -43,8 +43,6 @@ from mynode.session.effects import (
 )
 from mynode.transactions.lock_messages import Busy
 
-T = TypeVar("T")
-
 FEWEST_EARLY: Final = 3
 """Fewer queries take less time than waking rpc_front once more."""
 _FEWEST_BUSY: Final = 3
@@ -52,7 +50,7 @@ MOST_OVERTAKING: Final = 100
 """A request for a fresh view waits only during turns that answer several clients, and for about so many answers."""
 
 
-class ShortWaits(Generic[T]):
+class ShortWaits[T]:
     """The waits of short statements. Answers come through the front's inbox, and end up in `ready`.
 
     Attributes:

@@ -17,7 +17,7 @@ def allow_many_files() -> None:
     if soft != hard:
         try:
             resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-        except (ValueError, OSError):  # macOS reports no limit, but refuses large numbers.
+        except ValueError, OSError:  # macOS reports no limit, but refuses large numbers.
             return
 
 

@@ -46,7 +46,7 @@ class ServerContext(ssl.SSLContext):
         try:
             certificate = x509.load_pem_x509_certificate(self.pem)
             function = certificate.signature_hash_algorithm
-        except (ValueError, exceptions.UnsupportedAlgorithm):
+        except ValueError, exceptions.UnsupportedAlgorithm:
             return None
         if function is None:
             return None

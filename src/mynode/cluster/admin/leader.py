@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import trio
 
@@ -26,8 +26,6 @@ from mynode.base.security.cluster_token import ClusterToken
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_status, ask_transfer
 
-T = TypeVar("T")
-
 PATIENCE_S: Final = 15.0
 """How long to look for a leader."""
 _PAUSE_S: Final = 0.2
@@ -38,7 +36,7 @@ def token_for(cluster: Target, file: Path) -> ClusterToken | None:
     return None if cluster.access.user is not None else ClusterToken.read(file)
 
 
-async def ask_leader(cluster: Target, ask: Callable[[Address], Awaitable[T]]) -> T:
+async def ask_leader[T](cluster: Target, ask: Callable[[Address], Awaitable[T]]) -> T:
     """Call `ask` with the leader's address, and repeat that if the leader has changed. Use it inside `open_bridge`.
 
     Raises:

@@ -165,7 +165,7 @@ async def _change(cluster: Target, token: ClusterToken | None, change: Membershi
             await ask_leader(cluster, lambda leader: ask_change(leader, change, token, cluster.access))
         except NotYetError:
             await trio.sleep(_POLL_INTERVAL_S)
-        except (OutcomeUnknownError, OperationRefusedError):
+        except OutcomeUnknownError, OperationRefusedError:
             members = await ask_leader(cluster, partial(ask_members, token=token, access=cluster.access))
             if not _is_done(members, change):
                 raise

@@ -142,7 +142,7 @@ class _DefinitionCalls(TypedCalls):
     ) -> tuple[Expression, Expression, Function]:
         try:
             return super().compared(symbol, left, right, position)
-        except (UndefinedFunctionError, DatatypeMismatchError):
+        except UndefinedFunctionError, DatatypeMismatchError:
             if not left.type.oid == right.type.oid == RECORD.oid:
                 raise
         return left, right, Function(symbol, (left.type, right.type), BOOLEAN, _refuse_comparison)
@@ -486,7 +486,7 @@ class Binder:
             return routines.bind_operator(node, bound, self._calls) or unreachable("it fits")
         try:
             return self._calls.operator(node.operator.value, bound, _positions(operands), node.position)
-        except (UndefinedFunctionError, AmbiguousFunctionError, DatatypeMismatchError):
+        except UndefinedFunctionError, AmbiguousFunctionError, DatatypeMismatchError:
             own = current_catalog().of_kind("operator") and routines.bind_operator(node, bound, self._calls)
             if not own and node.operator.value in COMPARISONS and [each.type.oid for each in bound] == [RECORD.oid] * 2:
                 return self._calls.comparison(node.operator.value, bound[0], bound[1], node.position)

@@ -166,7 +166,8 @@ class Definition(Frozen):
         owner = self.owner
         if isinstance(owner, Routine):
             return owner.id
-        return owner.oid if isinstance(owner, UserType) else owner.key, type(self.part), getattr(self.part, "name", "")
+        key = owner.oid if isinstance(owner, UserType) else owner.key
+        return key, type(self.part).__name__, getattr(self.part, "name", "")
 
     @property
     def is_query(self) -> bool:

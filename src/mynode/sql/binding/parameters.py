@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
-from itertools import starmap
 from typing import Final, TypeAlias
 
 from mynode.base.invariant import unreachable
@@ -175,7 +174,7 @@ def converter(types: Sequence[SqlType], value_types: ValueTypes) -> Convert:
 
     It raises `NumericOutOfRangeError`, `CharacterNotInRepertoireError` or `InvalidTextRepresentationError`.
     """
-    every = starmap(cache(_step), zip(types, value_types, strict=True))
+    every = map(cache(_step), types, value_types, strict=True)
     steps = [(at, step) for at, step in enumerate(every) if step is not None]
 
     def convert(values: Row) -> Row:

@@ -45,7 +45,7 @@ def bind_default(node: ast.Expression, type_: SqlType, column_name: str, ids: Co
     value = binder.bind(node)
     try:
         return binder.assigned_value(value, type_, column_name, node.position)
-    except (StringTooLongError, NumericOutOfRangeError):
+    except StringTooLongError, NumericOutOfRangeError:
         if value.type is UNKNOWN:
             value = binder.assigned_value(value, type_.base, column_name, node.position)
         return binder.assigned_value(Coalesce((value,), value.type), type_, column_name, node.position)

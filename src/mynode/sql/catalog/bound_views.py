@@ -43,5 +43,5 @@ def bound_view(view: View, catalog: Catalog) -> BoundView | None:
     """
     try:
         return _binders[0](view, catalog)
-    except (UndefinedTableError, UndefinedTypeError):
+    except UndefinedTableError, UndefinedTypeError:
         return None

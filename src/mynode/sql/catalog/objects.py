@@ -17,7 +17,7 @@ from collections import abc
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import cached_property
 from itertools import chain
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
@@ -45,8 +45,6 @@ _PUBLIC_OID: Final = 2_200
 FIRST_DATABASE_OID: Final = 5
 SYSTEM_SCHEMAS: Final = {PG_CATALOG: 11, INFORMATION_SCHEMA: 13_207}
 """The oids of the schemas that every database has, apart from `public`."""
-
-T = TypeVar("T")
 
 
 class Relation(Frozen):
@@ -114,7 +112,7 @@ class CatalogObjects:
             return self
         return self._parts.setdefault(tuple(map(id, owners)), CatalogObjects(self.catalog, self.schemas, owners))
 
-    def listed(self, kind: type[T]) -> list[T]:
+    def listed[T](self, kind: type[T]) -> list[T]:
         """Its tables, views, sequences or schemas."""
         return [each for each in self._listed if isinstance(each, kind)]
 
@@ -159,7 +157,7 @@ class CatalogObjects:
     def _by_name(self) -> Mapping[tuple[str, str], Relation]:
         return {(each.schema, each.name): each for each in reversed(list(self.relations.values()))}
 
-    def kept(self, key: Hashable, make: Callable[[], T], valid_for: Hashable = None) -> T:
+    def kept[T](self, key: Hashable, make: Callable[[], T], valid_for: Hashable = None) -> T:
         """The result of `make`, which is called only once for each key, and again if `valid_for` changes."""
         known = self._kept.get(key)
         if known is None or known[0] != valid_for:

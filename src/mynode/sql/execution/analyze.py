@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sized
 
 from mynode.sql import plan
-from mynode.sql.execution.context import B, Execute, Execution, ExecutionContext, Source, in_batches
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Source, in_batches
 from mynode.sql.plan import explain
 from mynode.sql.plan.result import Completion
 
 
-def measured(source: Source[B], node: plan.QueryNode) -> Source[B]:
+def measured[B: Sized](source: Source[B], node: plan.QueryNode) -> Source[B]:
     """Yields the same rows, and records their number and time for the plan node."""
 
     def run(context: ExecutionContext) -> Iterator[B]:

@@ -127,7 +127,7 @@ def _answered(steps: Sequence[_Step], outer_values: list[Row], context: Executio
     try:
         for step in steps:
             rows = step(rows, numbered, context)
-    except (SqlError, QueryMemoryError, TemporaryFileLimitError):
+    except SqlError, QueryMemoryError, TemporaryFileLimitError:
         return []  # A single run may not get as far as that row, and needs less memory.
     found: list[list[Row]] = [[] for _ in numbered]
     for row in rows:

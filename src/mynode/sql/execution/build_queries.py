@@ -10,12 +10,12 @@ Expressions become Python functions over batches (see `compiler`).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set, Sized
 from copy import copy
 from dataclasses import replace
 from functools import cache, partial
 from itertools import filterfalse
-from typing import TYPE_CHECKING, Final, ParamSpec, Self, TypeGuard, TypeVar, assert_never
+from typing import TYPE_CHECKING, Final, Self, TypeGuard, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LargeLateModule, LateModule
@@ -44,7 +44,7 @@ from mynode.sql.execution import (
     with_queries,
 )
 from mynode.sql.execution.compiler import Compiler, RowsFunction
-from mynode.sql.execution.context import B, Batches, ExecutionContext, RowsOf, Source
+from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf, Source
 from mynode.sql.execution.joins import (
     JoinSide,
     Match,
@@ -141,8 +141,6 @@ else:
     nested_loops = LateModule("mynode.sql.execution.nested_loops", "joins without keys")
     vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _MANY_OPERATORS: Final = 100
 _FEW_LATERALS: Final = 100
@@ -316,7 +314,7 @@ class QueryBuilder:
             operator = if_large(counts, cache(lambda: vectors.as_rows(node, self._fresh())), operator)
         return self.measured(operator, node)
 
-    def or_table(self, scan: plan.Scan, by_table: Callable[[], Instead[B]], usual: Source[B]) -> Source[B]:
+    def or_table[B: Sized](self, scan: plan.Scan, by_table: Callable[[], Instead[B]], usual: Source[B]) -> Source[B]:
         """See `if_many_entries`. EXPLAIN ANALYZE runs the plan that it shows."""
         return usual if self._measures else if_many_entries(scan, self.ranges(scan), cache(by_table), usual)
 
@@ -332,7 +330,7 @@ class QueryBuilder:
         """Whether the statement is an EXPLAIN ANALYZE."""
         return self._measures
 
-    def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
+    def measured[B: Sized](self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
         return analyze.measured(operator, node) if self._measures else operator
 
@@ -686,7 +684,7 @@ def _for_filter(give: Given, node: plan.Scan, rows: TableRows, condition: Expres
     return replace(give, search=search, relief=relief)
 
 
-def _on_first_call(make: Callable[[], Callable[P, T]]) -> Callable[P, T]:
+def _on_first_call[**P, T](make: Callable[[], Callable[P, T]]) -> Callable[P, T]:
     made = cache(make)
 
     def call(*given: P.args, **named: P.kwargs) -> T:

@@ -7,7 +7,7 @@ from contextlib import closing, contextmanager
 from datetime import datetime
 from random import Random
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -138,8 +138,6 @@ class Closable(Protocol):
         """Free the rows. Raises nothing."""
 
 
-T = TypeVar("T")
-
 RECALLED: Final = "recalled"
 """The key in `ExecutionContext.kept` for the list of its keys that `drop_recalled` removes."""
 
@@ -195,7 +193,7 @@ class ExecutionContext(Struct):
         if self.attempt is not None:
             raise TooLongError("the statement needs its session")
 
-    def recall(self, key: object, result: T) -> T:
+    def recall[T](self, key: object, result: T) -> T:
         """Put a result into `kept` until something changes that functions can read; see `recalled`. Returns it."""
         self.kept.setdefault(RECALLED, []).append(key)
         self.kept[key] = result
@@ -285,8 +283,7 @@ class ExecutionContext(Struct):
         )
 
 
-B = TypeVar("B", bound=Sized)
-Source: TypeAlias = Callable[[ExecutionContext], Iterator[B]]
+type Source[B: Sized] = Callable[[ExecutionContext], Iterator[B]]
 """An operator that yields batches: lists of rows, or vectors."""
 Batches: TypeAlias = Source[list[Row]]
 """An operator. Each call is a run, which returns its rows in batches, some of which can be empty. The caller can stop
@@ -315,7 +312,7 @@ def in_batches(rows: Sequence[Row]) -> Iterator[list[Row]]:
         yield list(rows[start : start + ROWS_PER_BATCH])
 
 
-def popped(batches: list[B]) -> Iterator[B]:
+def popped[B: Sized](batches: list[B]) -> Iterator[B]:
     """The batches, each removed from the list, so that it is freed after its use."""
     while batches:
         yield batches.pop(0)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 from random import Random
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, RowTerms, use_expressions
@@ -21,8 +21,6 @@ from mynode.sql.plan.expressions import ColumnValue, IsNull, Not, PlanColumn, co
 from mynode.sql.plan.implication import all_imply
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -78,7 +76,7 @@ class _Expressions:
         columns = ColumnIds().of_new_row(table)
         return columns, self._in_its_catalog(table, index, lambda: bound_index(table, index, columns))
 
-    def _in_its_catalog(self, table: Table, index: Index, bind: Callable[[], T]) -> T:
+    def _in_its_catalog[T](self, table: Table, index: Index, bind: Callable[[], T]) -> T:
         if index.routine_copies:
             return routines.sandbox_of(table, index).run(lambda _: bind())
         if self._catalog is None:

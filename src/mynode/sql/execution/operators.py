@@ -7,7 +7,7 @@ from functools import partial
 from importlib import import_module
 from itertools import chain
 from types import ModuleType
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias
 
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import late_import
@@ -34,8 +34,6 @@ from mynode.sql.functions.sequences import with_last_value
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
 
-T = TypeVar("T")
-
 
 def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
     """Rows that are computed without an input."""
@@ -47,7 +45,7 @@ def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
     return run
 
 
-def behind(
+def behind[T](
     barrier: plan.Barrier, run: Callable[[ExecutionContext], Iterator[T]]
 ) -> Callable[[ExecutionContext], Iterator[T]]:
     """The operator of a barrier, given that of its input."""

@@ -7,12 +7,10 @@ the next one finds no plan either. With 64 clients, none would finish before the
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from typing import Final, TypeVar
+from typing import Final
 
 from mynode.base.pausing import TooLongError, can_wait, is_hurried, turns_passed, wait_for
 from mynode.sql.functions.sleeping import Sleep
-
-T = TypeVar("T")
 
 _WAITS_S: Final = (0.004,) * 8 + (0.02,) * 50
 _RETRY_TURNS: Final = 50
@@ -30,7 +28,7 @@ class SingleFlight:
         self._running: dict[Hashable, object] = {}
         self._given_up: dict[Hashable, float] = {}
 
-    def get(self, key: Hashable, find: Callable[[], T | None], make: Callable[[], T]) -> T:
+    def get[T](self, key: Hashable, find: Callable[[], T | None], make: Callable[[], T]) -> T:
         """The result of `make`, which must store it for `find`. Call this after `find` has failed.
 
         Raises the errors of `make` and of `wait_for`.

@@ -13,7 +13,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Final, Self, overload
 
 from msgspec import Struct, field
 
@@ -31,14 +31,13 @@ if TYPE_CHECKING:
 else:
     spool_blocks = LateModule("mynode.sql.execution.spool_blocks", "temporary files")
 
-T = TypeVar("T")
 
 _BACKLOG_ROWS: Final = 64
 _LOADED_BLOCKS: Final = 32
 """Enough for the functions of a window, which each read at a few places that move forwards."""
 
 
-class Spool(Sequence[T]):
+class Spool[T](Sequence[T]):
     """Items, usually rows, in the order in which they were added. They can be read at any time, and in any order.
 
     Use it in a `with` block, or call `close`. Adding and reading can pause, and raise as a `BlockFile` does. If the

@@ -117,7 +117,7 @@ def checking_unique(execute: Execute, tables: Iterable[TableRows]) -> Execute:
             is_final = deferral is None or not deferral.is_deferred(entries.index)
             try:
                 entries.check(transaction, values, is_final=is_final)
-            except (UniqueViolationError, ExclusionViolationError):
+            except UniqueViolationError, ExclusionViolationError:
                 if deferral is None or is_final:
                     raise
                 deferral.note(entries.table, entries.index, values)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from operator import itemgetter
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
@@ -18,11 +18,9 @@ from mynode.sql.plan.expressions import PlanColumn
 from mynode.values.compare import exact
 from mynode.values.types import Row
 
-T = TypeVar("T")
-
 
 @dataclass(slots=True)
-class _Run(Generic[T]):
+class _Run[T]:
     """The shared run for one outer row.
 
     Attributes:
@@ -68,7 +66,7 @@ class _Newest(Frozen):
         run.batches = iter(())  # A source that has not ended refers to the context, and can hold a file.
 
 
-def shared(
+def shared[T](
     source: Callable[[ExecutionContext], Iterator[list[T]]],
     key: Hashable | None,
     outer: Sequence[int],

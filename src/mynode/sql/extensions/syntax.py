@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.sql.syntax import ast
@@ -18,7 +18,6 @@ COLLATION: Final = "collation"
 CONFIGURATION: Final = "text search configuration"
 DICTIONARY: Final = "text search dictionary"
 
-T = TypeVar("T")
 Option: TypeAlias = tuple[str, ast.TableName | None]
 """`name [= value]`. A string or a number is a name without a schema."""
 
@@ -96,7 +95,7 @@ def _accept(cursor: Cursor, word: str) -> bool:
     return cursor.token.text.upper() == word and bool(cursor.advance())
 
 
-def _listed(cursor: Cursor, parse: Callable[[Cursor], T]) -> tuple[T, ...]:
+def _listed[T](cursor: Cursor, parse: Callable[[Cursor], T]) -> tuple[T, ...]:
     found = [parse(cursor)]
     while cursor.accept(","):
         found.append(parse(cursor))

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
 from functools import lru_cache, partial, reduce
 from itertools import chain
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import MOST_AT_ONCE, with_pauses
@@ -49,8 +49,7 @@ _ExactMean: TypeAlias = tuple[Decimal, int]
 """The sum and the number of values."""
 
 
-_Scalar = TypeVar("_Scalar", bound=Value)
-_Choose: TypeAlias = Callable[[Iterable[_Scalar]], _Scalar]
+type _Choose[Scalar: Value] = Callable[[Iterable[Scalar]], Scalar]
 
 
 def _count(count: int, values: Sequence[Value]) -> int:
@@ -127,7 +126,7 @@ def _finish_exact_mean(mean: tuple[Decimal | int, int]) -> Decimal | None:
     return divide(Decimal(total), Decimal(count)) if count else None
 
 
-def _best(best: _Scalar | None, values: Sequence[_Scalar], choose: _Choose[_Scalar]) -> _Scalar | None:
+def _best[Scalar: Value](best: Scalar | None, values: Sequence[Scalar], choose: _Choose[Scalar]) -> Scalar | None:
     if not values:
         return best
     found = choose(with_pauses(values) if isinstance(values[0], str | bytes) else values)
@@ -178,9 +177,9 @@ def _finish_join(joined: _Joined | None, nothing: str | bytes) -> Value:
     return None if joined is None else nothing.join([*joined.pieces, *joined.parts])
 
 
-def _folded(
-    found: _Scalar | None, values: Sequence[_Scalar], fold: Callable[[Iterable[_Scalar]], _Scalar]
-) -> _Scalar | None:
+def _folded[Scalar: Value](
+    found: Scalar | None, values: Sequence[Scalar], fold: Callable[[Iterable[Scalar]], Scalar]
+) -> Scalar | None:
     if not values:
         return found
     return fold(values if found is None else (found, *values))

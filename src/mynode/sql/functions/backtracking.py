@@ -33,7 +33,7 @@ class Backtracking:
         is_longest = not (tests or found.starts_lazy)
         try:
             self._pattern = regex.compile(found.pattern, regex.POSIX if is_longest else 0, cache_pattern=False)
-        except (regex.error, RecursionError):
+        except regex.error, RecursionError:
             raise invalid("invalid backreference number or too many levels of parentheses") from None
         self._aside = aside
         self._shortens = found.starts_lazy and found.greedy and not (tests or found.looks_ahead)
@@ -69,7 +69,7 @@ class Backtracking:
         def patiently() -> Any:
             try:
                 return search(text, start, end, concurrent=True, timeout=_LONGEST_S)
-            except (TimeoutError, MemoryError):
+            except TimeoutError, MemoryError:
                 raise _too_complex() from None
 
         try:

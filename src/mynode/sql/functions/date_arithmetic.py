@@ -6,7 +6,7 @@ import calendar
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
@@ -32,8 +32,6 @@ from mynode.values.intervals import (
 from mynode.values.time_zones import session_zone, to_local, to_moment
 from mynode.values.types import DATE, INTERVAL, TIMESTAMP, TIMESTAMPTZ
 
-T = TypeVar("T")
-
 
 def plus(value: datetime, interval: Interval, sign: int = 1) -> datetime:
     """Add `sign` times the interval: first its months, then its days, then the rest.
@@ -51,7 +49,7 @@ def plus(value: datetime, interval: Interval, sign: int = 1) -> datetime:
     return shifted(value, MICROSECOND * (sign * microseconds)) if microseconds else value
 
 
-def _on_calendar(value: datetime, move: Callable[[datetime, T], datetime], by: T) -> datetime:
+def _on_calendar[T](value: datetime, move: Callable[[datetime, T], datetime], by: T) -> datetime:
     """Move a time. A time with a time zone is moved by the calendar and clock of the session's zone."""
     if value.tzinfo is None or (zone := session_zone()) is UTC:
         return move(value, by)

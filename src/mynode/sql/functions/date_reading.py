@@ -417,7 +417,7 @@ def _time_of(fields: _Fields, text: str) -> time:
         hour = hour % 12 + 12 * fields["half"]
     try:
         return time(hour, minute, second, 1000 * fields["millisecond"] + fields["microsecond"])
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise _field_error(text) from None
 
 
@@ -468,7 +468,7 @@ def _date_of(fields: _Fields, text: str) -> date:
                 hint="Dates before the year 1 are not supported, and input without a year means 1 BC.",
             )
         return date(year, month, day)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise _field_error(text) from None
 
 

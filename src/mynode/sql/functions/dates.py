@@ -235,7 +235,7 @@ def _truncate_moment(field: str, value: datetime, zone: tzinfo) -> datetime:
 def make_date(year: int, month: int, day: int) -> date:
     try:
         return date(year, month, day)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise DatetimeOverflowError(f"date field value out of range: {year}-{month:02d}-{day:02d}") from None
 
 

@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Callable
 from functools import cache, partial
 from struct import Struct
-from typing import Final
+from typing import Any, Final
 
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import with_pauses
@@ -63,14 +63,15 @@ def bit_count(value: bytes) -> int:
     return sum(int.from_bytes(part).bit_count() for part in portions(value))
 
 
-_empty_hash: Final = cache(partial(hashlib.new, usedforsecurity=False))
+_empty_hash: Final[Callable[[str], Any]] = cache(partial(hashlib.new, usedforsecurity=False))
 
 
 def _digest(name: str, value: bytes) -> bytes:
     found = _empty_hash(name).copy()
     for part in (value,) if len(value) <= PORTION else portions(value):
         found.update(part)
-    return found.digest()
+    digest: bytes = found.digest()
+    return digest
 
 
 def _md5_of_text(text: str) -> str:

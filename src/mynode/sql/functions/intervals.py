@@ -72,7 +72,7 @@ def _scaled(value: Interval, scale: Callable[[int], float]) -> Interval:
             int(days) + int(more_days) + full_days,
             round(microseconds + seconds * MICROSECONDS_PER_SECOND),
         )
-    except (OverflowError, ValueError):  # infinity and NaN
+    except OverflowError, ValueError:  # infinity and NaN
         raise DatetimeOverflowError("interval out of range") from None
 
 
@@ -81,7 +81,7 @@ def make_interval(
 ) -> Interval:
     try:
         microseconds = round(seconds * MICROSECONDS_PER_SECOND)
-    except (OverflowError, ValueError):
+    except OverflowError, ValueError:
         raise DatetimeOverflowError("interval out of range") from None
     microseconds += hours * MICROSECONDS_PER_HOUR + minutes * MICROSECONDS_PER_MINUTE
     return Interval(MONTHS_PER_YEAR * years + months, 7 * weeks + days, microseconds)

@@ -487,7 +487,7 @@ def _double(item: Item) -> Item:
         raise NonNumericJsonItemError("jsonpath item method .double() can only be applied to a string or numeric value")
     try:
         value = parse_text(text, FLOAT)
-    except (InvalidTextRepresentationError, NumericOutOfRangeError):
+    except InvalidTextRepresentationError, NumericOutOfRangeError:
         value = math.nan
     if not isinstance(value, float) or not math.isfinite(value):
         raise NonNumericJsonItemError(

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache
 from itertools import chain, islice
-from typing import Any, Final, NamedTuple, Protocol, TypeVar
+from typing import Any, Final, NamedTuple, Protocol
 
 from mynode.base.limits import MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -42,8 +42,6 @@ _MOST_FLAGS: Final = 64
 _SEARCHES: Final = ThreadPoolExecutor(2, "regular-expressions")
 """Threads help here because RE2 releases Python's global interpreter lock."""
 
-
-Found = TypeVar("Found")
 
 _REASONS: Final = {
     "missing )": "parentheses () not balanced",
@@ -153,7 +151,7 @@ class _Expression:
             last = span
 
 
-def _aside(search: Callable[[], Found]) -> Found:
+def _aside[Found](search: Callable[[], Found]) -> Found:
     """Run the search in a thread, and pause until it is done. Returns its result."""
     running = _SEARCHES.submit(search)
     while True:

@@ -10,13 +10,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from typing import Final, TypeVar
+from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.base.text_cache import text_cache
-
-T = TypeVar("T")
 
 _MOST_CHARS: Final = 4_096
 
@@ -39,7 +37,7 @@ class Item(Frozen):
     quoted: bool = False
 
 
-def template_reader(
+def template_reader[T](
     patterns: Iterable[str], prefixes: str = "", suffixes: str = "", *, build: Callable[[tuple[Item, ...]], T]
 ) -> Callable[[str], T]:
     """A function that splits a template into items, and returns what `build` returns for them. Its results are cached.

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import chain, count, islice, pairwise, repeat
 from operator import add, sub
-from typing import Final, Protocol, TypeAlias, TypeVar
+from typing import Final, Protocol, TypeAlias
 
 from mynode.base.sql_errors import InvalidArgumentForNthValueError, InvalidArgumentForNtileError
 from mynode.values.types import (
@@ -24,7 +24,6 @@ from mynode.values.types import (
     Value,
 )
 
-T = TypeVar("T")
 Span: TypeAlias = tuple[range, ...]
 """The rows of a frame by their numbers: one range or, with EXCLUDE, any number of ranges that are not empty."""
 
@@ -47,7 +46,7 @@ class Partitions(Protocol):
         """From a row to the value of one of the function's arguments; to `missing` if the call does not have it."""
 
 
-def for_each_row(values: Iterable[T], starts: Sequence[int]) -> Iterator[T]:
+def for_each_row[T](values: Iterable[T], starts: Sequence[int]) -> Iterator[T]:
     """Each value once for each row of its run: a partition for `Partitions.starts`, or a group for `.peers`."""
     return chain.from_iterable(map(repeat, values, map(sub, islice(starts, 1, None), starts)))
 

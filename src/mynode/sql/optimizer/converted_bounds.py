@@ -158,7 +158,7 @@ def _end_of_day(sign: int, day: date, *, aware: bool) -> datetime:
         if not aware:
             return local.replace(tzinfo=None)
         return local - (max if sign < 0 else min)(offset_at(local + shift) for shift in _NEARBY)
-    except (OverflowError, SqlError):  # at either end of the calendar
+    except OverflowError, SqlError:  # at either end of the calendar
         return infinite_timestamp(sign, aware=aware)
 
 
@@ -176,5 +176,5 @@ def _local(moment: datetime, sign: int) -> datetime:
     try:
         offsets = [offset_at(moment + shift) for shift in _NEARBY]
         return moment.astimezone(UTC).replace(tzinfo=None) + (min if sign < 0 else max)(offsets)
-    except (OverflowError, SqlError):  # at either end of the calendar
+    except OverflowError, SqlError:  # at either end of the calendar
         return infinite_timestamp(sign, aware=False)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from itertools import count
 from operator import is_
-from typing import Final, TypeAlias, TypeVar, assert_never
+from typing import Final, TypeAlias, assert_never
 
 from msgspec import structs
 
@@ -31,7 +31,6 @@ from mynode.values.types import TEXT, SqlType
 
 Rule: TypeAlias = Callable[[plan.QueryNode], plan.QueryNode]
 """Returns a better node for a node whose inputs are already rewritten, or the same node."""
-_Call = TypeVar("_Call", AggregateCall, WindowCall)
 
 _MOST_REPEATED: Final = 50_000
 _MOST_GROWTH: Final = 100
@@ -281,6 +280,8 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
     assert_never(node)
 
 
-def _calls(calls: tuple[_Call, ...], change: Callable[[Expression], Expression]) -> tuple[_Call, ...]:
+def _calls[Call: (AggregateCall, WindowCall)](
+    calls: tuple[Call, ...], change: Callable[[Expression], Expression]
+) -> tuple[Call, ...]:
     changed = [with_children(call, list(map(change, children(call)))) for call in calls]
     return tuple(new for new, old in zip(changed, calls, strict=True) if isinstance(new, type(old)))

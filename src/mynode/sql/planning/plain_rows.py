@@ -62,7 +62,7 @@ def plain_rows(
         keys = [[source.key_of(cell, at) for cell in with_pauses(cells)] for at, cells in enumerate(columns)]
         computed = [source.add(at, cells, keys[at], bind) for at, cells in enumerate(columns)]
         return source.node(len(values.rows)), computed
-    except (_NotPlain, SqlError):
+    except _NotPlain, SqlError:
         return None
 
 

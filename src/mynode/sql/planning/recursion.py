@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from graphlib import CycleError, TopologicalSorter
-from typing import TypeVar
 
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import (
@@ -31,8 +30,6 @@ from mynode.sql.plan.parts import nodes
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.references import Nesting, named_tables
 from mynode.values.types import NAME, RECORD, TEXT, Row, Value
-
-_Common = TypeVar("_Common", ast.CommonTable, ast.CommonTable | ast.CommonChange)
 
 
 class LastRows(Frozen):
@@ -67,7 +64,9 @@ def _values(last: tuple[Iterable[Row]]) -> Iterable[Value]:
     return (value for (value,) in last[0])
 
 
-def in_order(tables: Sequence[_Common]) -> Sequence[_Common]:
+def in_order[Common: (ast.CommonTable, ast.CommonTable | ast.CommonChange)](
+    tables: Sequence[Common],
+) -> Sequence[Common]:
     """The queries of one WITH, each after those that it uses. Without RECURSIVE, this is the written order.
 
     Raises `FeatureNotSupportedError` if two use each other.

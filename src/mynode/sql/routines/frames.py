@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace as changed
 from functools import partial
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final, Generic, TypeAlias, TypeGuard, TypeVar
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeGuard
 
 from msgspec.structs import replace
 
@@ -46,7 +46,6 @@ from mynode.values.types import Row, SqlType, Value
 if TYPE_CHECKING:
     from mynode.sql.routines.invocation import Instance
 
-T = TypeVar("T")
 Sink: TypeAlias = Callable[[list[Row], Sequence[str], Sequence[SqlType]], None]
 """Takes each batch of a statement's rows, with the names and types of its columns."""
 _ON_DATA: Final = ast.DataStatement | ast.Call
@@ -70,7 +69,7 @@ class Result(Frozen):
     completion: Completion
 
 
-class _Found(Frozen, Generic[T]):
+class _Found[T](Frozen):
     """What was made for variables of certain `types`. `pick` takes these from the types of all variables."""
 
     made: T
@@ -78,7 +77,7 @@ class _Found(Frozen, Generic[T]):
     types: object
 
 
-def _found(made: T, sql: Sql, types: Sequence[SqlType]) -> _Found[T]:
+def _found[T](made: T, sql: Sql, types: Sequence[SqlType]) -> _Found[T]:
     slots = sql.slots  # A tuple of types is compared faster than a single type.
     pick = itemgetter(*slots, slots[0]) if slots else itemgetter(slice(0))
     return _Found(made, pick, pick(types))

@@ -17,7 +17,7 @@ from dataclasses import replace
 from datetime import timedelta, timezone
 from functools import lru_cache
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -48,9 +48,6 @@ from mynode.storage.tree import Tree
 from mynode.values.datetimes import EPOCH_UTC
 from mynode.values.time_zones import session_zone, use_session_zone, zone_named
 from mynode.values.types import SqlType, is_user_defined
-
-T = TypeVar("T")
-Owned = TypeVar("Owned", Routine, UserType, Collation, Configuration, Dictionary, Extension)
 
 _WORD: Final = re.compile(r"\w+")
 _KEPT_SANDBOXES: Final = 64
@@ -149,7 +146,7 @@ def _is_needed(added: Added, words: set[str]) -> bool:
     return any(_words(name) <= words for name in names_of(added.name))  # An operator has no words.
 
 
-def _anonymous(original: Owned) -> Owned:
+def _anonymous[Owned: (Routine, UserType, Collation, Configuration, Dictionary, Extension)](original: Owned) -> Owned:
     return replace(original, owner=SUPERUSER_ID, comment=None)
 
 
@@ -205,7 +202,7 @@ class Sandbox:
         self._variables.run(use_session_zone, zone)
         self._random = Random(0)
 
-    def run(self, work: Callable[[ExecutionContext], T]) -> T:
+    def run[T](self, work: Callable[[ExecutionContext], T]) -> T:
         """Do the work where nothing of the session is visible. Raises its `SqlError`."""
         context = ExecutionContext(Transaction(self._view, record_reads=False), (), EPOCH_UTC, self._random)
         context.engine = self._engine

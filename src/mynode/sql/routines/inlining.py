@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import chain, islice
-from typing import Final, NamedTuple, TypeAlias, TypeVar
+from typing import Final, NamedTuple, TypeAlias
 
 from mynode.base.sql_errors import SqlError
 from mynode.relation.names import search_path, use_search_path
@@ -61,8 +61,7 @@ from mynode.sql.routines.invocation import Instance, body_of
 from mynode.sql.syntax import ast
 from mynode.values.types import INTEGERS
 
-T = TypeVar("T")
-_Bind: TypeAlias = Callable[[Instance, Sql, Sequence[Expression]], T]
+type _Bind[T] = Callable[[Instance, Sql, Sequence[Expression]], T]
 _Calls: TypeAlias = list[tuple[Routine, ast.FunctionCall]]
 _Rows: TypeAlias = tuple[plan.QueryNode, tuple[Expression, ...]]
 """A query, and the values of the function's columns in its rows."""
@@ -142,7 +141,7 @@ class _Inliner:
         found = self._tried(function, [folded(self.in_expression(each)) for each in rows.arguments[0]], bind)
         return node if found is None else plan.Project(*found, node.columns)
 
-    def _tried(self, function: Function, arguments: Sequence[Expression], bind: _Bind[T]) -> T | None:
+    def _tried[T](self, function: Function, arguments: Sequence[Expression], bind: _Bind[T]) -> T | None:
         """What `bind` makes of the body; None if the call stays."""
         routine, instance = function.routine, self._tables.catalog.derived.get((Instance, function))
         if routine is None:

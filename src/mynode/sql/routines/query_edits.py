@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import chain, combinations, islice
-from typing import Final, TypeVar
+from typing import Final
 
 from mynode.base.pausing import with_pauses
 from mynode.relation.schema import Table
@@ -25,7 +25,6 @@ from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.queries import parse_query
 
-_T = TypeVar("_T")
 _MOST_SUBSETS: Final = 64
 """Enough for every set of six rows."""
 
@@ -84,7 +83,7 @@ def following(reads: Reads, old: Table, new: Table) -> Iterator[str]:
         yield text if text == reads.text else with_column_names(text, reads.text)
 
 
-def subsets(items: Sequence[_T]) -> Iterator[Sequence[_T]]:
+def subsets[T](items: Sequence[T]) -> Iterator[Sequence[T]]:
     """The smallest subsets, and then the whole set."""
     yield from islice(chain.from_iterable(combinations(items, size) for size in range(len(items))), _MOST_SUBSETS)
     yield items

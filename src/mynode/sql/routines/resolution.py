@@ -223,7 +223,7 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
 def _built_in(node: ast.FunctionCall, given: Sequence[SqlType]) -> list[Function]:
     try:
         return [] if node.names or node.variadic else [resolve_function(node.name, given, node.position)]
-    except (UndefinedFunctionError, AmbiguousFunctionError):
+    except UndefinedFunctionError, AmbiguousFunctionError:
         return []
 
 

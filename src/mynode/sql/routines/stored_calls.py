@@ -85,6 +85,6 @@ def _finds(call: ast.FunctionCall, meant: Routine, notes: Notes, catalog: Catalo
     given = [bound.type for each in call.arguments if (bound := notes.bound(each))]
     try:
         choice = chosen(call, given, catalog, meant.kind)
-    except (AmbiguousFunctionError, UndefinedFunctionError, WrongObjectTypeError):
+    except AmbiguousFunctionError, UndefinedFunctionError, WrongObjectTypeError:
         return False
     return choice is not None and choice.routine.id == meant.id

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import (
@@ -28,8 +28,6 @@ from mynode.sql.syntax.parser.queries import parse_query
 from mynode.sql.syntax.parser.roles import parse_role
 from mynode.sql.syntax.parser.settings import parse_defaults
 from mynode.sql.syntax.tokens import DECIMAL, END, INTEGER, STRING
-
-T = TypeVar("T")
 
 KINDS: Final = ("function", "procedure", "aggregate", "routine")
 EVENTS: Final = ("INSERT", "DELETE", "UPDATE", "TRUNCATE")
@@ -160,7 +158,7 @@ TriggerChange: TypeAlias = CreateTrigger | ChangeTriggers | DropTrigger
 Statement: TypeAlias = RoutineChange | TriggerChange | Do
 
 
-def whole(text: str, parse: Callable[[Cursor], T]) -> T:
+def whole[T](text: str, parse: Callable[[Cursor], T]) -> T:
     """The text as `parse` reads it. Raises `SqlError`."""
     cursor = Cursor(text, parse_query, parse_expression)
     found = parse(cursor)
@@ -208,14 +206,14 @@ def _phrase(cursor: Cursor, phrase: str) -> None:
         _expect(cursor, word)
 
 
-def _listed(cursor: Cursor, parse: Callable[[Cursor], T]) -> tuple[T, ...]:
+def _listed[T](cursor: Cursor, parse: Callable[[Cursor], T]) -> tuple[T, ...]:
     found = [parse(cursor)]
     while cursor.accept(","):
         found.append(parse(cursor))
     return tuple(found)
 
 
-def _in_parentheses(cursor: Cursor, parse: Callable[[Cursor], T]) -> tuple[T, ...]:
+def _in_parentheses[T](cursor: Cursor, parse: Callable[[Cursor], T]) -> tuple[T, ...]:
     cursor.expect("(")
     found = () if cursor.symbol == ")" else _listed(cursor, parse)
     cursor.expect(")")

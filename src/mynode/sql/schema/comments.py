@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TypeVar
 
 from mynode.base.sql_errors import (
     InvalidSchemaNameError,
@@ -18,8 +17,6 @@ from mynode.sql.binding.names import TableNames, find_column, user_type_with_sch
 from mynode.sql.schema.sequences import find_sequence
 from mynode.sql.schema.types import find_type
 from mynode.sql.syntax import ast
-
-Part = TypeVar("Part", Check, ForeignKey, Index, UserType, ViewColumn)
 
 
 def plan_comment(statement: ast.CommentOn, tables: TableNames) -> plan.CommentOn:
@@ -120,5 +117,7 @@ def _on_constraint(table: Table, name: ast.Identifier, text: str | None) -> Tabl
     )
 
 
-def _with_comment(parts: tuple[Part, ...], name: str, text: str | None) -> tuple[Part, ...]:
+def _with_comment[Part: (Check, ForeignKey, Index, UserType, ViewColumn)](
+    parts: tuple[Part, ...], name: str, text: str | None
+) -> tuple[Part, ...]:
     return tuple(replace(part, comment=text) if part.name == name else part for part in parts)

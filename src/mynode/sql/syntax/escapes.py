@@ -144,5 +144,5 @@ def _joined(codes: list[int]) -> str | None:
     try:
         joined = "".join(map(chr, with_pauses(codes)))
         return joined.encode("utf-16", "surrogatepass").decode("utf-16")
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None

@@ -22,15 +22,13 @@ from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from itertools import accumulate, pairwise
 from operator import ne
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.walking import walk
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, long_lists, replaceable_literals
 from mynode.sql.syntax.shapes import Shape, is_prefix, typed
-
-T = TypeVar("T")
 
 _TYPE_BEFORE: Final = re.compile(rf"(?<![\w$.])({'|'.join(TYPES_OF_TIMES)})\s\Z", re.IGNORECASE)
 
@@ -50,7 +48,7 @@ class General(NamedTuple):
     types: tuple[str | None, ...]
     sources: Sequence[int]
 
-    def all_values(self, own: tuple[T, ...]) -> tuple[T | int | str | None, ...]:
+    def all_values[T](self, own: tuple[T, ...]) -> tuple[T | int | str | None, ...]:
         """The values of all parameters, given those of the client's own."""
         return (*(map(own.__getitem__, self.sources) if self.sources else own), *self.values)
 
@@ -61,7 +59,7 @@ class General(NamedTuple):
         own = [*declared[: self.given], *[None] * (self.given - len(declared))]
         return (*(map(own.__getitem__, self.sources) if self.sources else own), *self.types)
 
-    def of_client(self, every: tuple[T, ...]) -> tuple[T, ...]:
+    def of_client[T](self, every: tuple[T, ...]) -> tuple[T, ...]:
         """Takes something for each parameter, and returns that for the client's own."""
         return tuple(dict(zip(self.sources, every, strict=False)).values()) if self.sources else every[: self.given]
 

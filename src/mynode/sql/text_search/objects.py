@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache, lru_cache, partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from mynode.base.sql_errors import InvalidNameError, UndefinedObjectError
 from mynode.relation.extensions import NO_ADDITIONS, Additions, Configuration, Dictionary
@@ -34,7 +34,6 @@ _OF_LETTERS: Final = (Kind.WORD, Kind.HWORD, Kind.HWORD_PART)
 _NOT_INDEXED: Final = (Kind.BLANK, Kind.TAG, Kind.PROTOCOL, Kind.ENTITY)
 _KEPT_CALLS: Final = 1_024
 
-Object = TypeVar("Object", Configuration, Dictionary)
 
 _SIMPLE: Final = Dictionary(3_765, BUILT_IN, "simple", "simple")
 _STEMMERS: Final = {
@@ -77,14 +76,16 @@ def dictionaries(additions: Additions) -> Sequence[Dictionary]:
     return (*_DICTIONARIES, unaccent, *additions.dictionaries)
 
 
-def look_up(known: Sequence[Object], schema: str | None, name: str) -> Object | None:
+def look_up[Object: (Configuration, Dictionary)](
+    known: Sequence[Object], schema: str | None, name: str
+) -> Object | None:
     """The object in this schema, or the first one on the search path."""
     named = [each for each in known if each.name == name]
     path = (BUILT_IN, *search_path()) if schema is None else (schema,)
     return next((each for place in path for each in named if each.schema == place), None)
 
 
-def _named(known: Sequence[Object], text: str, kind: str) -> Object:
+def _named[Object: (Configuration, Dictionary)](known: Sequence[Object], text: str, kind: str) -> Object:
     parts = read_name(text)
     if parts is None:
         raise InvalidNameError("invalid name syntax")

@@ -76,7 +76,7 @@ def _level(view: View, catalog: Catalog) -> Level | str:
     try:  # The view is valid, so only these functions can make a row's binder fail.
         with binding(named, below, row, inner, ids) as binder:
             values = [binder.bind(item) for item in items]
-    except (GroupingError, WindowingError, FeatureNotSupportedError):
+    except GroupingError, WindowingError, FeatureNotSupportedError:
         return "that return aggregate, window or set-returning functions"
     ordinals = tuple(
         row.index(value.column) if isinstance(item, ast.ColumnReference) and isinstance(value, ColumnValue) else None

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from random import Random, randbytes
 from sys import maxsize
-from typing import TypeVar
 
 import trio
 from trio.testing import memory_stream_pair, memory_stream_pump
@@ -46,8 +45,6 @@ from mynode.postgres.server import PostgresServer
 from mynode.session.api import KnownMembers, Row, SessionRequest, StatementReply, StatementRequest
 from mynode.storage.pages import PageEngine
 from mynode.verification.simulation.recording import Recorder
-
-T = TypeVar("T")
 
 LATENCY_S = 2**-10
 """The time that each message takes. A power of two has no rounding errors, so two events can fall on one moment."""
@@ -144,7 +141,7 @@ class NodeClock:
         """The date and time."""
         return datetime.fromtimestamp(trio.current_time() + self.offset_s, UTC)
 
-    async def run_blocking(self, function: Callable[[], T]) -> T:
+    async def run_blocking[T](self, function: Callable[[], T]) -> T:
         """Run a disk operation, once the node is not paused."""
         if self.disk_delay_s:
             await trio.sleep(self.disk_delay_s)

@@ -369,7 +369,7 @@ async def _read(client: SqlClient, sql: str, *parameters: int) -> list[Row]:
     while True:
         try:
             return await client.execute(sql, *parameters)
-        except (DiskFullError, NoQuorumError):
+        except DiskFullError, NoQuorumError:
             await trio.sleep(_POLL_INTERVAL_S)
 
 

@@ -112,7 +112,7 @@ class Clients:
                     except Surprise:
                         if not attempt:  # otherwise an earlier attempt has done it
                             raise
-                    except (NotDone, Unknown):
+                    except NotDone, Unknown:
                         await trio.sleep(_ROUND_S)
                         continue
                     break

@@ -159,7 +159,7 @@ class Notifications(Counters):
                 last = newest
             except Surprise:
                 raise
-            except (NotDone, Unknown):
+            except NotDone, Unknown:
                 pass  # what was heard until the error still counts
         return first, last, tuple(map(int, heard))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set, Sized
 from dataclasses import replace
 from functools import cache, partial
 from itertools import chain
@@ -16,7 +16,7 @@ from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
-from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
+from mynode.sql.execution.context import Batches, ExecutionContext, Source
 from mynode.sql.execution.joins import Joining, lookup_joined
 from mynode.sql.execution.long_scans import KeyFinder
 from mynode.sql.execution.operators import behind, checked_counts
@@ -87,13 +87,13 @@ class RowBuilder(Protocol):
     def ranges(self, node: plan.Scan) -> Ranges:
         """The ranges of keys that a scan reads."""
 
-    def or_table(self, scan: plan.Scan, by_table: Callable[[], Instead[B]], usual: Source[B]) -> Source[B]:
+    def or_table[B: Sized](self, scan: plan.Scan, by_table: Callable[[], Instead[B]], usual: Source[B]) -> Source[B]:
         """An operator that can read the whole table instead of the scan's index."""
 
     def for_partition(self, table: Table) -> RowBuilder:
         """A builder for the plan of a partition."""
 
-    def measured(self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
+    def measured[B: Sized](self, operator: Source[B], node: plan.QueryNode) -> Source[B]:
         """The operator, with its rows and its time counted if the statement is an EXPLAIN ANALYZE."""
 
 

@@ -15,7 +15,7 @@ instead (`if_many_entries`).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence, Sized
 from dataclasses import replace
 from functools import cache
 from itertools import accumulate, chain, product, starmap
@@ -34,7 +34,7 @@ from mynode.relation.paths import KeyLimits, access_paths
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
-from mynode.sql.execution.context import B, Batches, ExecutionContext, Source
+from mynode.sql.execution.context import Batches, ExecutionContext, Source
 from mynode.sql.execution.grouping import IfMany
 from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.lazy_subqueries import lazy_below
@@ -64,7 +64,7 @@ from mynode.sql.plan.parts import are_read_whole, expressions, inputs, is_volati
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import NUMERIC, Row, has_rows
 
-Instead: TypeAlias = Callable[[float, ExecutionContext], Iterator[B] | None]
+type Instead[B: Sized] = Callable[[float, ExecutionContext], Iterator[B] | None]
 """Takes the µs that another operator would need. Returns the same rows, or None if it would not be faster."""
 Large: TypeAlias = plan.Scan | plan.WithScan
 """A source of many rows: a table, or a WITH query that reads one."""
@@ -185,7 +185,9 @@ def _scan_us(scan: plan.Scan) -> float:
     return LARGE_ROWS * _ROW_US + scan.table_rows * KEPT_ROW_US
 
 
-def if_many_entries(scan: plan.Scan, ranges: Ranges, by_table: Callable[[], Instead[B]], usual: Source[B]) -> Source[B]:
+def if_many_entries[B: Sized](
+    scan: plan.Scan, ranges: Ranges, by_table: Callable[[], Instead[B]], usual: Source[B]
+) -> Source[B]:
     """An operator that reads the whole table in the executions in which that pays."""
     most, record, token = _most_entries(scan), recorder(scan), object()
 

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 from math import inf
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 import numpy as np
 
@@ -76,7 +76,6 @@ Evaluate: TypeAlias = Callable[[Batch, ExecutionContext], Vector]
 """Computes a value for each row of a batch that is not empty."""
 Test: TypeAlias = Callable[[Batch, ExecutionContext], Mask]
 """Tells for each row of a batch that is not empty whether a condition has the wanted value."""
-T = TypeVar("T")
 
 _MOST_PARTS: Final = 400
 """Larger expressions are left to the code for rows, which can compile them in parts."""
@@ -141,7 +140,7 @@ def _is_large(expression: Expression) -> bool:
     return sum(1 for _ in walk(expression)) > _MOST_PARTS
 
 
-def _checked(
+def _checked[T](
     fast: Callable[[Batch, ExecutionContext], T], exact: Callable[[Batch, ExecutionContext], T]
 ) -> Callable[[Batch, ExecutionContext], T]:
     def run(batch: Batch, context: ExecutionContext) -> T:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import closing
 from dataclasses import replace
 from itertools import chain
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 import numpy as np
 
@@ -36,7 +36,6 @@ from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, Sor
 from mynode.values.types import Row
 
 Rows: TypeAlias = Iterator[list[Row]]
-T = TypeVar("T")
 
 _REPEATS: Final = 8
 
@@ -126,7 +125,7 @@ class Sort:
 
         return self._run(batches, None, context, in_parts, lambda rows: from_rows(rows, self._columns, self._used))
 
-    def _run(
+    def _run[T](
         self,
         batches: Iterable[Batch],
         most: int | None,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from mynode.base.sql_errors import (
     InvalidParameterValueError,
@@ -18,7 +18,6 @@ from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER
 from mynode.values.intervals import FIELDS
 from mynode.values.types import EXTENSION_TYPES
 
-T = TypeVar("T")
 ROLE_WORDS: Final = frozenset({"role", "user", "group"})
 _TYPE_NAMES: Final = UNRESERVED | FUNCTION_ONLY | {IDENTIFIER, "INTERVAL"}
 _SECOND_WORDS: Final = frozenset(
@@ -47,7 +46,7 @@ def parse_names(cursor: Cursor) -> tuple[ast.Identifier, ...]:
     return parse_list(cursor, parse_column)
 
 
-def parse_list(cursor: Cursor, parse_item: Callable[[Cursor], T]) -> tuple[T, ...]:
+def parse_list[T](cursor: Cursor, parse_item: Callable[[Cursor], T]) -> tuple[T, ...]:
     """`item, ...)`."""
     items = [parse_item(cursor)]
     while cursor.accept(","):
