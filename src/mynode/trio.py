@@ -15,6 +15,8 @@ from mynode.client.exception_groups import without_group
 from mynode.client.options import DEFAULT_MAX_SESSIONS, ClientOptions, Spread
 from mynode.client.session import Session
 from mynode.relation.catalog import FIRST_NAME
+lazy from mynode.client.grpc_transport import open_transports, transport_to
+lazy from mynode.embedded import open_embedded
 
 __all__ = ["Client", "Session", "connect"]
 
@@ -50,8 +52,6 @@ def connect(
 
 @asynccontextmanager
 async def _cluster(target: str, options: ClientOptions) -> AsyncIterator[Client]:
-    from mynode.client.grpc_transport import open_transports, transport_to  # not needed for file:DIR
-
     cluster = parse_target(target)
     async with (
         open_transports(cluster) as transports,
@@ -62,8 +62,6 @@ async def _cluster(target: str, options: ClientOptions) -> AsyncIterator[Client]
 
 @asynccontextmanager
 async def _embedded(target: str, options: ClientOptions) -> AsyncIterator[Client]:
-    from mynode.embedded import open_embedded  # not needed for a cluster
-
     directory = target.removeprefix(_EMBEDDED)
     if not directory:
         raise ConfigError("no directory was given", hint="Write file:DIR.")

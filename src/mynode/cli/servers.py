@@ -8,14 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from mynode.cli.lean_imports import lean_imports
-
-if TYPE_CHECKING:
-    from mynode.base.address import Address
-    from mynode.cluster.directory import ClusterPlan
-    from mynode.cluster.faults import Faults
+lazy from mynode.base.address import Address
+lazy from mynode.cluster.directory import ClusterPlan
+lazy from mynode.cluster.faults import Faults
+lazy from mynode.console.server import serve_local_console
 
 NODES: Final = 5
 BASE_PORT: Final = 9601
@@ -43,8 +42,7 @@ def cluster(nodes: int | None = None, base_port: int = BASE_PORT, data_dir: Path
 
 
 async def _serve_console(plan: ClusterPlan, address: Address, faults: Faults) -> None:
-    from mynode.console.server import serve_local_console  # only now, so that the forked nodes do not inherit it
-
+    """The console's code is loaded only by this call, so that the forked nodes do not inherit it."""
     await serve_local_console(plan, address, faults)
 
 

@@ -16,6 +16,24 @@ import typer
 from mynode import __version__
 from mynode.base.errors import ConfigError
 from mynode.cli import servers
+lazy from mynode.bench.main import BenchOptions, run_bench
+lazy from mynode.cluster.admin.backup import back_up
+lazy from mynode.cluster.admin.certificates import create_ca, create_client, create_node
+lazy from mynode.cluster.admin.leader import transfer_leader as transfer
+lazy from mynode.cluster.admin.members import add_member, list_members, move_member, remove_member
+lazy from mynode.cluster.admin.recover import recover as recover_cluster
+lazy from mynode.cluster.admin.restore import restore as restore_backups
+lazy from mynode.cluster.admin.status import show_status
+lazy from mynode.cluster.faults import Action, Fault
+lazy from mynode.console.fault import send_fault
+lazy from mynode.console.server import run_console
+lazy from mynode.inspect.check import run_check
+lazy from mynode.inspect.dump import run_dump
+lazy from mynode.inspect.repair import run_repair
+lazy from mynode.shell.export import export as export_database
+lazy from mynode.shell.main import ShellOptions, run_shell
+lazy from mynode.verification.simulation.main import Focus, run_simulations
+lazy from mynode.verification.torture.main import run_torture
 
 DEFAULT_ADDRESSES = ",".join(f"127.0.0.1:{port}" for port in range(9601, 9606))
 OutputFormat: TypeAlias = Literal["table", "csv", "json", "markdown"]
@@ -127,8 +145,6 @@ def console(
     port: Annotated[int, typer.Option(min=1, max=65_535, help="Local port of the web page.")] = 9600,
 ) -> None:
     """Show any running cluster on a web page: its nodes, messages, logs and statements."""
-    from mynode.console.server import run_console
-
     run_console(_joined(addresses), port)
 
 
@@ -150,9 +166,6 @@ def fault(
     console: Annotated[str, typer.Option(help="Address of the console of `mynode cluster`.")] = "127.0.0.1:9600",
 ) -> None:
     """Break a cluster that `mynode cluster` runs on this machine, and watch what happens."""
-    from mynode.cluster.faults import Action, Fault
-    from mynode.console.fault import send_fault
-
     raise typer.Exit(send_fault(console, Fault(Action(action), tuple(nodes or ()), one_way, delay_ms)))
 
 
@@ -171,8 +184,6 @@ def sql(
     spreadsheet: _Spreadsheet = False,
 ) -> None:
     """Open the SQL shell, or run statements from -c, -f or standard input."""
-    from mynode.shell.main import ShellOptions, run_shell
-
     if embedded is not None and addresses:
         raise ConfigError("--embedded cannot be combined with addresses")
     target = _joined(addresses) if embedded is None else f"file:{embedded}"
@@ -198,8 +209,6 @@ def export(
     spreadsheet: _Spreadsheet = False,
 ) -> None:
     """Export a consistent snapshot of a database as SQL or CSV."""
-    from mynode.shell.export import export as export_database
-
     if embedded is not None and not embedded.is_dir():
         raise ConfigError(f"{embedded} is not a directory")
     target = _joined(addresses) if embedded is None else f"file:{embedded}"
@@ -216,8 +225,6 @@ def status(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Show the status of every node."""
-    from mynode.cluster.admin.status import show_status
-
     raise typer.Exit(show_status(_joined(addresses), as_json=output_format == "json", token_file=cluster_token_file))
 
 
@@ -229,8 +236,6 @@ def transfer_leader(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Hand leadership over to another node."""
-    from mynode.cluster.admin.leader import transfer_leader as transfer
-
     raise typer.Exit(transfer(_joined(addresses), node, cluster_token_file))
 
 
@@ -245,8 +250,6 @@ def members_list(
     output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """List the cluster's members, as the leader knows them."""
-    from mynode.cluster.admin.members import list_members
-
     raise typer.Exit(list_members(_joined(addresses), as_json=output_format == "json"))
 
 
@@ -259,8 +262,6 @@ def members_add(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Add a node that was started with the setting `join`, and wait until it is a voter."""
-    from mynode.cluster.admin.members import add_member
-
     raise typer.Exit(add_member(_joined(addresses), node, cluster_token_file, timeout_s=timeout))
 
 
@@ -272,8 +273,6 @@ def members_move(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Change the address at which nodes and clients reach a member."""
-    from mynode.cluster.admin.members import move_member
-
     raise typer.Exit(move_member(_joined(addresses), node, cluster_token_file))
 
 
@@ -285,8 +284,6 @@ def members_remove(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Remove a node permanently. It stops; if it leads, it hands over first."""
-    from mynode.cluster.admin.members import remove_member
-
     raise typer.Exit(remove_member(_joined(addresses), node, cluster_token_file))
 
 
@@ -300,8 +297,6 @@ _DEFAULT_CERTIFICATES = Path("certs")
 @certs_app.command("create-ca")
 def certs_create_ca(directory: _Certificates = _DEFAULT_CERTIFICATES) -> None:
     """Create the CA that signs all certificates of a cluster. Keep ca.key secret."""
-    from mynode.cluster.admin.certificates import create_ca
-
     raise typer.Exit(create_ca(directory))
 
 
@@ -313,8 +308,6 @@ def certs_create_node(
     days: _Days = 365,
 ) -> None:
     """Create the certificate of a node, or renew it."""
-    from mynode.cluster.admin.certificates import create_node
-
     raise typer.Exit(create_node(directory, node, hosts, days))
 
 
@@ -325,8 +318,6 @@ def certs_create_client(
     days: _Days = 365,
 ) -> None:
     """Create the certificate of a user, or renew it."""
-    from mynode.cluster.admin.certificates import create_client
-
     raise typer.Exit(create_client(directory, user, days))
 
 
@@ -350,8 +341,6 @@ def bench(
     output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """Measure the speed of a running cluster, and verify its data afterwards."""
-    from mynode.bench.main import BenchOptions, run_bench
-
     options = BenchOptions(workload, _joined(addresses), workers, rows, seconds, count, output_format == "json")
     raise typer.Exit(run_bench(options))
 
@@ -376,8 +365,6 @@ def simulate(
     ] = False,
 ) -> None:
     """Run a cluster with faults in this process, in virtual time, and check that its clients saw a correct history."""
-    from mynode.verification.simulation.main import Focus, run_simulations
-
     focus = Focus(workload or (), calm)
     raise typer.Exit(run_simulations(seed, steps, runs, lease_reads=lease_reads, record=record, focus=focus))
 
@@ -394,8 +381,6 @@ def torture(
     workload: _Workloads = None,
 ) -> None:
     """Run five nodes, break them while clients work, and check that the clients saw a correct history."""
-    from mynode.verification.torture.main import run_torture
-
     raise typer.Exit(
         run_torture(seconds, seed, out, faults=fault or (), namespaces=namespaces, workloads=workload or ())
     )
@@ -412,8 +397,6 @@ def backup(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Write a consistent backup of a running cluster to a file. Clients can keep writing."""
-    from mynode.cluster.admin.backup import back_up
-
     raise typer.Exit(back_up(file, _joined(addresses), since, cluster_token_file))
 
 
@@ -434,8 +417,6 @@ def restore(
     ] = None,
 ) -> None:
     """Create a new cluster from backups. Start it with `mynode cluster --data-dir DIR`."""
-    from mynode.cluster.admin.restore import restore as restore_backups
-
     raise typer.Exit(restore_backups(files, data_dir, nodes, at))
 
 
@@ -446,8 +427,6 @@ def recover(
     data_dir: _NewDirectory,
 ) -> None:
     """Create a one-node cluster from the survivors of a cluster that has lost its majority."""
-    from mynode.cluster.admin.recover import recover as recover_cluster
-
     raise typer.Exit(recover_cluster(directories, lost, data_dir))
 
 
@@ -460,16 +439,12 @@ _Directory: TypeAlias = Annotated[
 @app.command()
 def check(directory: _Directory) -> None:
     """Check the files of stopped nodes, and print their sizes."""
-    from mynode.inspect.check import run_check
-
     raise typer.Exit(run_check(directory))
 
 
 @app.command()
 def repair(directory: _Directory) -> None:
     """Explain how to repair damaged files of stopped nodes. Changes nothing."""
-    from mynode.inspect.repair import run_repair
-
     raise typer.Exit(run_repair(directory))
 
 
@@ -480,8 +455,6 @@ def dump(
     entries: Annotated[int, typer.Option(help="Number of entries to show from the end of the raft log.")] = 20,
 ) -> None:
     """Show the contents of stopped nodes' files: meta pages, tables and log entries."""
-    from mynode.inspect.dump import run_dump
-
     raise typer.Exit(run_dump(directory, rows=rows, entries=entries))
 
 

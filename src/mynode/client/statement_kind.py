@@ -12,6 +12,7 @@ from itertools import islice, pairwise
 from typing import Final
 
 from mynode.base.sql_errors import SqlError
+lazy from mynode.sql.syntax.tokens import tokenize
 
 
 class StatementKind(Enum):
@@ -82,8 +83,6 @@ def _first_words(sql: str, count: int = 3) -> list[str]:
     """Up to `count` leading words, in upper case."""
     if count == 1 and (plain := _PLAIN.match(sql)):
         return [plain[1].upper()]
-    from mynode.sql.syntax.tokens import tokenize  # a slow import, which few clients need
-
     try:
         return [token.text.upper() for token in islice(tokenize(sql), count)]
     except SqlError:

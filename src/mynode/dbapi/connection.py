@@ -17,6 +17,7 @@ from mynode.dbapi.cursor import Cursor
 from mynode.relation.catalog import FIRST_NAME
 from mynode.session.api import TransactionStatus
 from mynode.session.signals import Notification
+lazy from mynode import trio as mynode_trio
 
 
 def connect(
@@ -38,7 +39,6 @@ def connect(
     Raises:
         OperationalError: no node can be reached, or DIR cannot be used.
     """
-    from mynode import trio as mynode_trio  # a slow import, so only when it is needed
 
     def open_client() -> AbstractAsyncContextManager[Client]:
         return mynode_trio.connect(target, timeout=timeout, database=database)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence, Set
-from types import MappingProxyType
 from typing import Final, TypeAlias
 
 from msgspec import Struct
@@ -48,7 +47,7 @@ NOWAIT: Final = 1 << 14
 """Not a mode: added to the modes of a request that must not wait."""
 
 _MOST_STEPS: Final = 1_000
-_NO_LOCKS: Final[Mapping[bytes, Modes]] = MappingProxyType({})
+_NO_LOCKS: Final[Mapping[bytes, Modes]] = frozendict()
 
 ROW_MODES: Final[Mapping[str, Modes]] = {
     "KEY SHARE": FOR_KEY_SHARE,

@@ -20,6 +20,7 @@ from mynode.shell.script import run_script
 from mynode.shell.shell import Shell
 from mynode.shell.text_reader import TextReader
 from mynode.trio import connect
+lazy from mynode.shell.interactive import run_interactive
 
 
 class ShellOptions(Frozen):
@@ -66,8 +67,6 @@ async def _run(options: ShellOptions, script: TextReader | None) -> int:
         )
         shell = Shell(client, printer)
         if script is None:
-            from mynode.shell.interactive import run_interactive  # a slow import, not needed for scripts
-
             await run_interactive(shell)
             return EXIT_DONE
         keeps_going = options.keeps_going and options.command is None

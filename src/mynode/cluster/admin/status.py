@@ -18,6 +18,7 @@ from typing import Any, Final, TypeAlias
 from mynode.base.address import Address
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_UNREACHABLE
 from mynode.base.security.access import Access, parse_target
+lazy from mynode.cluster.admin.leader import statuses_by_token
 
 Report: TypeAlias = dict[str, Any]
 """`NodeStatus.fields()` with the node's `address`; only `address` and `error` if the node does not answer."""
@@ -57,8 +58,6 @@ def _ask_all(addresses: Sequence[Address], access: Access, token_file: Path | No
         reports = dict(zip(addresses, threads.map(lambda address: _ask(address, access), addresses), strict=True))
     refusing = [address for address, report in reports.items() if report.pop("wants_login", False)]
     if refusing and access.user is None and token_file is not None and token_file.exists():
-        from mynode.cluster.admin.leader import statuses_by_token
-
         for address, found in statuses_by_token(refusing, token_file, access).items():
             reports[address] = {"address": str(address), **found}
     return list(reports.values())
