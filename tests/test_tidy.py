@@ -54,16 +54,6 @@ def test_ways_around_the_checkers_do_not_grow(pattern: str) -> None:
     assert len(places) <= AT_MOST[pattern], places
 
 
-def test_only_the_simplest_groups_are_possessive() -> None:
-    """Python before 3.11.5, as in Debian 12, matches the others wrongly (CPython issue 106052).
-
-    Write `(?>(?:…)*)`, or `(?:…|(?!))*+` if the group must repeat a million times without taking memory.
-    """
-    simple = r"""\(\?:(?:\[\^[^]]+](?:\+\+)?\|(?:''|""|\\\\\.)|\\\\\.\|\[\^"])\)\*\+|\|\(\?!\)\)\*\+"""
-    texts = {relative(path): re.sub(simple, "", path.read_text("utf-8")) for path in SOURCES}
-    assert [name for name, text in texts.items() if re.search(r"\)(?:[*+?]|\{[{}\d,]+)\+", text)] == []
-
-
 def test_every_package_is_one() -> None:
     directories = {path.parent for path in SOURCES}
     assert [relative(directory) for directory in directories if not (directory / "__init__.py").exists()] == []

@@ -122,9 +122,7 @@ class TextReader:
         if self._is_csv:
             quote, escape, delimiter = (re.escape(each) for each in (options.quote, options.escape, options.delimiter))
             other = f"{quote}{quote}" if quote == escape else f"{escape}[{quote}{escape}]|{escape}"
-            self._piece = re.compile(
-                f"{quote}((?:[^{quote}{escape}]++|{other}|(?!))*+){quote}|([^{quote}{delimiter}]++)"
-            )
+            self._piece = re.compile(f"{quote}((?:[^{quote}{escape}]++|{other})*+){quote}|([^{quote}{delimiter}]++)")
             self._escaped = re.compile(f"{escape}([{quote}{escape}])")
         else:
             delimiter = re.escape(options.delimiter)

@@ -35,8 +35,7 @@ from mynode.values.numeric import format_numeric, parse_numeric
 from mynode.values.portions import change, joined
 
 _SPACE: Final = r"[ \t\n\r]*+"
-_CHARACTERS: Final = r'(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})|(?!))'
-"""The last alternative never matches. Python before 3.11.5 needs it to repeat the group possessively."""
+_CHARACTERS: Final = r'(?:[^"\\\x00-\x1f]++|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))'
 _STRING: Final = rf'"{_CHARACTERS}*+"'
 _PORTION: Final = _CHARACTERS + "{0,4096}+"
 """A run of string characters with few enough escapes to be matched without a pause."""

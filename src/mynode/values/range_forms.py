@@ -18,9 +18,9 @@ from mynode.values.portions import in_quotes, strip
 from mynode.values.ranges import ABOVE_ALL, AFTER, BEFORE, BELOW_ALL, EMPTY, Multirange, Range, united
 from mynode.values.types import DATERANGE, INT4RANGE, INT8RANGE, MAX_BIGINT, MAX_INTEGER, SqlType, Value
 
-_BOUND: Final = r'((?:[^"\\,\])]|\\.|"(?:[^"\\]|\\.|(?!))*+"|(?!))*+)'
+_BOUND: Final = r'((?:[^"\\,\])]|\\.|"(?:[^"\\]|\\.)*+")*+)'
 _RANGE: Final = re.compile(rf"\s*+(?:empty|([\[(]){_BOUND},{_BOUND}([\])]))\s*+", re.ASCII | re.DOTALL | re.IGNORECASE)
-_QUOTING: Final = re.compile(r'\\(.)|"((?:[^"\\]|\\.|""|(?!))*+)"', re.DOTALL)
+_QUOTING: Final = re.compile(r'\\(.)|"((?:[^"\\]|\\.|"")*+)"', re.DOTALL)
 _IN_QUOTES: Final = re.compile(r'\\(.)|"(")', re.DOTALL)
 _NEEDS_QUOTES: Final = re.compile(r'[\s"\\()\[\],]', re.ASCII)
 _SPACES: Final = " \t\n\r\f\v"

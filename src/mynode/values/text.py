@@ -261,7 +261,7 @@ def _parse_usual(texts: list[str], target: SqlType) -> list[Value] | None:
             joined.encode()
             return [*texts]
         form, convert = _USUAL_FORMS[target]
-        if not re.fullmatch(f"(?:{form}\0|(?!))*+", joined):
+        if not re.fullmatch(f"(?:{form}\0)*+", joined):
             return None
         values = list(map(convert, texts))
     except ValueError, OverflowError, SqlError:  # `parse_text` knows what is wrong.

@@ -66,7 +66,7 @@ def _sum_floats(total: float | None, values: Sequence[float]) -> float | None:
 
 def _plus(total: float, values: Sequence[float]) -> float:
     """The sum of all values. Raises `NumericOutOfRangeError` if it is infinite, but no value is."""
-    grown = reduce(operator.add, values, total)  # Since Python 3.12, `sum` would round differently for each batch.
+    grown = reduce(operator.add, values, total)  # `sum` would round differently for each batch.
     if math.isinf(grown) and not math.isinf(total) and not any(map(math.isinf, values)):
         raise NumericOutOfRangeError("value out of range: overflow")
     return grown

@@ -28,7 +28,7 @@ _WORDS: Final = "|".join(map(re.escape, ("null", "true", "false", *_COMPUTED)))
 _WITHOUT_VALUE: Final = "nNdDcCgG"
 """The first letters of NULL and of `_COMPUTED`."""
 _CONSTANT: Final = (
-    r"'(?:[^']++|''|(?!))*+'|[eE]'(?:[^'\\]++|\\(?s:.)|''|(?!))*+'"
+    r"'(?:[^']++|'')*+'|[eE]'(?:[^'\\]++|\\(?s:.)|'')*+'"
     r"|-?[0-9]{1,100}+(?:\.[0-9]{1,100}+)?(?:[eE][+-]?[0-9]{1,3}+)?"
     f"|(?ai:{_WORDS})"
 )

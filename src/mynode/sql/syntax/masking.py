@@ -17,7 +17,7 @@ _PLAIN_LITERAL: Final = re.compile(
     r"(?<=[(, -])(?:'(?:[^']++|'')*+'|[0-9]++(?:\.[0-9]++)?|(?:(?<=[(,])|(?<=, ))(?ai:null|true|false))(?= ?[,):])"
 )
 _PLAIN_REST: Final = re.compile(
-    r'(?i:insert into )(?:[ \n(),:=*\[\]\0]++|(?:[A-Za-z_]\w*+|"\w++")\.?|\$[0-9]{1,5}+\b|-\0|(?!))*+;?', re.ASCII
+    r'(?i:insert into )(?:[ \n(),:=*\[\]\0]++|(?:[A-Za-z_]\w*+|"\w++")\.?|\$[0-9]{1,5}+\b|-\0)*+;?', re.ASCII
 )
 """Only names, parameters and punctuation, so no part of a literal or a comment."""
 _PARAMETER: Final = re.compile(r"\$([0-9]++)")

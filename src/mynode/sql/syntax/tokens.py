@@ -76,7 +76,7 @@ class UnterminatedError(SqlSyntaxError):
 
 # --- the patterns ---------------------------------------------------------------------------------------------------
 
-_ESCAPE_STRING: Final = r"[eE]'(?:[^'\\]++|\\(?s:.)|''|(?!))*+"
+_ESCAPE_STRING: Final = r"[eE]'(?:[^'\\]++|\\(?s:.)|'')*+"
 _PLAIN_STRING: Final = r"'(?:[^']++|'')*+"
 _CONTINUATION: Final = r"'[ \t\f\v]*+[\r\n][ \t\n\r\f\v]*+'"
 """Between two parts of a string. Standard SQL joins parts that are on different lines."""
