@@ -45,7 +45,7 @@ from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.parsed import ParsedStatement
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import is_volatile_plan, nodes
+from mynode.sql.plan.parts import inputs, is_volatile_plan, nodes
 from mynode.sql.plan.result import ColumnInfo, Notice, TableColumns
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
@@ -318,7 +318,15 @@ def _with_fallback(
         return execute
     if not any(isinstance(part, plan.Scan | plan.LookupJoin) and part.stake for part in nodes(node.input)):
         return execute
-    return hedged(execute, knowledge, cache(lambda: again(knowledge.without_bets())))
+    return hedged(execute, knowledge, cache(lambda: again(knowledge.without_bets())), is_page=_is_page(node.input))
+
+
+def _is_page(node: plan.QueryNode) -> bool:
+    while not isinstance(node, plan.Limit | plan.TiedLimit) or node.limit is None:
+        if not inputs(node):
+            return False
+        node = inputs(node)[0]
+    return True
 
 
 def _optimized(bound: plan.Plan, tables: TableNames, knowledge: Knowledge, without_rule: Rule | None) -> plan.Plan:

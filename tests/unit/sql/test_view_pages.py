@@ -1,11 +1,13 @@
 """A page reads as few rows through views, sub-queries and UNION ALL as it does from tables."""
 
+import hashlib
 import re
 from random import Random
 
 import pytest
 
 from mynode.mvcc.transaction import Transaction
+from mynode.sql.functions import encodings
 from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 
@@ -107,6 +109,35 @@ def test_look_ups_of_a_heavy_key_are_given_up(database, partners):
     transaction.reads.is_exact = True
     assert database.run(transaction, sql).rows == [(20,), (20,)]
     assert 100 < len(transaction.reads.keys) < 3000
+
+
+@pytest.fixture(scope="module")
+def numbers():
+    return SqlDatabase.after(
+        ["CREATE TABLE n (id INT PRIMARY KEY)", "INSERT INTO n SELECT generate_series(1, 40000)", "ANALYZE"]
+    )
+
+
+@pytest.mark.parametrize("limit", ["LIMIT 300", "FETCH FIRST 300 ROWS WITH TIES"])
+def test_a_page_is_given_up_after_its_first_batch(numbers, limit):
+    sql = f"SELECT id FROM n a JOIN n b USING (id) WHERE a.id + b.id <= 598 ORDER BY id {limit}"
+    assert "Nested Loop" in str(numbers.rows(f"EXPLAIN {sql}"))
+    transaction = Transaction(numbers.view)
+    transaction.reads.is_exact = True
+    assert numbers.run(transaction, sql).rows == [(number,) for number in range(1, 300)]
+    assert 300 < len(transaction.reads.keys) < 30000
+
+
+def test_a_small_view_is_computed_before_a_join_repeats_its_rows(database, monkeypatch):
+    calls = []
+    monkeypatch.setattr(encodings, "_empty_hash", lambda name: calls.append(name) or hashlib.new(name))
+    database = database.copy()
+    database.execute("CREATE INDEX ON post (kind)")
+    view = "(SELECT id, sha256(label::BYTEA) AS digest FROM kind)"
+    sql = f"SELECT digest FROM {view} k JOIN post p ON p.kind = k.id ORDER BY k.id LIMIT 100"
+    assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
+    assert database.rows(sql) == [(hashlib.sha256(b"k0").digest(),)] * 100
+    assert 0 < len(calls) <= 7
 
 
 def test_a_query_that_cannot_give_up_makes_no_bet_on_a_view(database):

@@ -41,7 +41,7 @@ _LEAST_SHARE: Final = _STEP**-12
 
 _CAREFUL_RUNS: Final = 15
 _MOST_HELD_BYTES: Final = 4 * MIB
-"""Of the rows that `staked` counts before it returns any."""
+"""Of the rows that are held back while a plan may give up."""
 
 _LENGTHS: Final = (0, 1, 4, 12, 32)
 _MOST_COMBINATIONS: Final = 512
@@ -147,14 +147,15 @@ class _BetLostError(Exception):
     """An operator has returned more rows than its stake."""
 
 
-def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) -> Execute:
-    """Runs a query without effects by the bold plan. If that loses a bet before its first batch, the other one runs.
+def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute], *, is_page: bool) -> Execute:
+    """Runs a query without effects by the bold plan. If that loses a bet before it returns a row, the other one runs.
 
     The same values would probably lose again. So they get the other plan at once, for the next `_CAREFUL_RUNS` runs.
 
     Args:
         knowledge: that of the bold plan. It is a key of `ExecutionContext.kept` while the plan may give up, and
             leads to the rows that each `staked` operator has returned.
+        is_page: whether the query has a limit. Then it holds its batches back, so that it can give up until the end.
     """
     loser, careful_runs = 0, 0
 
@@ -167,10 +168,7 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) 
         execution = bold(context)
         context.kept[knowledge] = Counter()
         try:
-            first = next(execution)
-        except StopIteration as stop:
-            completion: Completion = stop.value
-            return completion
+            first = _first_batches(execution, _MOST_HELD_BYTES if is_page else 0)
         except _BetLostError:
             first = None
         finally:
@@ -180,11 +178,29 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute]) 
             context.kept = kept  # Both plans would find the rows of a WITH under the same key.
             del context.held[held:]
             return (yield from careful()(context))
+        batches, end = first
         with closing(execution):
-            yield first
-            return (yield from execution)
+            yield from batches
+            if isinstance(end, SqlError):
+                raise end
+            return (yield from execution) if end is None else end
 
     return run
+
+
+def _first_batches(execution: Execution, most_bytes: int) -> tuple[list[list[Row]], Completion | SqlError | None]:
+    """At least one batch, and how the execution has ended, if it has. A cursor may never reach a row's error."""
+    batches, size = list[list[Row]](), 0
+    try:
+        while not batches or (most_bytes and (size := size + estimated_bytes(batches[-1])) < most_bytes):
+            batches.append(next(execution))
+    except StopIteration as stop:
+        return batches, stop.value
+    except SqlError as error:
+        if not batches or not error.is_due_to_data:
+            raise
+        return batches, error
+    return batches, None
 
 
 def staked(source: Batches, stake: int, knowledge: Knowledge | None, *, is_read_whole: bool = False) -> Batches:

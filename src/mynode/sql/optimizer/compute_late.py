@@ -50,12 +50,12 @@ def compute_late(node: plan.QueryNode) -> plan.QueryNode:
     return _with_values_above(node, node)
 
 
-def compute_last(node: plan.QueryNode) -> plan.QueryNode:
-    """Likewise if only the first rows are read. Then it does not matter how many rows the joins reject or repeat."""
-    return _with_values_above(node, None)
+def compute_last(node: plan.QueryNode, wanted: float) -> plan.QueryNode:
+    """Likewise if only so many rows are read. Then the joins may repeat the rows of a view that has more."""
+    return _with_values_above(node, wanted)
 
 
-def _with_values_above(node: plan.QueryNode, top: plan.QueryNode | None) -> plan.QueryNode:
+def _with_values_above(node: plan.QueryNode, top: plan.QueryNode | float) -> plan.QueryNode:
     rows, later = _without_late(node, frozenset(), top, _DEEPEST)
     for values in later:
         rows = projected(rows, values)
@@ -63,12 +63,12 @@ def _with_values_above(node: plan.QueryNode, top: plan.QueryNode | None) -> plan
 
 
 def _without_late(
-    node: plan.QueryNode, used: Set[PlanColumn], top: plan.QueryNode | None, depth: int
+    node: plan.QueryNode, used: Set[PlanColumn], top: plan.QueryNode | float, depth: int
 ) -> tuple[plan.QueryNode, list[Values]]:
     """The node without the values that can be computed above the `top`, and these in the order of their projections.
 
     Args:
-        top: None for `compute_last`.
+        top: for `compute_last`, the number of its rows that are read.
     """
     if not depth or not isinstance(node, (plan.Project, *_PASSED)) or any(map(is_volatile, expressions(node))):
         return node, []
@@ -77,14 +77,15 @@ def _without_late(
     if isinstance(node, plan.Project):
         return _without_own(node, used, top, depth)
     used = used | columns_of(expressions(node)).union(*map(outer_columns, inputs(node)[1:]))
+    is_page = isinstance(top, int | float)
     first, later = _without_late(inputs(node)[0], used, top, depth - 1)
     if later and isinstance(node, plan.Join | plan.LookupJoin):
-        later = [] if node.kind is plan.JoinKind.FULL or (top is not None and _may_repeat_left(node)) else later
+        later = [] if node.kind is plan.JoinKind.FULL or (not is_page and _may_repeat_left(node)) else later
     changed = with_first_input(node, first) if later else node
     if not isinstance(changed, plan.Join) or changed.kind not in (plan.JoinKind.INNER, plan.JoinKind.LEFT):
         return changed, later
     right, of_right = _without_late(changed.right, used, top, depth - 1)
-    if not of_right or (top is not None and _may_repeat_left(replace(changed, left=changed.right, right=changed.left))):
+    if not of_right or (not is_page and _may_repeat_left(replace(changed, left=changed.right, right=changed.left))):
         return changed, later
     of_right = _for_partners(changed, of_right) if changed.kind is plan.JoinKind.LEFT else of_right
     return replace(changed, right=right) if of_right else changed, later + of_right
@@ -107,13 +108,13 @@ def _right_keys(join: plan.Join) -> list[Expression]:
 
 
 def _without_own(
-    node: plan.Project, used: Set[PlanColumn], top: plan.QueryNode | None, depth: int
+    node: plan.Project, used: Set[PlanColumn], top: plan.QueryNode | float, depth: int
 ) -> tuple[plan.QueryNode, list[Values]]:
     values = dict(zip(node.columns, node.values, strict=True))
     late = {column: value for column, value in values.items() if column not in used and _is_short(value, node.input)}
     early = {column: value for column, value in values.items() if column not in late}
     below, later = _without_late(node.input, columns_of(early.values()), top, depth - 1)
-    if not later and not (any(map(children, late.values())) and (top is None or _has_far_more_rows(node, top))):
+    if not later and not (any(map(children, late.values())) and _has_far_more_rows(node, top)):
         return node, []
     return projected(below, early), [*later, late]
 
@@ -127,8 +128,10 @@ def _is_short(value: Expression, rows: plan.QueryNode) -> bool:
     return sum(_WIDEST_BYTES if each is None else each.statistics.values.width for each in found) < _WIDEST_BYTES
 
 
-def _has_far_more_rows(node: plan.QueryNode, top: plan.QueryNode) -> bool:
+def _has_far_more_rows(node: plan.QueryNode, top: plan.QueryNode | float) -> bool:
     """A correlated `top` has its rows many times, while the node's may be computed once and kept."""
+    if isinstance(top, int | float):
+        return estimated_rows(node) >= top
     is_large = estimated_rows(node) >= max(_LEAST_ROWS, estimated_rows(top) / _KEPT)
     return is_large and not outer_columns(top) and all(map(has_statistics, table_scans(top)))
 

@@ -176,7 +176,7 @@ def _in_order(
     """The joined rows in the order of the keys, if so many of them cost less than the `usual` plan."""
     if not first_inputs(joins) or (part := UNEVEN * wanted / max(1, estimated_rows(joins))) >= 1:
         return None
-    joined = streamed(compute_last(joins) if is_hedged(joins) else joins, keys, part / UNEVEN)
+    joined = streamed(compute_last(joins, wanted) if is_hedged(joins) else joins, keys, part / UNEVEN)
     if joined is None or cost_of(joined) * part >= (usual_cost := final_cost(usual)):
         return None
     staked = bet_on_lookups(joined, usual_cost)
