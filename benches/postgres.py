@@ -149,8 +149,14 @@ def mynode(source: Path, port: int, nodes: int = 5, *, has_leases: bool = False)
         variables = (
             os.environ | {"PYTHONPATH": str(source.resolve())} | ({"MYNODE_LEASE_READS": "true"} if has_leases else {})
         )
-        with _process(sys.executable, "-m", "mynode", "cluster", *options, env=variables) as pid:
+        with _process(python_of(source.resolve().parent), "-m", "mynode", "cluster", *options, env=variables) as pid:
             yield Target(leader(range(port, port + nodes)), "mynode"), pid
+
+
+def python_of(checkout: Path) -> str:
+    """The checkout's own Python, which has its libraries; this one if it has none."""
+    own = checkout / ".venv" / "bin" / "python"
+    return str(own) if own.exists() else sys.executable
 
 
 def leader(ports: Sequence[int]) -> int:
