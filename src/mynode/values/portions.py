@@ -9,11 +9,12 @@ be twice as long.) The length is checked before the memory is allocated.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import dropwhile
 from re import Pattern
-from typing import AnyStr, Final, NoReturn
+from typing import Final, NoReturn
 
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import pause_if_due
@@ -140,13 +141,22 @@ def unescape[AnyStr: (bytes, str)](value: AnyStr, escape: AnyStr, decode: Callab
     return None if is_plain else joined(output, value[:0])
 
 
+NEWLY_CASED: Final = re.compile(
+    "[\u019b\u0264\u1c89\u1c8a\ua7cb-\ua7cf\ua7d2-\ua7d5\ua7da-\ua7dc\U00010d50-\U00010d85\U00016ea0-\U00016ed3]"
+)
+"""The letters that got another case after Unicode 15. They stay as they are, because indexes store changed texts."""
+
+
 def lower(text: str) -> str:
     """The text in lower case, character by character as in PostgreSQL: Σ becomes σ even at the end of a word."""
     return text.lower() if len(text) <= PORTION and text.isascii() else change(text, _lower, "")
 
 
 def _lower(text: str) -> str:
-    return text.replace("Σ", "σ").replace("İ", "i").lower()
+    plain = text.replace("Σ", "σ").replace("İ", "i")
+    if NEWLY_CASED.search(plain):
+        return "".join(each if NEWLY_CASED.match(each) else each.lower() for each in plain)
+    return plain.lower()
 
 
 def upper(text: str) -> str:
@@ -158,12 +168,16 @@ def upper(text: str) -> str:
 
 def _upper(text: str) -> str:
     changed = text.upper()
-    return changed if len(changed) == len(text) else "".join(map(upper_character, text))
+    return (
+        changed if len(changed) == len(text) and not NEWLY_CASED.search(text) else "".join(map(upper_character, text))
+    )
 
 
 @lru_cache(4_096)
 def upper_character(character: str) -> str:
     """The capital letter, if it is one character; otherwise the character itself."""
+    if NEWLY_CASED.match(character):
+        return character
     return next((capital for capital in (character.upper(), character.title()) if len(capital) == 1), character)
 
 
