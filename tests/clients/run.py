@@ -51,7 +51,7 @@ CLIENTS: Final = (
     Client("asyncpg", ("asyncpg", *_SQLALCHEMY), _SUITE, ("--dburi=postgresql+asyncpg{url}/mynode",)),
     Client("alembic", ("alembic", *_SQLALCHEMY), "python/check_alembic.py"),
     Client("pandas", ("pandas", *_SQLALCHEMY), "python/check_pandas.py"),
-    Client("django", ("django>=5.2,<6", "tblib", "psycopg[binary]"), "python/check_django.py"),
+    Client("django", ("django>=6.1,<7", "tblib", "psycopg[binary]"), "python/check_django.py"),
     Client("pgcli", ("pgcli", "psycopg[binary]"), "python/check_pgcli.py"),
     *(
         Client(name, (), "check_programs.py", ("-c", "python/pytest.ini", "-rs", "-m", name))

@@ -168,9 +168,8 @@ def upper(text: str) -> str:
 
 def _upper(text: str) -> str:
     changed = text.upper()
-    return (
-        changed if len(changed) == len(text) and not NEWLY_CASED.search(text) else "".join(map(upper_character, text))
-    )
+    is_simple = len(changed) == len(text) and not NEWLY_CASED.search(text)
+    return changed if is_simple else "".join(map(upper_character, text))
 
 
 @lru_cache(4_096)

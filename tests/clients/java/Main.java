@@ -1,16 +1,5 @@
-import java.math.BigDecimal;
-import java.sql.Connection;
-import java.sql.DriverManager;
-import java.sql.PreparedStatement;
-import java.sql.ResultSet;
-import java.sql.ResultSetMetaData;
-import java.sql.SQLException;
-import java.sql.Types;
-import java.time.OffsetDateTime;
-import java.util.Arrays;
-import java.util.List;
-import java.util.Objects;
-import java.util.UUID;
+import module java.base;
+import module java.sql;
 
 /** Uses MyNode through PostgreSQL's JDBC driver, as any program would. Fails if something is not as with PostgreSQL. */
 public final class Main {

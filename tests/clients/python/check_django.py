@@ -20,7 +20,6 @@ DATABASES = {{
 SECRET_KEY = "of no use"
 USE_TZ = {use_tz}
 SITE_ID = 1
-DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
 PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]
 """
 _APPS = """
