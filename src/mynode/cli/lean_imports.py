@@ -68,4 +68,5 @@ def lean_imports() -> Iterator[None]:
         with borrowed(*_FOR_A_VERSION):  # This comes first, so that the other imports use the freed memory.
             import_module("hyperframe")
             import_module("mynode.rpc.generated.mynode.v1")
+        import_module("mynode.base.process.exit_codes")  # A node that fails may be unable to import anything.
         yield
