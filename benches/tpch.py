@@ -31,6 +31,7 @@ from tempfile import TemporaryDirectory, gettempdir
 from typing import Any, Final
 
 import psycopg
+from postgres import python_of
 from psycopg.pq.abc import PGresult
 
 from mynode.testing.cluster import free_addresses
@@ -110,7 +111,7 @@ def mynode(source: Path, timeout_s: int, keep: Path | None = None, port: int | N
         command = ["cluster", "--nodes=1", f"--base-port={port}", f"--data-dir={directory}"]
         environment = os.environ | {"PYTHONPATH": str(source / "src"), "MYNODE_LOG_LEVEL": "warning"}
         launcher = stack.enter_context(
-            subprocess.Popen([sys.executable, "-m", "mynode", *command], env=environment, stdout=subprocess.DEVNULL)
+            subprocess.Popen([python_of(source), "-m", "mynode", *command], env=environment, stdout=subprocess.DEVNULL)
         )
         stack.callback(launcher.terminate)
         connection = stack.enter_context(connected(f"postgresql://mynode@127.0.0.1:{port}/mynode"))
