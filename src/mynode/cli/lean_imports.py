@@ -17,7 +17,8 @@ from mynode.base.process.loaders import borrowed, hidden, postponed, strip_impor
 _UNUSED: Final = ("pydantic", "rich", "bz2", "lzma", "compression.zstd")
 """betterproto2, structlog and zipfile import these if they can."""
 _WORDY: Final = """
-    mynode trio trio_util sortedcontainers attr structlog asyncio grpclib h2 hpack hyperframe betterproto2 sqlparse"""
+    mynode trio trio_util sortedcontainers attr structlog asyncio grpclib h2 hpack hyperframe betterproto2 sqlparse
+    concurrent ctypes dataclasses inspect ipaddress json logging socket ssl subprocess tomllib traceback uuid"""
 """Their docstrings and annotations take eight megabytes, and a node reads none."""
 _FOR_A_VERSION: Final = (
     "importlib.metadata",
@@ -31,7 +32,7 @@ _FOR_A_VERSION: Final = (
 """betterproto2 and hyperframe need these, more than a megabyte, only to read their versions while imported."""
 _OF_LIBRARIES: Final = """
     calendar difflib h11 idna locale msgspec.inspect msgspec.toml msgspec.yaml shutil sqlparse.cli sqlparse.engine
-    sqlparse.filters sqlparse.formatter sqlparse.sql structlog.stdlib structlog.threadlocal tempfile"""
+    sqlparse.filters sqlparse.formatter sqlparse.sql structlog.stdlib structlog.threadlocal stringprep tempfile zoneinfo"""
 _OWN: Final = """
     backup.extraction cluster.survey mvcc.spill postgres.copying postgres.function_calls session.index_build
     session.together sql.binding.definition_text sql.binding.ordered_sets sql.execution.alter_table

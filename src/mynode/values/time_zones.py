@@ -17,12 +17,12 @@ from __future__ import annotations
 
 import os
 import re
+import zoneinfo
 from contextlib import suppress
 from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
 from functools import cache, lru_cache
 from typing import Final, NamedTuple
-from zoneinfo import TZPATH, ZoneInfo, available_timezones
 
 from mynode.base.sql_errors import DatetimeOverflowError, InvalidParameterValueError, InvalidTimeZoneOffsetError
 from mynode.values.infinite_times import (
@@ -172,8 +172,8 @@ def setting_zone(name: str) -> NamedZone:
     if name.upper() in _WITH_SUMMER_TIME:
         return NamedZone(name.upper(), zone_named(_WITH_SUMMER_TIME[name.upper()]))
     zone = zone_named(name)
-    if isinstance(zone, ZoneInfo):
-        return NamedZone(zone.key, zone)
+    if not isinstance(zone, timezone):
+        return NamedZone(str(zone), zone)
     return NamedZone(name.upper().replace("ETC/", "Etc/").replace("ZULU", "Zulu"), zone)
 
 
@@ -209,11 +209,11 @@ def _zone(name: str) -> tzinfo | None:
     name = _CHANGING.get(name.lower(), name)
     for spelling in (name, name.title(), name.upper()):  # try the usual spellings before searching the database
         with suppress(ValueError, OSError, KeyError):  # an invalid file name, a directory, or not found
-            return ZoneInfo(spelling)
+            return zoneinfo.ZoneInfo(spelling)
     found = _POSIX.fullmatch(name)
     if found is None:
         with suppress(ValueError, OSError, KeyError):
-            return ZoneInfo(_names()[name.lower()])
+            return zoneinfo.ZoneInfo(_names()[name.lower()])
         return None
     sign, hours, minutes_text, seconds = found.groups()
     west = timedelta(hours=int(hours), minutes=int(minutes_text or 0), seconds=int(seconds or 0))
@@ -234,11 +234,11 @@ def _names() -> dict[str, str]:
     """
     names = [
         f"{directory[len(root) :]}/{file}".lstrip("/")
-        for root in TZPATH
+        for root in zoneinfo.TZPATH
         for directory, _, files in os.walk(root)
         for file in files
     ]
-    return {name.lower(): name for name in names or available_timezones()}
+    return {name.lower(): name for name in names or zoneinfo.available_timezones()}
 
 
 def offset_in(zone: tzinfo, local: datetime) -> timedelta:

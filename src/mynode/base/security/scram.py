@@ -147,20 +147,18 @@ def _text(data: bytes) -> str:
     return b64encode(data).decode()
 
 
-_PROHIBITED: Final = (
-    stringprep.in_table_a1, stringprep.in_table_c21_c22, stringprep.in_table_c3, stringprep.in_table_c4,
-    stringprep.in_table_c5, stringprep.in_table_c6, stringprep.in_table_c7, stringprep.in_table_c8,
-    stringprep.in_table_c9,
-)  # fmt: skip
-
-
 def _prepared(password: str) -> str:
     """The normalized password (SASLprep, RFC 4013), so that `é` is the same on all keyboards.
 
     Like libpq, this leaves a password unchanged if SASLprep refuses it, and checks it before it is normalized.
     """
+    prohibited = (
+        stringprep.in_table_a1, stringprep.in_table_c21_c22, stringprep.in_table_c3, stringprep.in_table_c4,
+        stringprep.in_table_c5, stringprep.in_table_c6, stringprep.in_table_c7, stringprep.in_table_c8,
+        stringprep.in_table_c9,
+    )  # fmt: skip
     mapped = _mapped(password)
-    if not mapped or any(is_in(char) for char in set(mapped) for is_in in _PROHIBITED):
+    if not mapped or any(is_in(char) for char in set(mapped) for is_in in prohibited):
         return password
     is_right_to_left = stringprep.in_table_d1
     if any(map(is_right_to_left, mapped)) and (

@@ -59,7 +59,12 @@ class SystemTable(Frozen):
     name: str
     oid: int
     kind: str
-    columns: tuple[SystemColumn, ...]
+    written_columns: str
+
+    @property
+    def columns(self) -> tuple[SystemColumn, ...]:
+        """They are read at their first use, because most programs query only a few of these tables."""
+        return _columns(self.written_columns)
 
     @property
     def full_name(self) -> str:
@@ -71,15 +76,16 @@ class SystemTable(Frozen):
 def system_tables() -> Mapping[str, SystemTable]:
     """All system tables, by their full names."""
     text = Path(__file__).with_name("postgresql_tables.txt").read_text("utf-8")
-    tables = (_table(*match.groups()) for match in _TABLE.finditer(text))
+    tables = (SystemTable(schema, name, int(oid), *rest) for schema, name, oid, *rest in _TABLE.findall(text))
     return {table.full_name: table for table in tables}
 
 
 _TABLE: Final = re.compile(r"^(\w+) (\w+) (\d+) ([rv])\n((?: {4}.*\n)+)", re.MULTILINE)
 
 
-def _table(schema: str, name: str, oid: str, kind: str, columns: str) -> SystemTable:
-    return SystemTable(schema, name, int(oid), kind, tuple(map(_column, columns.split(","))))
+@cache
+def _columns(text: str) -> tuple[SystemColumn, ...]:
+    return tuple(map(_column, text.split(",")))
 
 
 def _column(text: str) -> SystemColumn:

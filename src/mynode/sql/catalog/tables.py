@@ -7,13 +7,13 @@ is computed on first use. A search for one table computes only the rows of that 
 from __future__ import annotations
 
 import difflib
+import zoneinfo
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 from functools import cache
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final
-from zoneinfo import ZoneInfo
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.process.imports import LateModule
@@ -177,7 +177,7 @@ def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> lis
 
 def _zones(now: datetime) -> Iterator[Row]:
     for name in with_pauses(zone_names()):
-        local = now.astimezone(ZoneInfo(name))
+        local = now.astimezone(zoneinfo.ZoneInfo(name))
         offset = (local.utcoffset() or timedelta()) // timedelta(microseconds=1)
         yield name, local.tzname(), Interval(0, 0, offset), bool(local.dst())
 
