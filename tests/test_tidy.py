@@ -54,6 +54,14 @@ def test_ways_around_the_checkers_do_not_grow(pattern: str) -> None:
     assert len(places) <= AT_MOST[pattern], places
 
 
+def test_isinstance_takes_tuples() -> None:
+    """Python builds `A | B` anew for each call, which takes four to eight times as long as the test itself."""
+    has_union = re.compile(r"\bis(?:instance|subclass)\((?:[^()|]|\([^()]*\))*\|").search
+    assert [
+        relative(path) for path in SOURCES if path.is_relative_to(ROOT / "src") and has_union(path.read_text("utf-8"))
+    ] == []
+
+
 def test_every_package_is_one() -> None:
     directories = {path.parent for path in SOURCES}
     assert [relative(directory) for directory in directories if not (directory / "__init__.py").exists()] == []

@@ -564,7 +564,7 @@ class RaftActor:
                 reader.answer(stopping)
         self._operators.refuse_all(stopping)
         for message in self._inbox.close():
-            if isinstance(message, ProposeAsk | ReadAsk | RaftStatusAsk | TransferAsk | ChangeAsk):
+            if isinstance(message, (ProposeAsk, ReadAsk, RaftStatusAsk, TransferAsk, ChangeAsk)):
                 message.reply.answer(stopping)
 
 

@@ -63,7 +63,7 @@ def checked(sql: str, parameters: Sequence[object]) -> Call:
 
 def checked_row(parameters: Iterable[object]) -> tuple[Row, int]:
     """The parameters as SQL values, and their approximate size in bytes. Raises the errors of `checked`."""
-    if not isinstance(parameters, tuple | list):
+    if not isinstance(parameters, (tuple, list)):
         parameters = _in_order(parameters)
     if len(parameters) > MAX_PARAMETERS:
         raise ProgramLimitExceededError(f"{len(parameters)} parameters were given, but the limit is {MAX_PARAMETERS}")
@@ -85,7 +85,7 @@ def checked_row(parameters: Iterable[object]) -> tuple[Row, int]:
 
 def _in_order(parameters: Iterable[object]) -> list[object]:
     """Accept any ordered collection as a list, for example a numpy array or the values of a dict."""
-    if isinstance(parameters, Collection) and not isinstance(parameters, str | bytes | bytearray | Mapping | Set):
+    if isinstance(parameters, Collection) and not isinstance(parameters, (str, bytes, bytearray, Mapping, Set)):
         return list(parameters)
     raise ParameterCountError(
         f"parameters must be a sequence of values, not {type(parameters).__name__}",

@@ -145,9 +145,9 @@ def as_python(rows: Iterable[Row], columns: Collection[int]) -> list[Row]:
 
 
 def _changed(value: Any) -> Any:
-    if isinstance(value, Json | Citext):
+    if isinstance(value, (Json, Citext)):
         return value.text
-    if isinstance(value, Range | Multirange):
+    if isinstance(value, (Range, Multirange)):
         return format_text(value)
     return list(map(_changed, value)) if isinstance(value, tuple) else value
 

@@ -331,7 +331,7 @@ class Session:
         error.
         """
         is_unknown = isinstance(error, OutcomeUnknownError)
-        if self._node is not None and isinstance(error, ConnectionFailedError | NoQuorumError | ShuttingDownError):
+        if self._node is not None and isinstance(error, (ConnectionFailedError, NoQuorumError, ShuttingDownError)):
             self._node.suspect()  # The next transaction should begin elsewhere.
         if statement.reply is not None and not is_unknown:
             raise error

@@ -523,7 +523,7 @@ def _decoded(decode: Callable[[bytes], Value], data: bytes | None) -> Value:
 
 
 def _is_simple(request: Request) -> bool:
-    return isinstance(request, Query | FunctionCall) or (isinstance(request, Malformed) and request.is_query)
+    return isinstance(request, (Query, FunctionCall)) or (isinstance(request, Malformed) and request.is_query)
 
 
 def _listed(statements: dict[str, Statement]) -> list[tuple[str, str, tuple[int, ...]]]:

@@ -343,7 +343,7 @@ def usual_columns(copy: ast.Copy) -> str:
 
 def names_of(copy: ast.Copy, usual: object) -> Sequence[str]:
     """The columns that a COPY of a table reads or writes. `usual` is the result of `columns_query`."""
-    return [column.name for column in copy.columns] or (usual if isinstance(usual, list | tuple) else ())
+    return [column.name for column in copy.columns] or (usual if isinstance(usual, (list, tuple)) else ())
 
 
 def select_of(copy: ast.Copy, names: Sequence[str]) -> str:

@@ -180,7 +180,7 @@ class Exchange:
         Then no other statement can join its transaction.
         """
         for request in self._requests:
-            if not isinstance(request, Close | Flush):
+            if not isinstance(request, (Close, Flush)):
                 return isinstance(request, Sync)
         return False
 

@@ -345,7 +345,7 @@ def _usual_grants(schema: str) -> tuple[Grant, ...]:
 def _access(of: Table | View | Sequence | Schema | Database, usual: tuple[Grant, ...] = ()) -> _Fields:
     """The fields `owner` and `grants`, unless they have their defaults. `usual` holds the default grants."""
     owner = {} if of.owner == SUPERUSER_ID else {"owner": of.owner}
-    defaults = {"default_grants": of.default_grants} if isinstance(of, Schema | Database) and of.default_grants else {}
+    defaults = {"default_grants": of.default_grants} if isinstance(of, (Schema, Database)) and of.default_grants else {}
     return owner | defaults | ({} if of.grants == usual else {"grants": [tuple(grant) for grant in of.grants]})
 
 

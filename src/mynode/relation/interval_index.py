@@ -167,7 +167,7 @@ class IntervalEntries(IndexEntries):
             row = (*row, *computed)
         values = tuple([row[ordinal] for ordinal in self._columns])
         ranges = () if self._overlapping is None else values[self._overlapping]
-        if ranges is None or (isinstance(ranges, Range | Multirange) and not ranges.parts):
+        if ranges is None or (isinstance(ranges, (Range, Multirange)) and not ranges.parts):
             return None
         return None if (None, "=") in zip(values, self.index.operators, strict=True) else values
 
@@ -205,7 +205,7 @@ class IntervalEntries(IndexEntries):
             transaction.reads.add_range(self.prefix, self.prefix + ABOVE)
             notes.need_whole(row_prefix(self._table.id), FOR_NO_KEY_UPDATE)
         else:
-            unit = _UNITS.get(ranges.span.low[0], 1) if isinstance(ranges, Range | Multirange) else 1
+            unit = _UNITS.get(ranges.span.low[0], 1) if isinstance(ranges, (Range, Multirange)) else 1
             for key, modes in _locks(group, first, last, unit):
                 notes.ask(key, modes)
         search = transaction.unrecorded()
@@ -268,7 +268,7 @@ def _interval(value: Value) -> _Interval:
     if isinstance(value, Inet):
         first = int.from_bytes(value.network[:8])
         return first, first + 2 ** max(8 * min(value.size, 8) - value.bits, 0) - 1
-    if not isinstance(value, Range | Multirange):
+    if not isinstance(value, (Range, Multirange)):
         return 0, _LAST
     span = value.span
     first, _ = (0, False) if span.lower is None else _number(span.lower)

@@ -66,7 +66,7 @@ def _is_dense(search: Search) -> bool:
     """Whether each entry that it reads gives a row. Otherwise the search for the next row can be long."""
     if isinstance(search, _AtLeast):
         return search.count == 1 and all(map(_is_dense, search.parts))
-    return isinstance(search, _Term | _Prefix)
+    return isinstance(search, (_Term, _Prefix))
 
 
 def _in_batches[T](transaction: Transaction, rows: Iterator[T]) -> Iterator[list[T]]:

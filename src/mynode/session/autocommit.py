@@ -170,7 +170,7 @@ class Autocommit:
                 last = outcome.result
                 completion = replace(last.completion, notices=(*notices, *last.completion.notices))
                 outcome = replace(outcome, result=replace(last, completion=completion))
-            if writer is not self and isinstance(outcome, Refused | SessionForgottenError):
+            if writer is not self and isinstance(outcome, (Refused, SessionForgottenError)):
                 raise _partly_committed()
         except MyNodeError as error:
             failure = _partly_committed(error.message) if writer is not self and error.retryable else error
@@ -230,7 +230,7 @@ class Autocommit:
         try:
             outcome = yield from self._settle(write, view)
         except SqlError as error:
-            if not isinstance(error, LockNotAvailableError | DeadlockError):
+            if not isinstance(error, (LockNotAvailableError, DeadlockError)):
                 yield from self._abandon(write)
             raise
         if not isinstance(outcome, _Done):  # A retry stores its error instead of raising it.
@@ -337,7 +337,7 @@ class Autocommit:
         write.runs += 1
         if (segment := self._runner.data.segment) is not None:
             segment.end = None
-        if isinstance(tree := write.parsed.ast, ast.CreateIndex | ast.AlterTable):
+        if isinstance(tree := write.parsed.ast, (ast.CreateIndex, ast.AlterTable)):
             # One transaction is much faster, but it must lock the table if somebody has written to it meanwhile.
             is_concurrent = isinstance(tree, ast.CreateIndex) and tree.is_concurrent
             transaction.notes.builds_online = is_concurrent or write.runs > 1 or transaction.writes.files is None
@@ -369,7 +369,7 @@ class Autocommit:
                     raise
         if isinstance(outcome, Committed) and not outcome.replayed and not isinstance(result, SqlError):
             return _Done(result, outcome.version, has_committed=True)
-        if isinstance(outcome, Committed | Refused):
+        if isinstance(outcome, (Committed, Refused)):
             return outcome
         write.touched = {
             key for key in chain(transaction.reads.starts(), transaction.writes.tables()) if key[:1] != CATALOG

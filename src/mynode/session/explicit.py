@@ -87,7 +87,7 @@ class ExplicitTransactions:
         try:
             return (yield from self._runner.locked(coordinator, work, block, in_step=in_step))
         except DeadlockError as error:
-            if isinstance(parsed.ast, ast.Query | ast.LockTable):
+            if isinstance(parsed.ast, (ast.Query, ast.LockTable)):
                 raise
             raise _of_write(error, coordinator) from None
 
@@ -232,7 +232,7 @@ class ExplicitTransactions:
             outcome = yield from coordinator.commit(submission, ENCODED_COMMIT)
         except DeadlockError as error:
             raise _of_write(error, coordinator) from None
-        if not isinstance(outcome, Committed | Refused):
+        if not isinstance(outcome, (Committed, Refused)):
             yield from coordinator.check_duplicates()
             raise lost_conflict(coordinator.level, is_too_old=outcome == Conflicted(b""))
         if is_forgotten(outcome) and not (request.is_retry or submission.is_unsure):

@@ -438,7 +438,7 @@ class Runner:
             transaction = transaction.unrecorded()
             if (command := command_of(parsed)) not in ("DO", "CALL"):  # These fail at their first write.
                 transaction.check_writable(command)
-        if isinstance(parsed.control, ast.CreateDatabase | ast.DropDatabase):
+        if isinstance(parsed.control, (ast.CreateDatabase, ast.DropDatabase)):
             catalog = self._engine.catalog(transaction)
             all_upgraded = self._engine.numbers.source.is_available()
             result = databases.change_databases(transaction, parsed.control, catalog, all_upgraded=all_upgraded)
@@ -500,7 +500,7 @@ class Runner:
         if self.data.tracing is not None:
             self.data.tracing.mark(Point.PLANNED)
         run = prepared.run(context := self._context(transaction, request.parameters, now))
-        if request.more and isinstance(parsed.ast, ast.Insert | ast.Update | ast.Delete):
+        if request.more and isinstance(parsed.ast, (ast.Insert, ast.Update, ast.Delete)):
             types = request.parameter_types
             prepared_for = prepared.for_any_values(
                 types, partial(self._engine.prepare, parsed, transaction, declared=types)

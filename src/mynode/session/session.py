@@ -288,13 +288,13 @@ class Session:
             return self._explicit.run(request, parsed, block)
         if isinstance(parsed.ast, ast.LockTable) and parsed.ast.mode != "ACCESS SHARE":
             data.block_for("LOCK TABLE")
-        if isinstance(parsed.ast, ast.Call | ast.RoutineStatement):
+        if isinstance(parsed.ast, (ast.Call, ast.RoutineStatement)):
             return self._autocommit.call(request, parsed)
         if self._runner.is_unsure(request):  # A query's function may have written in a batch, whatever it does now.
             return self._autocommit.write(request, parsed)
         if parsed.is_read_only or as_of(parsed) is not None:
             return self._autocommit.read(request, parsed)
-        may_only_read = isinstance(parsed.ast, ast.Query | ast.Maintain) and not request.is_retry
+        may_only_read = isinstance(parsed.ast, (ast.Query, ast.Maintain)) and not request.is_retry
         if may_only_read and data.state.settings.effective.is_read_only:
             return self._autocommit.read(request, parsed)  # `nextval` refuses to run there, and ANALYZE warns.
         return self._autocommit.write(request, parsed)

@@ -196,7 +196,7 @@ class TransactionBlock:
         ANALYZE only warns.
         """
         is_allowed = parsed.is_read_only or isinstance(
-            parsed.ast, ast.Query | ast.Notify | ast.LockTable | ast.Call | ast.RoutineStatement | ast.Maintain
+            parsed.ast, (ast.Query, ast.Notify, ast.LockTable, ast.Call, ast.RoutineStatement, ast.Maintain)
         )
         if self.is_read_only and not is_allowed:
             raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")
@@ -289,7 +289,7 @@ def command_of(parsed: ParsedStatement) -> str:
         tree = next(table.change for table in tree.tables if isinstance(table, ast.CommonChange))
     if isinstance(tree, ast.MaterializedStatement):
         return materialized.command_of(tree.text)
-    if isinstance(tree, ast.RoutineStatement | ast.PolicyStatement | ast.ExtensionStatement):
+    if isinstance(tree, (ast.RoutineStatement, ast.PolicyStatement, ast.ExtensionStatement)):
         return first_words(tree.text)
     name = type(tree).__name__
     return "".join(f" {letter}" if letter.isupper() else letter for letter in name).strip().upper()

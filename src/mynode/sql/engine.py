@@ -317,7 +317,7 @@ class SqlEngine:
         """The statement with the prepared one in place of this EXECUTE. Raises `WrongObjectTypeError`."""
         explain = "" if call.explained is None else f"EXPLAIN {call.explained} "
         tree, (before, after) = _prepare_of(prepare), call.creation or ("", "")
-        if call.creation and not isinstance(tree.statement, ast.Query | ast.WithChanges):
+        if call.creation and not isinstance(tree.statement, (ast.Query, ast.WithChanges)):
             raise WrongObjectTypeError("prepared statement is not a SELECT")
         return self.parse(explain + before + tree.text + after)
 
@@ -377,7 +377,7 @@ class SqlEngine:
     def _forget(self, old: Catalog) -> None:
         """Free what only this catalog needs. Its plans and its objects can refer to it, and so keep megabytes."""
         for key, each in list(old.derived.items()):
-            if isinstance(each, CatalogObjects | RecentlyUsed | TableRows):  # Cycles would wait for a full collection.
+            if isinstance(each, (CatalogObjects, RecentlyUsed, TableRows)):  # Cycles would wait for a full collection.
                 del old.derived[key]
         gone = self._forgotten
         gone.add((old.basis, old.version))

@@ -44,7 +44,7 @@ class ParsedStatement(Frozen):
 
 def parsed_from(text: str, tree: ast.Statement) -> ParsedStatement:
     """The statement with this text and syntax tree."""
-    control = tree if isinstance(tree, TransactionControl | SessionControl) else None
+    control = tree if isinstance(tree, (TransactionControl, SessionControl)) else None
     only_reads = _is_read_only(tree) and not calls_sequence(text, tree)
     locks_rows = (only_reads or len(text) <= SHORT_STATEMENT_CHARS) and _locks_rows(text, tree)
     return ParsedStatement(text, tree, only_reads and not locks_rows, control, locks_rows=locks_rows)

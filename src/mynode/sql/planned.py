@@ -190,7 +190,7 @@ def plan_statement(
         execute = with_dependents(execute, parsed.ast, node, catalog)
         if isinstance(node.plan if isinstance(node, plan.Explain) else node, plan.SchemaPlan):
             execute = refusing_new_forms(execute, catalog)
-        if catalog.routines and isinstance(node, plan.SchemaPlan | plan.Compiled):
+        if catalog.routines and isinstance(node, (plan.SchemaPlan, plan.Compiled)):
             execute = routines.with_rebuilt_indexes(execute, catalog)
         uses_routines = builder.uses_routines or bool(calls)
         with_routines = routines.with_routines(node, parsed.ast, tables, calls) if uses_routines else None
@@ -316,13 +316,13 @@ def _with_fallback(
     """With a second plan, if a query makes a bet (`optimizer.bets`) and can start again."""
     if not isinstance(node, plan.Select) or not knowledge.is_used or not knowledge.can_restart:
         return execute
-    if not any(isinstance(part, plan.Scan | plan.LookupJoin) and part.stake for part in nodes(node.input)):
+    if not any(isinstance(part, (plan.Scan, plan.LookupJoin)) and part.stake for part in nodes(node.input)):
         return execute
     return hedged(execute, knowledge, cache(lambda: again(knowledge.without_bets())), is_page=_is_page(node.input))
 
 
 def _is_page(node: plan.QueryNode) -> bool:
-    while not isinstance(node, plan.Limit | plan.TiedLimit) or node.limit is None:
+    while not isinstance(node, (plan.Limit, plan.TiedLimit)) or node.limit is None:
         if not inputs(node):
             return False
         node = inputs(node)[0]

@@ -31,6 +31,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Set
 from dataclasses import replace
 from enum import Enum
 from itertools import chain
+from types import NoneType
 from typing import Final
 
 from msgspec import Struct
@@ -476,7 +477,7 @@ class Coordinator:
             trial.see(newest)
             if isinstance(
                 answer := _answer(work, trial),
-                UniqueViolationError | ExclusionViolationError | ForeignKeyViolationError,
+                (UniqueViolationError, ExclusionViolationError, ForeignKeyViolationError),
             ):
                 return answer
         return serialization_failure(self.level)
@@ -561,7 +562,7 @@ class Coordinator:
             implied = implied_locks(sorted(self._unlocked.items()), ())
             yield from self.locks.acquire({key: modes for key, modes in implied.items() if key[:1] != FENCE})
             staged = yield from stage(writes)
-        if not isinstance(staged, Staged | None):
+        if not isinstance(staged, (Staged, NoneType)):
             return staged
         final = yield from self.final()
         if self._advisory is not None:

@@ -68,7 +68,9 @@ def open_view(effect: OpenView | OpenFreshView) -> Steps[ReadView]:
 def offer(command: Command, *, is_clean_up: bool = False) -> Steps[Outcome | TurnedAway]:
     """Propose an entry that the gate may turn away."""
     answer = yield Propose(command, None, is_clean_up)
-    return answer if isinstance(answer, Outcome | TurnedAway) else unreachable(f"a proposal was answered with {answer}")
+    if not isinstance(answer, (Outcome, TurnedAway)):
+        unreachable(f"a proposal was answered with {answer}")
+    return answer
 
 
 def propose_command(command: Command, *, is_clean_up: bool = False) -> Steps[Outcome]:

@@ -166,7 +166,7 @@ class LockClient:
         for answer in answers:
             if isinstance(answer, Granted):
                 self._pending[answer.number].is_granted = True
-            elif isinstance(answer, Busy | Deadlocked):
+            elif isinstance(answer, (Busy, Deadlocked)):
                 self.done(answer.number)
         return answers
 

@@ -255,7 +255,7 @@ class _Reader:
 
     def access(self, owned: Table | View | Sequence | Routine | Schema | Database) -> None:
         roles = [owned.owner, *(grant.role for grant in owned.grants)]
-        for default in owned.default_grants if isinstance(owned, Schema | Database) else ():
+        for default in owned.default_grants if isinstance(owned, (Schema, Database)) else ():
             roles += [default.creator, *(grant.role for grant in default.grants)]
         for role in roles:
             self._role(role)

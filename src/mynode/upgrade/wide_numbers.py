@@ -103,18 +103,18 @@ def _width_matters(literal: ast.IntegerLiteral, parent: object) -> bool:
         case ast.Binary(operator, left, right) if operator.value in _ARITHMETIC:
             other = right if literal is left else left
             may_be_days = isinstance(other, ast.Binary) and other.operator is ast.BinaryOperator.SUBTRACT
-            return may_be_days or (literal is left and isinstance(other, ast.IntegerLiteral | ast.StringLiteral))
+            return may_be_days or (literal is left and isinstance(other, (ast.IntegerLiteral, ast.StringLiteral)))
         case ast.FunctionCall(name):
             return name in _FOLLOW_ARGUMENTS
         case ast.CaseBranch(result=result) | ast.Case(otherwise=result):
             return literal is result
-    return isinstance(parent, ast.Unary | ast.Chain | ast.SelectExpression | ast.Values)
+    return isinstance(parent, (ast.Unary, ast.Chain, ast.SelectExpression, ast.Values))
 
 
 def _compares(node: object) -> bool:
     if isinstance(node, ast.Binary):
         return node.operator.value in _COMPARISONS
-    return isinstance(node, ast.Between | ast.InList | ast.IsNull | ast.IsDistinct)
+    return isinstance(node, (ast.Between, ast.InList, ast.IsNull, ast.IsDistinct))
 
 
 def _is_cast_to_bigint(node: object) -> bool:

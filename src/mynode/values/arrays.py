@@ -120,11 +120,11 @@ def grown(array: Array, new: Value, subscript: int | None = None) -> Array:
 
 
 def _length(value: Value) -> int:
-    if isinstance(value, str | bytes):
+    if isinstance(value, (str, bytes)):
         return len(value)
-    if isinstance(value, Json | Citext):
+    if isinstance(value, (Json, Citext)):
         return len(value.text)
-    if isinstance(value, Record | tuple):
+    if isinstance(value, (Record, tuple)):
         return sum(map(_length, with_pauses(value.values if isinstance(value, Record) else value)))
     return 1 + abs(value.adjusted()) + value.__sizeof__() - _SHORT_NUMERIC_BYTES if isinstance(value, Decimal) else 1
 

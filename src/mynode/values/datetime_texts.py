@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
+from types import NoneType
 from typing import Final
 
 from mynode.base.sql_errors import (
@@ -283,7 +284,7 @@ class _Reader:
 
     def check_time(self) -> None:
         """Check a time of day. 24:00 is out of range, and a zone whose offset depends on the date needs a date."""
-        if not self._known & _TIME or (self._has_date and not isinstance(self.zone, timezone | None)):
+        if not self._known & _TIME or (self._has_date and not isinstance(self.zone, (timezone, NoneType))):
             raise _WrongForm
         if self._time >= timedelta(days=1):
             raise _EndOfDayError if self._time == timedelta(days=1) else ValueError

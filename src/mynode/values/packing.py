@@ -238,11 +238,11 @@ def pack_long(item: object) -> bytes:
 
 def _write_long(buffer: BytesIO, item: object) -> None:
     long = item.text if isinstance(item, Json) else item
-    if isinstance(item, tuple | list) and len(item) <= MAX_COLUMNS:
+    if isinstance(item, (tuple, list)) and len(item) <= MAX_COLUMNS:
         buffer.write(msgpack.Packer().pack_array_header(len(item)))
         for each in item:
             _write_long(buffer, each)
-    elif isinstance(long, str | bytes) and len(long) > LONG_BYTES:
+    elif isinstance(long, (str, bytes)) and len(long) > LONG_BYTES:
         code = bytes((JSONB_CODE if isinstance(item, Jsonb) else JSON_CODE,)) if isinstance(item, Json) else b""
         head = buffer.tell()
         start = head + buffer.write(bytes(_LONG_HEAD.size) + code)

@@ -379,7 +379,7 @@ class ErrandsActor:
                 outgoing[receiver].append(response)
             case _LeaderChanged():
                 leader = self._leader.value and self._leader.value.leader
-                self._give_up(lambda ask: isinstance(ask.errand, CounterErrand | LockQuestion) and ask.node != leader)
+                self._give_up(lambda ask: isinstance(ask.errand, (CounterErrand, LockQuestion)) and ask.node != leader)
             case _:
                 assert_never(message)
 

@@ -414,7 +414,7 @@ class Binder:
             node = ast.WholeRow(node.table or "", node.position)
         bound = self.value(node)
         match node:
-            case ast.WholeRow(table) | ast.ColumnReference(None, table) if isinstance(bound, Call | Case):
+            case ast.WholeRow(table) | ast.ColumnReference(None, table) if isinstance(bound, (Call, Case)):
                 bound = self._whole_row(table, node.position, as_written=True) or bound
         if (notes := current_notes()) is not None:
             notes.rows[id(user)] = bound
@@ -625,7 +625,7 @@ class Binder:
 
     def _compared_with_array(self, node: ast.ArrayComparison) -> Expression:
         """`ANY ((SELECT ...))` and `ANY (ARRAY(SELECT ...))` mean the rows of the query, unless they are arrays."""
-        if isinstance(node.array, ast.ScalarSubquery | ast.ArrayQuery) and node.operator.value in COMPARISONS:
+        if isinstance(node.array, (ast.ScalarSubquery, ast.ArrayQuery)) and node.operator.value in COMPARISONS:
             query = node.array.query
             if self.subquery(query).columns[0].type.element is None:
                 return self._subquery_value(

@@ -151,7 +151,7 @@ def _converted(
     cast = find_cast(expression.type, target, level)
     if cast is None:
         return None
-    if level is CastLevel.IMPLICIT and is_same_value(cast) and isinstance(expression, ColumnValue | OuterValue):
+    if level is CastLevel.IMPLICIT and is_same_value(cast) and isinstance(expression, (ColumnValue, OuterValue)):
         return replace(expression, column=replace(expression.column, type=target))
     if target in SEARCH_NAMES or (expression.type in SEARCH_NAMES and target.category is Category.NUMBER):
         return Call(text_search.cast_function(expression.type, target), (expression,))
@@ -183,7 +183,7 @@ def _as_row(row: Call, target: SqlType, level: CastLevel, parameters: ParameterT
     """`ROW(...)` with each entry converted. Its quoted constants and parameters have become TEXT, but fit any type."""
     entries = []
     for entry, (_, type_) in zip(row.arguments, target.fields, strict=True):
-        is_open = isinstance(entry, Constant | ParameterValue) and entry.type is TEXT
+        is_open = isinstance(entry, (Constant, ParameterValue)) and entry.type is TEXT
         converted = _converted(entry, type_, CastLevel.EXPLICIT if is_open else level, parameters)
         if converted is None:
             return None

@@ -257,7 +257,7 @@ class ExpressionPrinter:
                 return self._enclosed(f"{tested} {operator.value} {quantifier.value} ({values})", Shape.WITH_ARRAY)
             case ast.Subscript():
                 return Piece(self._subscript(node))
-            case ast.Field() if isinstance(self.notes.bound(node), ColumnValue | OuterValue):
+            case ast.Field() if isinstance(self.notes.bound(node), (ColumnValue, OuterValue)):
                 return Piece(self.column(node))
             case ast.Field(row, name):
                 return Piece(f"({self.piece(row).text}).{'*' if name is None else quote_identifier(name)}")
@@ -272,7 +272,7 @@ class ExpressionPrinter:
             symbol: the operator that takes it; empty where all operands get one type, as in COALESCE.
             use: see `Notes.casts`.
         """
-        if isinstance(node, ast.StringLiteral | ast.NullLiteral):
+        if isinstance(node, (ast.StringLiteral, ast.NullLiteral)):
             return Piece(self._untyped(node, use))
         piece, bound, casts = self.piece(node), self.notes.bound(node), self.notes.casts(node, use)
         if bound is None or not casts or not _shows_cast(bound.type, casts[-1].type, symbol):
@@ -365,7 +365,7 @@ class ExpressionPrinter:
         if isinstance(operand, ast.RowValue) and has_rows(type_):
             return Piece(f"{piece.text}::{written}")
         if (
-            isinstance(operand, ast.StringLiteral | ast.NullLiteral)
+            isinstance(operand, (ast.StringLiteral, ast.NullLiteral))
             and not is_domain
             and not piece.text.startswith("(")
         ):
@@ -459,7 +459,7 @@ class ExpressionPrinter:
 
     def _subscript(self, node: ast.Subscript) -> str:
         array = self.piece(node.array).text
-        text = array if isinstance(node.array, ast.ColumnReference | ast.Field) else f"({array})"
+        text = array if isinstance(node.array, (ast.ColumnReference, ast.Field)) else f"({array})"
         for part in node.parts:
             low, high = ("" if bound is None else self.piece(bound).text for bound in (part.low, part.high))
             text += f"[{low}:{high}]" if part.is_slice else f"[{low}]"
@@ -468,7 +468,7 @@ class ExpressionPrinter:
     def _subquery(
         self, node: ast.ScalarSubquery | ast.Exists | ast.InSubquery | ast.QuantifiedComparison | ast.ArrayQuery
     ) -> Piece:
-        if isinstance(node, ast.ScalarSubquery | ast.ArrayQuery):
+        if isinstance(node, (ast.ScalarSubquery, ast.ArrayQuery)):
             return Piece(f"{'ARRAY' * isinstance(node, ast.ArrayQuery)}({self.query(node.query)})", Shape.TEST)
         if isinstance(node, ast.Exists):
             return Piece(f"(EXISTS ({self.query(node.query)}))", Shape.TEST)

@@ -229,7 +229,7 @@ def definitions_in(owner: _Record) -> Iterator[Definition]:
         yield from (Definition(owner, policy, query.query) for policy, query in owner.held_queries())
     elif isinstance(owner, Routine):
         yield from (Definition(owner, each, each.default) for each in owner.parameters if each.default)
-    if isinstance(owner, Table | View):
+    if isinstance(owner, (Table, View)):
         yield from (Definition(owner, each, each.condition) for each in owner.triggers if each.condition)
 
 

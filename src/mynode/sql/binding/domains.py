@@ -64,7 +64,7 @@ def in_domain(value: Expression, domain: UserType | None, ids: ColumnIds, bind: 
     """The value after a cast to the domain, if there is one."""
     if domain is None:
         return value
-    if isinstance(value, Constant | ColumnValue | ParameterValue):
+    if isinstance(value, (Constant, ColumnValue, ParameterValue)):
         return checked_value(value, domain, ids, bind)
     same = PreviousValue(ids.id(), value.type)
     return Chain(same.id, (value, checked_value(same, domain, ids, bind)))

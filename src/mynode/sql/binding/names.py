@@ -177,7 +177,7 @@ class TableNames:
         if isinstance(on, Table) and privilege in _WRITING and is_temporary(on.schema) and on.schema not in self.path:
             raise FeatureNotSupportedError("cannot access temporary tables of other sessions")
         self.needs[id(on), privilege, self.reader] = Need(on, privilege, self.reader)
-        if isinstance(on, Table | View | Sequence) and on.schema in self.catalog.schemas:
+        if isinstance(on, (Table, View, Sequence)) and on.schema in self.catalog.schemas:
             self.need(USAGE, self.catalog.schemas[on.schema])
 
     def bound(self, name: ast.TableName) -> ViewUse | None:

@@ -254,7 +254,7 @@ def access_of(sequence: Sequence, catalog: Catalog) -> Sequence:
 def denied(on: Object | UserType, privilege: str) -> InsufficientPrivilegeError:
     """The error for a missing privilege."""
     start = "must be owner of" if privilege == OWNERSHIP else "permission denied for"
-    kind = on.kind if isinstance(on, Routine | Table) else KINDS[type(on)]
+    kind = on.kind if isinstance(on, (Routine, Table)) else KINDS[type(on)]
     return InsufficientPrivilegeError(f"{start} {kind} {on.name}")
 
 

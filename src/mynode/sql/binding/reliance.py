@@ -61,7 +61,7 @@ def reliance_of(
 ) -> Reliance:
     """What a statement relies on that was planned with these names. For `searched`, see `names.SEARCHED`."""
     catalog, keys = tables.catalog, (*tables.used, *tables.used_views)
-    if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete) or len(text) > LONG_BYTES:
+    if not isinstance(tree, (ast.Query, ast.Insert, ast.Update, ast.Delete)) or len(text) > LONG_BYTES:
         return Reliance(catalog.version)
     lowered, own = text.lower(), tuple(filter(is_temporary, search_path()))
     if TEMPORARY in lowered or "u&" in lowered or set(filter(is_temporary, map(schema_of, keys))).difference(own):

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from types import NoneType
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -44,7 +45,7 @@ class Leeway:
         self._columns: list[list[int]] = []
         """Columns of VALUES and results of a CASE, with only parameters. A NULL can have the first value's type."""
         for node in with_pauses(nodes):
-            if isinstance(node, ast.Insert | ast.Assignment):
+            if isinstance(node, (ast.Insert, ast.Assignment)):
                 self._converted.update(assigned := indexes(whole_values(node)))
                 self._widened.update(assigned)
             elif (compared := _compared_with_columns(node)) and len(found := indexes(compared)) == len(compared):
@@ -52,7 +53,7 @@ class Leeway:
             elif isinstance(node, ast.Cast):
                 self._converted.update(operand := indexes((node.operand,)))
                 self._widened.update(operand if node.type.name in _NUMBERS else ())
-            elif isinstance(node, ast.Case) and isinstance(node.otherwise, ast.NullLiteral | None):
+            elif isinstance(node, ast.Case) and isinstance(node.otherwise, (ast.NullLiteral, NoneType)):
                 if len(found := indexes(each.result for each in node.branches)) == len(node.branches):
                     self._columns.append(found)
             elif isinstance(node, ast.Values) and len(node.rows) > 1:

@@ -43,7 +43,7 @@ class Pending(Frozen):
     @property
     def operands(self) -> tuple[Expression, ...]:
         """The values that the node below the `Apply` must compute, such as `x` in `x IN (SELECT …)`."""
-        return self.question.operands if isinstance(self.question, plan.AnyMatch | EachRow) else ()
+        return self.question.operands if isinstance(self.question, (plan.AnyMatch, EachRow)) else ()
 
     def needs(self) -> set[PlanColumn]:
         """The columns that the rows below its `Apply` must have, and columns of queries farther out."""
@@ -51,7 +51,7 @@ class Pending(Frozen):
 
     def with_operands(self, change: Callable[[Expression], Expression]) -> Pending:
         """A copy with `change` applied to its operands."""
-        if not isinstance(self.question, plan.AnyMatch | EachRow):
+        if not isinstance(self.question, (plan.AnyMatch, EachRow)):
             return self
         return replace(self, question=replace(self.question, operands=tuple(map(change, self.question.operands))))
 

@@ -196,7 +196,7 @@ def default_of(column: Column) -> str | None:
 
 def with_type(default: str, type_: SqlType) -> str:
     """A stored default, with the type of its column if it has none by itself, like `'tin'`."""
-    if not isinstance(parse_stored_expression(default), ast.StringLiteral | ast.NullLiteral):
+    if not isinstance(parse_stored_expression(default), (ast.StringLiteral, ast.NullLiteral)):
         return default
     return f"{default}::{stored_name(type_.base)}"
 

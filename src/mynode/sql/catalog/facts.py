@@ -256,7 +256,7 @@ class CatalogFacts:
 
     def possible_events(self, oid: int, ordinals: tuple[int] | None, *, with_triggers: bool) -> set[str]:
         relation, catalog = self._objects.relation_with(oid), self._objects.catalog
-        if relation is None or relation.kind not in ("r", "p", "v") or not isinstance(relation.of, Table | View):
+        if relation is None or relation.kind not in ("r", "p", "v") or not isinstance(relation.of, (Table, View)):
             return set()
         return writable_views.possible_events(relation.of.key, catalog, with_triggers=with_triggers, ordinals=ordinals)
 

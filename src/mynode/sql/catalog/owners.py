@@ -64,7 +64,7 @@ def _home(owner: Owner) -> str:
 
 
 def _place(owner: Owner) -> str:
-    return owner.key if isinstance(owner, Table | View | Sequence) else owner.name
+    return owner.key if isinstance(owner, (Table, View, Sequence)) else owner.name
 
 
 @cache
@@ -79,9 +79,9 @@ def _system() -> Mapping[int | str, list[SystemTable]]:
 def _oids(owner: Table | View | Schema | Sequence) -> Iterator[int]:
     """As if no checksums collided. Those of row types are negative, because they collide only with each other."""
     yield from map(_checksum, keys_in(owner))
-    if isinstance(owner, Table | Sequence):
+    if isinstance(owner, (Table, Sequence)):
         yield from [FIRST_OID + each.id for each in (owner, *getattr(owner, "indexes", ()))]
-    if isinstance(owner, Table | View):
+    if isinstance(owner, (Table, View)):
         oid = FIRST_OID + owner.id if isinstance(owner, Table) else _checksum(("view", owner.key))
         yield from [_checksum((kind, str(oid))) - 4 * FIRST_CHECKSUM for kind in ROW_TYPES]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import NoneType
 from typing import Final
 
 from mynode.base.sql_errors import InvalidCatalogNameError, InvalidParameterValueError, InvalidSchemaNameError
@@ -28,7 +29,7 @@ def has_any_privilege(
         return None
     wanted = [_without_option(text) for text in privileges.upper().split(",")]
     if kind == "role":
-        above = _role(objects, named) if isinstance(named, int | str) else None
+        above = _role(objects, named) if isinstance(named, (int, str)) else None
         for name, _ in wanted:
             if name not in _OF_ROLES:
                 raise _unknown(name)
@@ -70,7 +71,7 @@ def _role(objects: CatalogObjects, named: int | str) -> Role | None:
 
 def _object(objects: CatalogObjects, kind: str, named: int | str | Relation | None) -> Object | SystemTable | None:
     """The object that is asked about. Raises an `SqlError` if no object has this name."""
-    if isinstance(named, Relation | None):
+    if isinstance(named, (Relation, NoneType)):
         return None if named is None else named.of
     return _schema(objects, named) if kind == "schema" else _database(objects, named)
 

@@ -99,7 +99,7 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
 def _has_triggers(of: object) -> bool:
     """PostgreSQL has triggers for foreign keys, too. Clients look for either only if this is true."""
     has_references = isinstance(of, Table) and bool(of.foreign_keys or of.referenced_by)
-    return has_references or (isinstance(of, Table | View) and bool(of.triggers))
+    return has_references or (isinstance(of, (Table, View)) and bool(of.triggers))
 
 
 def _columns(relation: Relation) -> abc.Sequence[Column]:
@@ -230,7 +230,7 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
     for constraint in objects.constraints.values():
         pause_if_due()
         table, of = constraint.table, constraint.of
-        is_valid = not (isinstance(of, Check | ForeignKey) and of.not_valid)
+        is_valid = not (isinstance(of, (Check, ForeignKey)) and of.not_valid)
         yield (
             constraint.oid,
             of.name,
@@ -244,7 +244,7 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
             constraint.kind != "c",
             tuple(ordinal + 1 for ordinal in constrained(of, table)),
             of.condition if isinstance(of, Check) else None,
-            *((of.deferrable, of.deferred) if isinstance(of, ForeignKey | Index) else (False, False)),
+            *((of.deferrable, of.deferred) if isinstance(of, (ForeignKey, Index)) else (False, False)),
             0,
         )
     for oid, (schema, domain, check) in domain_checks(objects).items():
@@ -300,7 +300,7 @@ def _comments(objects: CatalogObjects) -> Iterator[Row]:
             yield objects.schemas[name], NAMESPACE_OID, 0, schema.comment
     for constraint in objects.constraints.values():
         part = constraint.of
-        comment = part.constraint_comment if isinstance(part, Index | PrimaryKey) else part.comment
+        comment = part.constraint_comment if isinstance(part, (Index, PrimaryKey)) else part.comment
         if comment is not None:
             yield constraint.oid, CONSTRAINT_OID, 0, comment
 

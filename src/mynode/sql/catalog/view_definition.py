@@ -95,13 +95,13 @@ class _QueryPrinter(ExpressionPrinter):
 
     def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
         bound = self.notes.bound(node)
-        if isinstance(bound, ColumnValue | OuterValue) and bound.column in self._columns:
+        if isinstance(bound, (ColumnValue, OuterValue)) and bound.column in self._columns:
             names = self._columns[bound.column]
             is_bare = isinstance(bound, ColumnValue) and bound.column in self._bare
             return ".".join(map(quote_identifier, names[is_bare:]))
         if bound is not None and bound.type.fields:
             for part in walk(bound):
-                if isinstance(part, ColumnValue | OuterValue) and part.column in self._columns:
+                if isinstance(part, (ColumnValue, OuterValue)) and part.column in self._columns:
                     return f"{quote_identifier(self._columns[part.column][0])}.*"
         if isinstance(node, ast.ColumnReference) and node.table is not None:
             return f"{quote_identifier(name_of(RelationKey(node.table)))}.{quote_identifier(node.column)}"
@@ -232,7 +232,7 @@ class _QueryPrinter(ExpressionPrinter):
         if isinstance(node, ast.Field) and node.name is None:
             return text
         name = name or item.alias or implied_name(node)
-        if isinstance(node, ast.ColumnReference | ast.Field) and not text.startswith("("):
+        if isinstance(node, (ast.ColumnReference, ast.Field)) and not text.startswith("("):
             if text.endswith(".*"):  # Here it would mean all columns, and not one row value.
                 return f"{text.removesuffix('.*')} AS {quote_identifier(name)}"
             if text.rpartition(".")[2] == quote_identifier(name):

@@ -77,7 +77,7 @@ def change_access(statement: ast.AccessChange) -> Execute:
     def run(context: ExecutionContext) -> Completion:
         if isinstance(statement, ast.RoleChange):
             return change_role(context, statement)
-        if isinstance(statement, ast.DefaultPrivileges | ast.ChangeOwned) and context.numbers.all_upgraded():
+        if isinstance(statement, (ast.DefaultPrivileges, ast.ChangeOwned)) and context.numbers.all_upgraded():
             move_old_defaults(context.transaction)
         return _AccessChange(context).run(statement)
 
@@ -221,7 +221,7 @@ class _AccessChange:
         """OWNER TO. The new owner must be able to create such an object, as in PostgreSQL."""
         if not self._may(on, OWNERSHIP):
             raise denied(on, OWNERSHIP)
-        where = self._catalog.schemas[on.schema] if isinstance(on, Table | View | Sequence) else self._catalog.here
+        where = self._catalog.schemas[on.schema] if isinstance(on, (Table, View, Sequence)) else self._catalog.here
         self._check_new_owner(owner, where)
         self._put(replace(on, owner=owner.id))
 
@@ -284,7 +284,7 @@ class _AccessChange:
             if isinstance(changed, Table):
                 left = [replace(each, roles=tuple(sorted(set(each.roles) - ids))) for each in changed.policies]
                 changed = replace(changed, policies=tuple(each for each in left if each.roles))
-            if isinstance(changed, Schema | Database):
+            if isinstance(changed, (Schema, Database)):
                 defaults = [each._replace(grants=_without(each.grants, ids)) for each in changed.default_grants]
                 kept = tuple(
                     each
@@ -334,5 +334,5 @@ class _AccessChange:
 
     def _put(self, on: Object) -> None:
         put_object(self._transaction, on)
-        if isinstance(on, Schema | Sequence):
+        if isinstance(on, (Schema, Sequence)):
             mark_access_changed(self._transaction)

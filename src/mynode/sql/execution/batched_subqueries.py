@@ -148,7 +148,7 @@ def _is_slow_to_start(node: plan.QueryNode) -> bool:
             return can_batch(node) and (finds_single_rows(node) or not node.bare)
         case plan.Aggregation(keys=()):
             return any(call.order or call.distinct or call.aggregate.keeps_values for call in node.aggregates)
-    return not isinstance(node, plan.Filter | plan.Project | plan.Limit | plan.FunctionRows | plan.ValueRows)
+    return not isinstance(node, (plan.Filter, plan.Project, plan.Limit, plan.FunctionRows, plan.ValueRows))
 
 
 def _suits(node: plan.QueryNode) -> bool:
@@ -170,7 +170,7 @@ def _suits(node: plan.QueryNode) -> bool:
             return not any(call.aggregate.takes_context for call in node.aggregates)
         case plan.Filter(kept=False) | plan.Project() | plan.LookupJoin(stake=None):
             return True
-    return isinstance(node, plan.ValueRows | plan.Distinct | plan.FirstOfEach)
+    return isinstance(node, (plan.ValueRows, plan.Distinct, plan.FirstOfEach))
 
 
 def _reads_the_same(node: plan.QueryNode, is_whole: bool) -> bool:
@@ -202,7 +202,7 @@ class _Steps:
         begun: plan.QueryNode | None = plan.LookupJoin(plan.JoinKind.INNER, self._given(()), path.pop())
         for node in reversed(path):
             own, columns = change_expressions(node, partial(as_inner, outer=set(self._outer))), inputs(node)[0].columns
-            if not isinstance(own, plan.Sort | plan.Limit | plan.Aggregation):
+            if not isinstance(own, (plan.Sort, plan.Limit, plan.Aggregation)):
                 begun = self._numbered(own, begun or self._given(columns))
                 continue
             own, long = _without_long_values(own)
@@ -300,7 +300,7 @@ def _without_long_values(node: plan.QueryNode) -> tuple[plan.QueryNode, dict[Exp
     long: dict[Expression, PlanColumn] = {}
 
     def change(value: Expression) -> Expression:
-        if value.type.base in SHORT_TYPES or isinstance(value, ColumnValue | Constant):
+        if value.type.base in SHORT_TYPES or isinstance(value, (ColumnValue, Constant)):
             return value
         return ColumnValue(long.setdefault(value, column_for(value)))
 

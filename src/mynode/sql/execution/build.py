@@ -92,9 +92,9 @@ class Builder(QueryBuilder):
     def _statement(self, node: plan.Plan) -> Execute:
         if isinstance(node, plan.CatalogChange):
             return schema_changes.change_catalog(node)
-        if isinstance(node, plan.Select | plan.Update | plan.Delete):
+        if isinstance(node, (plan.Select, plan.Update, plan.Delete)):
             self._read_whole.update(map(id, nodes_read_whole(node.input)))
-        elif isinstance(node, plan.Insert | plan.CreateTableAs):
+        elif isinstance(node, (plan.Insert, plan.CreateTableAs)):
             self._stored_whole.update(map(id, nodes_read_whole(node.input)))
         if isinstance(node, plan.ChangePlan) and self._calls_writers:
             self._is_interleaved = True
@@ -102,7 +102,7 @@ class Builder(QueryBuilder):
             return self._routed(node)
         if isinstance(node, plan.ChangePlan) and (self.uses_routines or _fires_triggers(node)):
             return self._row_by_row(node)
-        if isinstance(node, plan.Update | plan.Delete) and not self._among_changes:
+        if isinstance(node, (plan.Update, plan.Delete)) and not self._among_changes:
             self._direct = direct_scans(node)
         if isinstance(node, plan.ChangePlan) and not (self._among_changes or isinstance(node.input, plan.ValueRows)):
             self._carried = carried.carried_by(node, self.tables[node.table.key])

@@ -107,7 +107,7 @@ def drop_definitions(transaction: Transaction, losses: Sequence[Loss], intact: C
         raise refusal(losses, "Drop the partitioned table first.")
     for routine in functions:
         drop_routine(transaction, routine)
-    owners = [each.owner for each in broken if each.is_query and isinstance(each.owner, Table | View)]
+    owners = [each.owner for each in broken if each.is_query and isinstance(each.owner, (Table, View))]
     views = before.views_on(owner.key for owner in owners)
     for relation in (*owners, *views):
         if isinstance(relation, Table):

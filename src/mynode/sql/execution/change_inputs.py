@@ -14,7 +14,7 @@ from mynode.sql import plan
 def direct_scans(change: plan.Update | plan.Delete) -> set[int]:
     """The `id()` of the change's direct scan, if it has one."""
     node = change.input
-    while isinstance(node, plan.Filter | plan.Project):
+    while isinstance(node, (plan.Filter, plan.Project)):
         node = node.input
     return {id(node)} if isinstance(node, plan.Scan) and not node.is_ordered else set()
 

@@ -356,7 +356,7 @@ def letting_go(execute: Execute) -> Execute:
             return (yield from execute(context))
         finally:
             for rows in context.held:
-                if isinstance(rows, list | dict):
+                if isinstance(rows, (list, dict)):
                     empty(rows)
                 else:
                     rows.close()

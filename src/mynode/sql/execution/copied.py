@@ -32,7 +32,7 @@ def copied_row(node: plan.Plan) -> plan.ValueRows | None:
     if not isinstance(node, plan.Insert) or node.on_conflict or node.returning or node.guards:
         return None
     source = node.input
-    while isinstance(source, plan.Filter | plan.Project):
+    while isinstance(source, (plan.Filter, plan.Project)):
         if any(isinstance(part, ParameterValue) for each in expressions(source) for part in walk(each)):
             return None
         source = source.input

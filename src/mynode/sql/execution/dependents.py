@@ -53,10 +53,10 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
     """
     if isinstance(node, plan.Explain) and node.options.analyze:
         node = node.plan
-    if not isinstance(node, plan.SchemaPlan | plan.ChangeAccess) or isinstance(node, plan.CreateTableAs):
+    if not isinstance(node, (plan.SchemaPlan, plan.ChangeAccess)) or isinstance(node, plan.CreateTableAs):
         return execute
     has_moments = any(isinstance(part, ast.StringLiteral) and names_now(part.value) for part in ast.walk(statement))
-    only_adds = isinstance(node, plan.CreateTable | plan.CreateView | plan.CreateIndex | plan.CreateSequence)
+    only_adds = isinstance(node, (plan.CreateTable, plan.CreateView, plan.CreateIndex, plan.CreateSequence))
     named = set() if only_adds else named_objects(before)
     may_use_rows = before.views or before.holds_queries or any(name.kind is not Kind.RELATION for name in named)
     follows = may_use_rows and _changes_columns(node)
@@ -100,7 +100,7 @@ def _changes_columns(node: plan.Plan) -> bool:
     match node:
         case plan.CreateView(new, View() as old) | plan.Move(_, [View() as old], [View() as new]):
             return old.columns != new.columns
-    return isinstance(node, plan.AlterTable | plan.ChangeTypes)
+    return isinstance(node, (plan.AlterTable, plan.ChangeTypes))
 
 
 def _renaming(node: plan.Plan) -> _Renaming:

@@ -18,7 +18,7 @@ def lazy_below(project: plan.Project) -> Iterator[tuple[int, bool]]:
     node, used_by_others = project.input, {column for column in project.columns if column.deferred}
     tested: Sequence[Expression] = project.values
     must_wait: bool | None = None
-    while isinstance(node, plan.Apply | plan.Filter):
+    while isinstance(node, (plan.Apply, plan.Filter)):
         if node.kept if isinstance(node, plan.Filter) else _may_spill_rows(node):
             return  # It can keep rows, or write them to a file.
         if isinstance(node, plan.Filter):

@@ -49,7 +49,7 @@ def _can_fail(cast: Call) -> bool:
 def _is_bound(part: Expression) -> bool:
     """Whether the binder computes this part if it has only literals."""
     if not isinstance(part, Call):
-        return isinstance(part, ParameterValue | Constant)
+        return isinstance(part, (ParameterValue, Constant))
     function = part.function
     return function.name.startswith((CAST_SYMBOL, "ARRAY")) and function.routine is None and not function.takes_context
 

@@ -120,7 +120,7 @@ class _Side:
     def has(self, value: Expression) -> bool:
         """Whether the value needs this side, and nothing else that can change in an execution."""
         used = columns_in(value)
-        is_whole = not any(isinstance(part, CaseValue | PreviousValue | OuterValue) for part in walk(value))
+        is_whole = not any(isinstance(part, (CaseValue, PreviousValue, OuterValue)) for part in walk(value))
         return bool(used) and used.issubset(self.own) and is_whole
 
     def column_for(self, value: Expression) -> ColumnValue | None:
@@ -145,7 +145,7 @@ class _Loop:
     def _with_columns(self, value: Expression) -> Expression:
         """With columns for the values of one side, except in parts that few pairs may need."""
         column = self._left.column_for(value) or self._right.column_for(value)
-        if column is not None or not isinstance(value, Call | Not | Or):
+        if column is not None or not isinstance(value, (Call, Not, Or)):
             return column or value
         return with_children(value, list(map(self._with_columns, children(value))))
 

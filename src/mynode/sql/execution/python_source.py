@@ -129,7 +129,7 @@ _CALLED: Final = (canonical, first_branch, in_list, is_distinct, large, nan_last
 
 
 def _is_short(text: Expression) -> bool:
-    return isinstance(text, Constant) and (not isinstance(text.value, str | bytes) or len(text.value) < LARGE)
+    return isinstance(text, Constant) and (not isinstance(text.value, (str, bytes)) or len(text.value) < LARGE)
 
 
 class PythonSource:
@@ -263,7 +263,7 @@ class PythonSource:
         assert_never(expression)
 
     def _constant(self, value: Value) -> _Code:
-        is_long = isinstance(value, str | bytes) and len(value) > _LONGEST_LITERAL
+        is_long = isinstance(value, (str, bytes)) and len(value) > _LONGEST_LITERAL
         if is_long or type(value) not in _WITH_LITERALS or (isinstance(value, float) and not math.isfinite(value)):
             return _Code(self.global_name(value), nullable=False, simple=True)
         text = repr(value)

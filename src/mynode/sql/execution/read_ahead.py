@@ -8,6 +8,7 @@ fetches one sale for each shop. The number is only a hint: if a filter rejects t
 from __future__ import annotations
 
 from collections.abc import Iterator
+from types import NoneType
 
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.sql import plan
@@ -33,7 +34,7 @@ def first_rows_below(node: plan.QueryNode) -> Iterator[tuple[int, FirstRows]]:
         case _:
             return
     most, is_filtered = ROWS_PER_BATCH, False
-    while isinstance(below, plan.Project | plan.Filter | plan.Apply | plan.Barrier | plan.LookupJoin):
+    while isinstance(below, (plan.Project, plan.Filter, plan.Apply, plan.Barrier, plan.LookupJoin)):
         if isinstance(below, plan.LookupJoin):
             if below.kind not in plan.ONE_SIDED and estimated_rows(below.right) > 1:
                 most = FIRST_LOOKUPS  # One of its left rows may be enough.
@@ -42,9 +43,9 @@ def first_rows_below(node: plan.QueryNode) -> Iterator[tuple[int, FirstRows]]:
             below, is_filtered = below.input, is_filtered or isinstance(below, plan.Filter)
     if not isinstance(below, plan.Scan) or (is_filtered and (below.path is None or below.path.is_primary)):
         return  # A further batch costs more than a few rows in the order of their table.
-    if all(isinstance(each, Constant | None) for each in counts):
+    if all(isinstance(each, (Constant, NoneType)) for each in counts):
         size = min(rows_wanted(tuple(each.value if isinstance(each, Constant) else None for each in counts)) or 0, most)
         yield id(below), lambda _: size
-    elif all(isinstance(each, Constant | None) or is_of_parameters(each) for each in counts):
+    elif all(isinstance(each, (Constant, NoneType)) or is_of_parameters(each) for each in counts):
         numbers = Compiler().row_counts(*counts)
         yield id(below), lambda context: min(rows_wanted(numbers(context)) or 0, most)

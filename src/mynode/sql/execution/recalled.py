@@ -56,7 +56,7 @@ def is_same_for_all_rows(call: Call, *, in_condition: bool, for_outer_row: bool 
         elif isinstance(part, OuterValue):
             if not for_outer_row:
                 return False
-        elif not isinstance(part, Constant | ParameterValue | Coalesce | Case | IsNull):
+        elif not isinstance(part, (Constant, ParameterValue, Coalesce, Case, IsNull)):
             return False
     return len(parts) < _MOST_PARTS
 

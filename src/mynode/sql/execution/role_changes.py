@@ -288,7 +288,7 @@ def _uses(catalog: Catalog, role: Role, transaction: Transaction) -> Iterator[st
             yield f"owner of {name}"
         if any(grant.role == role.id for grant in on.grants):
             yield f"privileges for {name}"
-        for default in on.default_grants if isinstance(on, Schema | Database) else ():
+        for default in on.default_grants if isinstance(on, (Schema, Database)) else ():
             if role.id in (default.creator, *(grant.role for grant in default.grants)):
                 yield f"default privileges in {name}"
     yield from (

@@ -112,7 +112,7 @@ def _dependent_objects(dropped: Added, catalog: Catalog) -> Iterator[tuple[str, 
         parts = [part for _, listed in each.mapping for part in listed] if isinstance(each, Configuration) else [each]
         if each.id != dropped.id and any(_is_part_of(part, dropped) for part in parts):
             yield described(each), f"DROP {_KINDS[type(each)]} IF EXISTS {name_of(each)} CASCADE"
-    if not isinstance(dropped, Extension | Collation):
+    if not isinstance(dropped, (Extension, Collation)):
         return
     needed = dropped.name if isinstance(dropped, Extension) else dropped.id
     for routine in catalog.routines.values():
@@ -263,7 +263,7 @@ def with_dependents(execute: Execute, node: plan.SchemaPlan, tree: ast.Statement
     def run(context: ExecutionContext) -> Execution:
         context.transaction.get(additions_key(context.transaction.database))  # What it uses may be dropped meanwhile.
         completion = yield from execute(context)
-        if not isinstance(node, plan.RenameSchema | plan.DropSchema):
+        if not isinstance(node, (plan.RenameSchema, plan.DropSchema)):
             return completion
         tables = TableNames(context.unrecorded_catalog())
         catalog = tables.catalog

@@ -129,7 +129,7 @@ def _finish_exact_mean(mean: tuple[Decimal | int, int]) -> Decimal | None:
 def _best[Scalar: Value](best: Scalar | None, values: Sequence[Scalar], choose: _Choose[Scalar]) -> Scalar | None:
     if not values:
         return best
-    found = choose(with_pauses(values) if isinstance(values[0], str | bytes) else values)
+    found = choose(with_pauses(values) if isinstance(values[0], (str, bytes)) else values)
     return found if best is None else choose((best, found))
 
 

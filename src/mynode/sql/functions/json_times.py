@@ -37,7 +37,7 @@ _NAMES: Final = {
 
 def time_type(item: TimeItem) -> str:
     """The name of the SQL type."""
-    if not isinstance(item, datetime | time):
+    if not isinstance(item, (datetime, time)):
         return "date"
     zone = "without" if item.tzinfo is None else "with"
     return f"{'time' if isinstance(item, time) else 'timestamp'} {zone} time zone"

@@ -135,7 +135,7 @@ def _row(row: Record, in_lines: bool = False) -> str:
 
 
 def _key(value: Value) -> str:
-    if isinstance(value, Json | Record | tuple):
+    if isinstance(value, (Json, Record, tuple)):
         raise InvalidParameterValueError("key value must be scalar, not array, composite, or json")
     return _timestamp(value) if isinstance(value, datetime) else quoted(format_text(value))
 
@@ -242,7 +242,7 @@ def _gather(texts: list[str] | None, boxes: Sequence[Row]) -> list[str] | None:
     found = [] if texts is None else texts
     for (value,) in boxes:
         text = written(value)
-        found.append(f"\n {text}" if found and isinstance(value, Record | tuple) else text)
+        found.append(f"\n {text}" if found and isinstance(value, (Record, tuple)) else text)
     return found
 
 

@@ -24,7 +24,7 @@ def arrays_in(node: plan.Plan) -> tuple[Expression, ...]:
     found: dict[Expression | None, None] = {}
 
     def note(query: plan.QueryNode) -> plan.QueryNode:
-        for condition in expressions(query) if isinstance(query, plan.Filter | plan.Join) else ():
+        for condition in expressions(query) if isinstance(query, (plan.Filter, plan.Join)) else ():
             found.update(dict.fromkeys(map(_array_of, walk(condition))))
         return query
 
@@ -49,7 +49,7 @@ def with_lists(node: plan.Plan, lists: Mapping[Expression, tuple[Expression, ...
         return InList(part.arguments[0], items) if items else Constant(False, BOOLEAN)
 
     def changed(query: plan.QueryNode) -> plan.QueryNode:
-        is_condition = isinstance(query, plan.Filter | plan.Join)
+        is_condition = isinstance(query, (plan.Filter, plan.Join))
         return change_expressions(query, lambda each: rewrite(each, listed)) if is_condition else query
 
     return rewrite_plan(node, changed)

@@ -45,7 +45,7 @@ def admitted(barrier: plan.Barrier, conditions: Sequence[Expression]) -> tuple[p
         is_membership = isinstance(part, Call) and part.function.name == "= ANY" and not part.function.takes_context
         operands = children(part) if is_membership else compared(part)
         computed = [operand for operand in operands if not isinstance(operand, _PLAIN)]
-        is_guarded = not isinstance(part, Call | InList)  # In an OR, the other operands may protect it from an error.
+        is_guarded = not isinstance(part, (Call, InList))  # In an OR, the other operands may protect it from an error.
         if not all(map(is_steady, computed)) or (is_guarded and any(map(_can_fail, computed))):
             continue
         is_harmless = not any(_may_run_code(each) for operand in computed for each in walk(operand))
@@ -105,7 +105,7 @@ def _guards_of_keys(node: plan.Filter) -> tuple[Expression, ...]:
 
 def computes_keys(node: plan.QueryNode) -> bool:
     """Whether a scan in the plan has keys that could fail, or a function such arguments."""
-    sources = (below for below in nodes(node) if isinstance(below, plan.Scan | plan.FunctionRows))
+    sources = (below for below in nodes(node) if isinstance(below, (plan.Scan, plan.FunctionRows)))
     keys = (value for source in sources for value in expressions(source))
     return not all(isinstance(value, _PLAIN) for value in keys)
 

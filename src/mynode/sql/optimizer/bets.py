@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from types import NoneType
 from typing import Final
 
 from mynode.sql import plan
@@ -124,7 +125,7 @@ def bet_on_few(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin |
     kinds, knowledge = set(map(type, nodes(lookups.left))), knowledge_in(lookups)
     is_costly_join = plan.Join in kinds and plan.Limit not in kinds and other_cost <= cost_of(lookups.left)
     limits = (each.limit for each in nodes(lookups.left) if isinstance(each, plan.Limit))
-    has_unknown_limit = not all(isinstance(each, Constant | None) for each in limits)
+    has_unknown_limit = not all(isinstance(each, (Constant, NoneType)) for each in limits)
     if knowledge is None or not (is_costly_join or has_unknown_limit) or outer_columns(lookups):
         return lookups
     return bet_on_runs(lookups, other_cost)

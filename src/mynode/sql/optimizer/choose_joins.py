@@ -93,7 +93,7 @@ def _chosen(node: plan.Join, *, is_ordered: bool = False) -> plan.QueryNode:
 
 def _is_inner_join(node: plan.QueryNode) -> bool:
     """A LATERAL is none for `order_joins`. Unlike a chosen join, it has no estimate of its own."""
-    return isinstance(node, plan.Join | plan.LookupJoin) and node.kind is plan.JoinKind.INNER and node.rows is not None
+    return isinstance(node, (plan.Join, plan.LookupJoin)) and node.kind is plan.JoinKind.INNER and node.rows is not None
 
 
 def _are_few(lookups: plan.LookupJoin) -> bool:

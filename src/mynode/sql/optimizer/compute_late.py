@@ -77,9 +77,9 @@ def _without_late(
     if isinstance(node, plan.Project):
         return _without_own(node, used, top, depth)
     used = used | columns_of(expressions(node)).union(*map(outer_columns, inputs(node)[1:]))
-    is_page = isinstance(top, int | float)
+    is_page = isinstance(top, (int, float))
     first, later = _without_late(inputs(node)[0], used, top, depth - 1)
-    if later and isinstance(node, plan.Join | plan.LookupJoin):
+    if later and isinstance(node, (plan.Join, plan.LookupJoin)):
         later = [] if node.kind is plan.JoinKind.FULL or (not is_page and _may_repeat_left(node)) else later
     changed = with_first_input(node, first) if later else node
     if not isinstance(changed, plan.Join) or changed.kind not in (plan.JoinKind.INNER, plan.JoinKind.LEFT):
@@ -130,7 +130,7 @@ def _is_short(value: Expression, rows: plan.QueryNode) -> bool:
 
 def _has_far_more_rows(node: plan.QueryNode, top: plan.QueryNode | float) -> bool:
     """A correlated `top` has its rows many times, while the node's may be computed once and kept."""
-    if isinstance(top, int | float):
+    if isinstance(top, (int, float)):
         return estimated_rows(node) >= top
     is_large = estimated_rows(node) >= max(_LEAST_ROWS, estimated_rows(top) / _KEPT)
     return is_large and not outer_columns(top) and all(map(has_statistics, table_scans(top)))

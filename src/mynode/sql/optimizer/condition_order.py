@@ -60,7 +60,7 @@ def in_order(conditions: Sequence[Expression]) -> Sequence[Expression]:
             continue
         nodes = list(islice(walk(part), _MOST_NODES))
         calls = [each for each in nodes if isinstance(each, Call) and not _is_trivial(each)]
-        columns = [each.column for each in nodes if isinstance(each, ColumnValue | OuterValue)]
+        columns = [each.column for each in nodes if isinstance(each, (ColumnValue, OuterValue))]
         names = _QUICK_TESTS if at_risk.isdisjoint(columns) else (*_QUICK_TESTS, *_SLOW_TESTS, *_SEARCHES)
         is_safe = len(nodes) < _MOST_NODES and not any(column.deferred for column in columns)
         if is_safe and all(_is_test(call, names) for call in calls):

@@ -18,7 +18,7 @@ Columns: TypeAlias = Mapping[PlanColumn, PlanColumn]
 
 def is_plain(node: plan.QueryNode) -> bool:
     """Whether the node can be copied."""
-    if isinstance(node, plan.Filter | plan.Project | plan.Join):
+    if isinstance(node, (plan.Filter, plan.Project, plan.Join)):
         return all(map(is_plain, inputs(node)))
     return isinstance(node, plan.Scan) and node.key is None
 
@@ -28,7 +28,7 @@ def new_columns(node: plan.QueryNode) -> Columns:
     made = (
         each.table_columns if isinstance(each, plan.Scan) else each.columns
         for each in nodes(node)
-        if isinstance(each, plan.Scan | plan.Project)
+        if isinstance(each, (plan.Scan, plan.Project))
     )
     return {column: column_for(ColumnValue(column)) for columns in made for column in columns}
 

@@ -211,7 +211,7 @@ def _cost_of_more_rows(node: plan.LookupJoin) -> float:
 def _cost_of_first_row(node: plan.QueryNode, total: float) -> float:
     """The part of the node's total cost that comes before its first row."""
     first = 0.0
-    while not isinstance(node, plan.Sort | plan.Aggregation):
+    while not isinstance(node, (plan.Sort, plan.Aggregation)):
         below = inputs(node)
         if not below:
             return min(first, total)

@@ -46,7 +46,7 @@ def exists_to_in(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _for_all_rows(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Filter | plan.Apply):
+    if not isinstance(node, (plan.Filter, plan.Apply)):
         return node
     node = node if (below := _for_all_rows(node.input)) is node.input else replace(node, input=below)
     return _as_set(node, 1) or node

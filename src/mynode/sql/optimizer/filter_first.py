@@ -38,7 +38,7 @@ def filter_first(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _with_early_tests(node: plan.QueryNode) -> plan.QueryNode:
-    if is_inner(node) or not isinstance(node, plan.Project | plan.Filter | plan.Apply | plan.Join):
+    if is_inner(node) or not isinstance(node, (plan.Project, plan.Filter, plan.Apply, plan.Join)):
         return node
     node = with_first_input(node, _with_early_tests(inputs(node)[0]))
     steps, joins = _test_at(node)
@@ -68,16 +68,16 @@ def _test_at(node: plan.QueryNode) -> tuple[list[plan.QueryNode], plan.QueryNode
 
 
 def _is_safe(node: plan.Apply) -> bool:
-    may_have_too_many = isinstance(node.question, plan.OnlyValue | plan.OnlyRow) and not is_unique(node.subquery)
+    may_have_too_many = isinstance(node.question, (plan.OnlyValue, plan.OnlyRow)) and not is_unique(node.subquery)
     return not may_have_too_many and all(map(is_plain, expressions(node))) and _cannot_fail(node.subquery)
 
 
 def _cannot_fail(query: plan.QueryNode) -> bool:
     """Whether it fails for no outer row. Functions, windows, limits and percentiles can reject their arguments."""
     counts = (
-        each for node in nodes(query) if isinstance(node, plan.Limit | plan.TiedLimit) for each in expressions(node)
+        each for node in nodes(query) if isinstance(node, (plan.Limit, plan.TiedLimit)) for each in expressions(node)
     )
-    has_functions = any(isinstance(node, plan.FunctionRows | plan.Windowed) for node in nodes(query))
+    has_functions = any(isinstance(node, (plan.FunctionRows, plan.Windowed)) for node in nodes(query))
     calls = (call for node in nodes(query) if isinstance(node, plan.Aggregation) for call in node.aggregates)
     has_functions |= any(call.aggregate.keeps_values for call in calls)
     return not has_functions and all(isinstance(each, Constant) for each in counts) and fails_for_no_row(query)

@@ -54,7 +54,7 @@ def flatten_laterals(node: plan.QueryNode) -> plan.QueryNode:
         case plan.LookupJoin(plan.JoinKind.LEFT, left, right, stake=None):
             if _has_one_row(right) and _may_move(left, right):
                 return _beside(left, right)
-            if isinstance(right, plan.Project | plan.Limit) and (key := _key_of(right)) and _may_move(left, right):
+            if isinstance(right, (plan.Project, plan.Limit)) and (key := _key_of(right)) and _may_move(left, right):
                 found = new_column("(found)", BOOLEAN, nullable=False)
                 rows, added = _with_partner(left, right, key, found), node.columns[len(left.columns) :]
                 return _projected(rows, left, tuple(map(ColumnValue, added)), added)
@@ -101,7 +101,7 @@ def _has_one_row(node: plan.QueryNode) -> bool:
 
 def _can_be_split(node: plan.QueryNode, outer: Set[PlanColumn]) -> bool:
     """Whether it is a join by look-ups or one row of values, perhaps below filters and projections."""
-    while isinstance(node, plan.Project | plan.Filter):
+    while isinstance(node, (plan.Project, plan.Filter)):
         node = node.input
     if isinstance(node, plan.LookupJoin):
         return node.stake is None and not outer_columns(node.left).isdisjoint(outer)

@@ -121,7 +121,7 @@ def _is_own_type(cast: Function, column: PlanColumn) -> bool:
 
 def _hides_key(test: Expression) -> bool:
     """Whether a part of it becomes `=` or a range when it is negated."""
-    if isinstance(test, And | Or):
+    if isinstance(test, (And, Or)):
         return any(map(_hides_key, test.operands))
     return isinstance(test, Call) and test.function.name in _NEGATED and test.function.routine is None
 
@@ -169,7 +169,7 @@ def _folded_call(call: Call) -> Expression | None:
         value = function.implementation(*values)
     except SqlError:
         return None
-    if isinstance(value, str | bytes) and len(value) > _LONGEST:
+    if isinstance(value, (str, bytes)) and len(value) > _LONGEST:
         pause_if_due()
         return None
     return Constant(value, call.type)

@@ -88,7 +88,7 @@ def _is_short(value: Expression) -> bool:
 def _in_alternatives(given: _Given, value: Expression) -> Expression:
     if isinstance(value, And):
         return And(tuple(_in_alternatives(given, each) for each in value.operands))
-    return _with(given, value) if any(isinstance(part, Or | Case | Coalesce) for part in walk(value)) else value
+    return _with(given, value) if any(isinstance(part, (Or, Case, Coalesce)) for part in walk(value)) else value
 
 
 def _with(given: _Given, expression: Expression) -> Expression:

@@ -51,7 +51,7 @@ def compared(condition: Expression) -> Iterator[Expression]:
     is_comparison = (
         isinstance(condition, Call) and condition.function.is_operator and condition.function.name in COMPARISONS
     )
-    if is_comparison or isinstance(condition, And | Or | Not | IsNull | IsTruth | IsDistinct | InList):
+    if is_comparison or isinstance(condition, (And, Or, Not, IsNull, IsTruth, IsDistinct, InList)):
         for part in children(condition):
             yield from compared(part)
     else:
@@ -69,7 +69,7 @@ def _is_harmless(part: Expression) -> bool:
             return escape in ([], [Constant("\\", TEXT)]) and cannot_fail(pattern)
     if is_widening(part):
         return _is_harmless(part.arguments[0])
-    return isinstance(part, ColumnValue | Constant | ParameterValue | OuterValue)
+    return isinstance(part, (ColumnValue, Constant, ParameterValue, OuterValue))
 
 
 def is_widening(value: Expression) -> TypeGuard[Call]:

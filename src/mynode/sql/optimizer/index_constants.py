@@ -30,7 +30,7 @@ def tests_for_indexes(node: plan.Plan) -> tuple[Expression, ...]:
     conditions: list[Expression] = []
 
     def note(query: plan.QueryNode) -> plan.QueryNode:
-        if isinstance(query, plan.Filter | plan.Join | plan.Sort):
+        if isinstance(query, (plan.Filter, plan.Join, plan.Sort)):
             conditions.extend(expressions(query))
         for path in query.computed if isinstance(query, plan.Scan) else ():
             for place, constant in _constants(path):
@@ -40,7 +40,7 @@ def tests_for_indexes(node: plan.Plan) -> tuple[Expression, ...]:
     rewrite_plan(node, note)
     tests: dict[Expression, None] = {}
     for part in (part for condition in conditions for part in walk(condition)) if constants else ():
-        if isinstance(part, Call | InList) and len(operands := children(part)) <= _MOST_TESTS:
+        if isinstance(part, (Call, InList)) and len(operands := children(part)) <= _MOST_TESTS:
             for operand in filter(is_of_parameters, operands):
                 wanted = (InList(operand, (constant,)) for constant in constants.get(_place(part), ()))
                 tests.update(dict.fromkeys(filter(replacement, wanted)))
@@ -57,7 +57,7 @@ def _place(part: Expression) -> Hashable:
 
 def _constants(path: plan.ComputedPath) -> Iterator[tuple[Hashable, Constant]]:
     for part in (part for whole in (*path.keys, *path.conditions) for part in walk(whole)):
-        if isinstance(part, Call | InList):
+        if isinstance(part, (Call, InList)):
             yield from ((_place(part), each) for each in children(part) if isinstance(each, Constant))
     for condition in path.conditions:
         if [column.type for column in columns_in(condition)] == [BOOLEAN]:

@@ -53,7 +53,7 @@ def init_plans(top: plan.QueryNode) -> plan.QueryNode:
     results: list[tuple[plan.Apply, Function, tuple[PlanColumn, ...]]] = []
 
     def detach(node: plan.QueryNode) -> plan.QueryNode:
-        if isinstance(node, plan.Filter | plan.Join) and calls:
+        if isinstance(node, (plan.Filter, plan.Join)) and calls:
             return change_expressions(node, lambda condition: substitute(condition, calls.get))
         if not isinstance(node, plan.Apply) or node.column not in only_tested or not _is_same_for_all_rows(node):
             return node
@@ -79,8 +79,8 @@ def _only_in_conditions(top: plan.QueryNode) -> set[PlanColumn]:
     otherwise: set[PlanColumn] = set()
     for node in nodes(top):
         for part in (part for expression in expressions(node) for part in walk(expression)):
-            if isinstance(part, ColumnValue | OuterValue):
-                is_tested = isinstance(node, plan.Filter | plan.Join) and isinstance(part, ColumnValue)
+            if isinstance(part, (ColumnValue, OuterValue)):
+                is_tested = isinstance(node, (plan.Filter, plan.Join)) and isinstance(part, ColumnValue)
                 (tested if is_tested else otherwise).add(part.column)
     return tested - otherwise
 

@@ -90,7 +90,7 @@ def join_aggregates(node: plan.QueryNode) -> plan.QueryNode:
     is_large = any(each.table_rows > plan.UNKNOWN_ROWS for each in table_scans(totals))
     if is_large or estimated_rows(rows) > FEW_LOOKUPS:
         totals = _with_late_errors(totals)
-    if not _are_safe([each for each in nodes(totals.input) if not isinstance(each, plan.Filter | plan.Join)]):
+    if not _are_safe([each for each in nodes(totals.input) if not isinstance(each, (plan.Filter, plan.Join))]):
         return node  # Conditions can be tested in any order, but a value is computed only for the rows that pass.
     is_guarded = any(isinstance(each, plan.Barrier) and outer_columns(each) for each in nodes(totals))
     if is_guarded and not fails_for_no_row(totals.input):

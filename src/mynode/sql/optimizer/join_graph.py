@@ -163,9 +163,9 @@ def _lookups(node: plan.QueryNode, given: Set[PlanColumn]) -> Iterator[tuple[flo
         pairs = zip(scan.columns, scan.values, strict=True)
         copied = {value.column for column, value in pairs if column in given and isinstance(value, ColumnValue)}
         yield from _lookups(scan.input, copied)
-    if isinstance(scan, plan.Barrier | plan.Apply | plan.Sort):
+    if isinstance(scan, (plan.Barrier, plan.Apply, plan.Sort)):
         yield from _lookups(scan.input, given)
-    if isinstance(scan, plan.Windowed | plan.FirstOfEach):
+    if isinstance(scan, (plan.Windowed, plan.FirstOfEach)):
         yield from _lookups(scan.input, given & partition_columns(scan))
     if isinstance(scan, plan.LookupJoin) or (isinstance(scan, plan.Join) and scan.kind in _LEFT_FIRST):
         yield from _lookups(scan.left, given)

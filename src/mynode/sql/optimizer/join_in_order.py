@@ -123,7 +123,7 @@ def _filters_partners(joins: plan.QueryNode, key: Expression) -> bool:
     """Whether conditions on other tables reject rows of the key's table. Then all that pass may come late."""
     inner, above = split_joins(joins)
     others = (each for each in collect_inner_joins(inner)[0] if columns_in(key).isdisjoint(each.columns))
-    are_left = all(isinstance(each, plan.Join | plan.LookupJoin) and each.kind is plan.JoinKind.LEFT for each in above)
+    are_left = all(isinstance(each, (plan.Join, plan.LookupJoin)) and each.kind is plan.JoinKind.LEFT for each in above)
     return not are_left or not all(map(_is_whole_table, others))
 
 
@@ -145,7 +145,7 @@ def _most_partners(joins: plan.QueryNode, key: Expression) -> float:
 def _tests_each_row(node: plan.QueryNode) -> bool:
     """Whether it ends with a LATERAL, a sub-query or a filter on a join, and the statement can give up a bet."""
     top = below_filter(node)
-    return isinstance(top, plan.Join | plan.LookupJoin | plan.Apply) and is_hedged(node)
+    return isinstance(top, (plan.Join, plan.LookupJoin, plan.Apply)) and is_hedged(node)
 
 
 def _wanted(counts: tuple[Expression, ...], joins: plan.QueryNode) -> float:

@@ -38,7 +38,7 @@ def limit_first(node: plan.QueryNode) -> plan.QueryNode:
         return node  # The joins would be planned for a short page, whatever its length.
     later: list[plan.QueryNode] = []
     rows = _without_later(node.input, later)
-    if not any(isinstance(each, plan.Join | plan.LookupJoin) for each in later) and not _passes_join(node, later):
+    if not any(isinstance(each, (plan.Join, plan.LookupJoin)) for each in later) and not _passes_join(node, later):
         return node
     return plan.Project(_stacked(later, replace(node, input=rows)), tuple(map(ColumnValue, node.columns)), node.columns)
 
@@ -46,7 +46,7 @@ def limit_first(node: plan.QueryNode) -> plan.QueryNode:
 def _passes_join(page: plan.Limit, later: list[plan.QueryNode]) -> bool:
     """Whether one of these steps computes something, and comes from the view with which the joins begin."""
     node = page.input
-    while _can_pass(node) and not isinstance(node, plan.Join | plan.LookupJoin):
+    while _can_pass(node) and not isinstance(node, (plan.Join, plan.LookupJoin)):
         node = inputs(node)[0]
     below = {id(each) for each in nodes(inputs(node)[0])} if _can_pass(node) else set()
     computing = (each for each in later if isinstance(each, plan.Apply) or any(map(children, expressions(each))))
@@ -92,7 +92,7 @@ def _can_pass(node: plan.QueryNode) -> bool:
 def _only_adds_values(node: plan.QueryNode) -> bool:
     if isinstance(node, plan.Apply):
         return not calls_volatile(node.subquery) and not any(map(is_volatile, expressions(node)))
-    return isinstance(node, plan.Join | plan.LookupJoin) and is_one_to_one(node)
+    return isinstance(node, (plan.Join, plan.LookupJoin)) and is_one_to_one(node)
 
 
 def _split(node: plan.Project, used: Set[PlanColumn]) -> tuple[plan.Project, plan.Project]:

@@ -65,4 +65,4 @@ def _with_cut(node: plan.QueryNode, key: plan.SortKey, cut: _Cut) -> plan.QueryN
 def _keeps_each_row(node: plan.QueryNode) -> bool:
     if isinstance(node, plan.LookupJoin) and node.kind is plan.JoinKind.INNER:
         return has_one_row(node.right)
-    return isinstance(node, plan.Apply) or (isinstance(node, plan.Join | plan.LookupJoin) and is_plain_left_join(node))
+    return isinstance(node, plan.Apply) or (isinstance(node, (plan.Join, plan.LookupJoin)) and is_plain_left_join(node))

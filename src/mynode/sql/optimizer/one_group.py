@@ -39,7 +39,7 @@ _COUNT: Final = AggregateCall(resolve_aggregate("count", [], 0), None, distinct=
 
 
 def one_group(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Apply) or not isinstance(node.question, plan.OnlyValue | plan.AnyRow):
+    if not isinstance(node, plan.Apply) or not isinstance(node.question, (plan.OnlyValue, plan.AnyRow)):
         return node
     row = _unlimited(node.subquery)
     if not isinstance(row, plan.Project):

@@ -57,7 +57,7 @@ def _asks_for_groups(node: plan.QueryNode) -> bool:
     if not isinstance(node, plan.Apply):
         return False
     below = node.subquery
-    while isinstance(below, plan.Project | plan.Filter | plan.Sort | plan.Limit | plan.Distinct):
+    while isinstance(below, (plan.Project, plan.Filter, plan.Sort, plan.Limit, plan.Distinct)):
         below = below.input
     return isinstance(below, plan.Aggregation) and not has_one_row(node.subquery)
 
@@ -67,8 +67,8 @@ def _tests_subquery(node: plan.QueryNode) -> bool:
 
 
 def _groups_tested_joins(node: plan.QueryNode) -> bool:
-    below = node.input if isinstance(node, plan.Aggregation | plan.Distinct) else None
-    while isinstance(below, plan.Project | plan.Filter | plan.Apply | plan.Join):
+    below = node.input if isinstance(node, (plan.Aggregation, plan.Distinct)) else None
+    while isinstance(below, (plan.Project, plan.Filter, plan.Apply, plan.Join)):
         is_test = isinstance(below, plan.Apply) or (isinstance(below, plan.Join) and below.kind in plan.ONE_SIDED)
         below = inputs(below)[0]
         if is_test and isinstance(below, plan.Join):
@@ -89,7 +89,7 @@ def _is_at_subquery(node: plan.QueryNode) -> bool:
 
 
 def _repeats_much(node: plan.QueryNode) -> bool:
-    parts = nodes(inputs(node)[1]) if isinstance(node, plan.Apply | plan.LookupJoin) else ()
+    parts = nodes(inputs(node)[1]) if isinstance(node, (plan.Apply, plan.LookupJoin)) else ()
     return any(map(_reads_much, parts))
 
 
@@ -105,14 +105,14 @@ def _joins_costly_rows(node: plan.QueryNode) -> bool:
 
 
 def _rejects_computed_rows(node: plan.QueryNode) -> bool:
-    near = islice(nodes(node), _NEAR_NODES) if isinstance(node, plan.Join | plan.Filter | plan.FirstOfEach) else ()
+    near = islice(nodes(node), _NEAR_NODES) if isinstance(node, (plan.Join, plan.Filter, plan.FirstOfEach)) else ()
     return any(isinstance(each, plan.Project) and any(map(children, each.values)) for each in near)
 
 
 def _is_costly(node: plan.QueryNode) -> bool:
-    while isinstance(node, plan.Project | plan.Filter):
+    while isinstance(node, (plan.Project, plan.Filter)):
         node = node.input
-    return isinstance(node, plan.Aggregation | plan.Apply)
+    return isinstance(node, (plan.Aggregation, plan.Apply))
 
 
 def _is_page_of_subqueries(node: plan.QueryNode) -> bool:
@@ -122,7 +122,7 @@ def _is_page_of_subqueries(node: plan.QueryNode) -> bool:
 
 
 def _is_page_of_joins(node: plan.QueryNode) -> bool:
-    return isinstance(node, plan.Limit) and any(isinstance(each, plan.Join | plan.LookupJoin) for each in nodes(node))
+    return isinstance(node, plan.Limit) and any(isinstance(each, (plan.Join, plan.LookupJoin)) for each in nodes(node))
 
 
 def _is_page_after_additions(node: plan.QueryNode) -> bool:
@@ -130,7 +130,7 @@ def _is_page_after_additions(node: plan.QueryNode) -> bool:
     while isinstance(below, plan.Project):
         below = below.input
     is_left = isinstance(below, plan.Join) and below.kind is plan.JoinKind.LEFT
-    return is_left or isinstance(below, plan.Apply | plan.LookupJoin)
+    return is_left or isinstance(below, (plan.Apply, plan.LookupJoin))
 
 
 def _is_page_of_windows(node: plan.QueryNode) -> bool:
@@ -182,7 +182,7 @@ RULES: Final[tuple[Rule, ...]] = (
     late_rule("read_once", _repeats_much),  # after use_index, whose look-ups it must beat
     late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
     late_rule("reduce_groups", _joins_costly_rows),  # after join_aggregates, whose groups it can reduce
-    late_rule("join_in_order", lambda node: isinstance(node, plan.Limit | plan.TiedLimit | plan.Apply)),
+    late_rule("join_in_order", lambda node: isinstance(node, (plan.Limit, plan.TiedLimit, plan.Apply))),
     late_rule("limit_with_ties", _is_page_after_additions),  # where no index has the order of the joins
     semi_to_inner,  # before order_joins, which orders inner joins only
     order_joins,  # after use_index, which shows how few rows an input has
@@ -196,7 +196,7 @@ RULES: Final[tuple[Rule, ...]] = (
     sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
     skip_index,  # after sort_by_index, which may need the index for its order
     late_rule("top_n_ties", lambda node: isinstance(node, plan.TiedLimit)),  # once the first key of a sort is final
-    late_rule("flatten_laterals", lambda node: isinstance(node, plan.Apply | plan.LookupJoin)),
+    late_rule("flatten_laterals", lambda node: isinstance(node, (plan.Apply, plan.LookupJoin))),
     late_rule("guard_subqueries", _keeps_subqueries),
     keep_results,  # last: the other rules do not look into kept results
 )

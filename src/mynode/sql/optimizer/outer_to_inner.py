@@ -38,7 +38,7 @@ from mynode.sql.plan.parts import nodes
 
 
 def outer_to_inner(node: plan.QueryNode) -> plan.QueryNode:
-    if not isinstance(node, plan.Filter | plan.Join) or node.condition is None:
+    if not isinstance(node, (plan.Filter, plan.Join)) or node.condition is None:
         return node
     stricter = partial(_with_stricter_joins, conditions=conjuncts(node.condition))
     if isinstance(node, plan.Filter) or node.kind in (plan.JoinKind.INNER, plan.JoinKind.SEMI):
@@ -76,7 +76,7 @@ def _with_stricter_joins(node: plan.QueryNode, conditions: Sequence[Expression])
 
 def _has_outer_join(node: plan.QueryNode) -> bool:
     outer = (plan.JoinKind.LEFT, plan.JoinKind.FULL)
-    return any(isinstance(below, plan.Join | plan.LookupJoin) and below.kind in outer for below in nodes(node))
+    return any(isinstance(below, (plan.Join, plan.LookupJoin)) and below.kind in outer for below in nodes(node))
 
 
 def _reject_nulls(conditions: Sequence[Expression], side: plan.QueryNode) -> bool:

@@ -94,7 +94,7 @@ def _pruned(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
             return _pruned(node.left, wanted)
         case plan.Join():
             needed = wanted | columns_of(expressions(node))
-            if node.kind is plan.JoinKind.INNER and isinstance(node.left, plan.Scan | plan.Filter):
+            if node.kind is plan.JoinKind.INNER and isinstance(node.left, (plan.Scan, plan.Filter)):
                 left = _pruned(node.left, needed & frozenset(node.left.columns))  # the join does not keep these rows
             else:
                 left = _narrowed(node.left, needed)
@@ -232,7 +232,7 @@ def _narrowed(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
     wanted_here = wanted & frozenset(with_pauses(node.columns))
     pruned = _pruned(node, wanted_here)
     kept = tuple(column for column in pruned.columns if column in wanted_here)
-    if len(kept) == len(pruned.columns) or not isinstance(pruned, plan.Scan | plan.Filter | plan.Join):
+    if len(kept) == len(pruned.columns) or not isinstance(pruned, (plan.Scan, plan.Filter, plan.Join)):
         return pruned
     return _projection(pruned, map(ColumnValue, kept), kept)
 

@@ -76,7 +76,7 @@ def push_down_filters(node: plan.QueryNode) -> plan.QueryNode:
 
 def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
     """The rows of the node that pass the conditions, which are tested as far down as possible."""
-    merges_equals = isinstance(node, plan.Distinct | plan.Aggregation | plan.Windowed | plan.FirstOfEach)
+    merges_equals = isinstance(node, (plan.Distinct, plan.Aggregation, plan.Windowed, plan.FirstOfEach))
     moving: list[Expression] = []
     staying: list[Expression] = []
     for part in conditions:

@@ -91,7 +91,7 @@ def push_down_limits(node: plan.QueryNode) -> plan.QueryNode:
 
 def _pushed_down(node: plan.TiedLimit) -> plan.QueryNode:
     """The limit, below the projections and barriers that only pass its keys on."""
-    if not isinstance(view := node.input, plan.Project | plan.Barrier):
+    if not isinstance(view := node.input, (plan.Project, plan.Barrier)):
         return node
     values = view.values if isinstance(view, plan.Project) else tuple(map(ColumnValue, view.columns))
     keys = tuple(replaced(key, view.columns, values) for key in node.keys)
@@ -143,7 +143,7 @@ def _with_limits(node: plan.QueryNode, rows: Expression) -> plan.QueryNode:
 
 
 def _order_of(node: plan.QueryNode) -> tuple[plan.SortKey, ...]:
-    while isinstance(node, plan.Windowed | plan.Barrier):
+    while isinstance(node, (plan.Windowed, plan.Barrier)):
         node = node.input
     if isinstance(node, plan.Project):
         passed = dict(zip(node.values, map(ColumnValue, node.columns), strict=True))

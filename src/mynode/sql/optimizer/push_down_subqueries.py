@@ -37,7 +37,7 @@ def _lowered(apply: plan.Apply, condition: Expression, *, is_filtered_above: boo
         is_filtered_above: they have passed an inner join, so only saving a cross product is worth it.
     """
     join = apply.input
-    if not isinstance(join, plan.Join | plan.LookupJoin) or join.kind not in (plan.JoinKind.INNER, plan.JoinKind.LEFT):
+    if not isinstance(join, (plan.Join, plan.LookupJoin)) or join.kind not in (plan.JoinKind.INNER, plan.JoinKind.LEFT):
         return None
     needed = (outer_columns(apply.subquery) | columns_of(expressions(apply))).intersection(join.columns)
     tested = needed | columns_in(condition) - {apply.column}

@@ -104,7 +104,7 @@ def _is_open(scan: plan.Scan) -> bool:
 def _needs_few(node: plan.QueryNode) -> bool:
     if isinstance(node, plan.Aggregation):
         return any(call.aggregate.name in ("min", "max") for call in node.aggregates)
-    return isinstance(node, plan.Limit | plan.TiedLimit | plan.Apply)
+    return isinstance(node, (plan.Limit, plan.TiedLimit, plan.Apply))
 
 
 def _once(node: plan.QueryNode) -> plan.Filter | None:

@@ -171,7 +171,7 @@ def _change_data_plan(node: plan.Select | plan.ChangePlan, change: Rule) -> plan
         update = changed.on_conflict.update
         update = replace(update, values=_change_per_row(update.values, change))
         changed = replace(changed, on_conflict=replace(changed.on_conflict, update=update))
-    if isinstance(changed, plan.Insert | plan.Update) and changed.guards:
+    if isinstance(changed, (plan.Insert, plan.Update)) and changed.guards:
         guards = tuple(replace(each, values=_change_per_row(each.values, change)) for each in changed.guards)
         changed = replace(changed, guards=guards)
     return changed

@@ -38,7 +38,7 @@ def adds_no_rows(join: plan.Join | plan.LookupJoin) -> bool:
 
 def has_one_row(node: plan.QueryNode) -> bool:
     """Whether it is an aggregate of all rows, or a SELECT without FROM."""
-    while isinstance(node, plan.Project | plan.Apply):
+    while isinstance(node, (plan.Project, plan.Apply)):
         node = node.input
     if isinstance(node, plan.Aggregation):
         return not (node.keys or node.more_keys)

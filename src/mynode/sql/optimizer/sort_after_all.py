@@ -35,7 +35,7 @@ def sort_after_all(top: plan.QueryNode, scans: list[plan.Scan]) -> plan.QueryNod
         node, is_read_whole, is_report = waiting.pop()
         if is_read_whole and is_report and (scan := candidates.get(id(node))) and scan.path:
             sorts[id(scan)] = _sorted(scan, scan.path) or scan
-        is_report |= isinstance(node, plan.Windowed | plan.FirstOfEach | plan.Aggregation | plan.Sort)
+        is_report |= isinstance(node, (plan.Windowed, plan.FirstOfEach, plan.Aggregation, plan.Sort))
         pairs = zip(inputs(node), are_read_whole(node, is_read_whole), strict=False)
         waiting += [(below, is_whole, is_report) for below, is_whole in pairs]
     return rewrite_query(top, lambda node: sorts.get(id(node), node)) if sorts else top

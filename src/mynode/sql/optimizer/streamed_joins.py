@@ -107,7 +107,7 @@ def _keeps_order(node: plan.QueryNode) -> bool:
 
 def _follows_function(node: plan.QueryNode) -> bool:
     """Whether these joins begin with `t CROSS JOIN unnest(t.ids)` or the like. The function needs `t` first."""
-    while isinstance(node, plan.Join | plan.Filter):
+    while isinstance(node, (plan.Join, plan.Filter)):
         node = inputs(node)[0]
     return isinstance(node, plan.LookupJoin) and isinstance(node.right, plan.FunctionRows) and is_hedged(node)
 

@@ -33,7 +33,7 @@ def total_apart(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _for_page(node: plan.QueryNode) -> plan.QueryNode:
-    if isinstance(node, plan.Project | plan.Sort | plan.Apply):
+    if isinstance(node, (plan.Project, plan.Sort, plan.Apply)):
         below = _for_page(node.input)
         return node if below is node.input else replace(node, input=below)
     if not isinstance(node, plan.Windowed) or not all(map(_is_total, node.calls)) or not copies.is_plain(node.input):

@@ -353,7 +353,7 @@ def _ranges_of_or(
 
 def _alternatives(condition: Expression) -> list[tuple[Expression, ...]] | None:
     """The condition as an OR of ANDs; None if that has too many operands."""
-    if not isinstance(condition, And | Or):
+    if not isinstance(condition, (And, Or)):
         return [(condition,)]
     found: list[tuple[Expression, ...]] = [] if isinstance(condition, Or) else [()]
     for operand in condition.operands:

@@ -54,7 +54,7 @@ def with_partitions_altered(execute: Execute, node: plan.Plan, parsed: ParsedSta
     statement, catalog = parsed.ast, tables.catalog
     if isinstance(node, plan.Explain) and isinstance(statement, ast.Explain) and node.options.analyze:
         node, statement = node.plan, statement.statement
-    if not isinstance(node, plan.SchemaPlan | plan.ChangeAccess):
+    if not isinstance(node, (plan.SchemaPlan, plan.ChangeAccess)):
         return execute
 
     def run(context: ExecutionContext) -> Execution:

@@ -381,7 +381,7 @@ def _described(node: plan.QueryNode, measures: Measures) -> _Shown:
 
 def _with_init_plans(node: plan.QueryNode, measures: Measures) -> _Shown:
     subqueries: list[_Shown] = []
-    while isinstance(node, plan.InitPlan | plan.With):
+    while isinstance(node, (plan.InitPlan, plan.With)):
         if isinstance(node, plan.With):
             subqueries.append(replace(_shown(node.query, measures), label=f"CTE {node.name}"))
         else:

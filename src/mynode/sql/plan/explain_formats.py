@@ -53,7 +53,7 @@ def _yaml(document: Document) -> Iterator[str]:
 def _xml(document: Document) -> Iterator[str]:
     for name, value in document.items():
         tag = _NOT_IN_TAGS.sub("-", name)
-        if isinstance(value, Mapping | list):
+        if isinstance(value, (Mapping, list)):
             yield f"<{tag}>"
             parts = [value] if isinstance(value, Mapping) else [{tag.removesuffix("s"): each} for each in value]
             yield from (f"  {line}" for part in parts for line in _xml(part))

@@ -499,16 +499,16 @@ def outer_columns_of(expressions: Iterable[Expression]) -> set[PlanColumn]:
 
 def is_fixed(expression: Expression) -> bool:
     """Whether the value does not depend on the input row. It may depend on the outer row and on parameters."""
-    if isinstance(expression, Constant | ParameterValue | OuterValue):
+    if isinstance(expression, (Constant, ParameterValue, OuterValue)):
         return True
-    is_of_row = any(isinstance(node, ColumnValue | AggregateCall | WindowCall) for node in walk(expression))
+    is_of_row = any(isinstance(node, (ColumnValue, AggregateCall, WindowCall)) for node in walk(expression))
     return not is_of_row and not is_volatile(expression) and is_closed(expression)
 
 
 def is_closed(expression: Expression) -> bool:
     """Whether it can be computed by itself: it has the `Case` of each `CaseValue`, and likewise each `Chain`."""
-    needed = {node.id for node in walk(expression) if isinstance(node, CaseValue | PreviousValue)}
-    return not needed or needed <= {node.id for node in walk(expression) if isinstance(node, Case | Chain)}
+    needed = {node.id for node in walk(expression) if isinstance(node, (CaseValue, PreviousValue))}
+    return not needed or needed <= {node.id for node in walk(expression) if isinstance(node, (Case, Chain))}
 
 
 def is_steady(expression: Expression) -> bool:

@@ -133,7 +133,7 @@ def below_filter(node: plan.QueryNode) -> plan.QueryNode:
 
 def unfiltered(node: plan.QueryNode) -> plan.QueryNode:
     """The node below all filters and barriers, such as the scan of a table with a policy."""
-    return unfiltered(node.input) if isinstance(node, plan.Filter | plan.Barrier) else node
+    return unfiltered(node.input) if isinstance(node, (plan.Filter, plan.Barrier)) else node
 
 
 def is_union(node: plan.QueryNode) -> bool:
@@ -148,7 +148,7 @@ def filter_conditions(node: plan.QueryNode) -> Sequence[Expression]:
 
 def tested_columns(top: plan.QueryNode) -> set[PlanColumn]:
     """The columns by which the scans, filters and joins among the `nodes` choose rows."""
-    testing = (node for node in nodes(top) if isinstance(node, plan.Scan | plan.Filter | plan.Join))
+    testing = (node for node in nodes(top) if isinstance(node, (plan.Scan, plan.Filter, plan.Join)))
     return columns_of(
         each for node in testing for each in (node.settled if isinstance(node, plan.Scan) else expressions(node))
     )

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection, Container, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
+from types import NoneType
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import LONG_BYTES
@@ -191,7 +192,7 @@ class ChangePlanner:
                 if (query := _as_select(source)) is None:
                     raise
                 source = query
-        if isinstance(source, ast.Query | ast.ConstantRows):
+        if isinstance(source, (ast.Query, ast.ConstantRows)):
             source_plan, found = self._source_of_insert(source, [table.columns[target] for target in targets])
             _check_width(len(source_plan.columns), targets, statement)
             given: dict[int, Expression] = {
@@ -299,7 +300,7 @@ class ChangePlanner:
         return tuple(self._inserted_value(column, binder, given.get(at)) for at, column in enumerate(table.columns))
 
     def _inserted_value(self, column: Column, binder: Binder, node: ast.Expression | ast.Default | None) -> Expression:
-        if isinstance(node, ast.Default | None):
+        if isinstance(node, (ast.Default, NoneType)):
             return default_of(column, self._ids)
         return binder.assigned(node, column.type, column.name)
 
@@ -507,7 +508,7 @@ def _names_xmax(items: Sequence[ast.SelectItem]) -> bool:
 def _reads_columns(statement: ast.Update | ast.Delete) -> bool:
     """Whether an UPDATE computes new values from columns."""
     assigned = statement.assignments if isinstance(statement, ast.Update) else ()
-    return any(isinstance(node, ast.ColumnReference | ast.WholeRow | ast.Star) for node in ast.walk(assigned))
+    return any(isinstance(node, (ast.ColumnReference, ast.WholeRow, ast.Star)) for node in ast.walk(assigned))
 
 
 def _target_columns(table: Table, names: tuple[ast.Identifier, ...] | None) -> tuple[int, ...]:

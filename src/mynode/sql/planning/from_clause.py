@@ -355,7 +355,7 @@ class FromPlanner:
         if (
             others
             or source.oid
-            or isinstance(node, plan.Scan | plan.CatalogRows)
+            or isinstance(node, (plan.Scan, plan.CatalogRows))
             or not all(column.nullable for column in source.columns)
         ):
             return rows

@@ -90,7 +90,7 @@ class _Source:
         if isinstance(cell, ast.Cast):
             type_ = astuple(replace(cell.type, position=0))
             return self.key_of(cell.operand, (use, type_)), type_
-        if isinstance(cell, ast.Default | ast.NullLiteral | ast.BooleanLiteral):
+        if isinstance(cell, (ast.Default, ast.NullLiteral, ast.BooleanLiteral)):
             return cell
         if isinstance(cell, ast.FunctionCall) and not cell.arguments:
             return cell, cell.is_built_in

@@ -110,7 +110,7 @@ def _entries(row: Expression, position: int) -> list[Output]:
 
 def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, clause: str = "ORDER BY") -> Expression:
     """The value of an ORDER BY item. A number is a position in the select list; a name is looked up there first."""
-    if isinstance(node, ast.Collate) and isinstance(node.operand, ast.ColumnReference | ast.IntegerLiteral):
+    if isinstance(node, ast.Collate) and isinstance(node.operand, (ast.ColumnReference, ast.IntegerLiteral)):
         return binder.collated(ordered_by(node.operand, outputs, binder, clause), node.collation)
     selected = _by_position(node, outputs, clause)
     if selected is None and isinstance(node, ast.ColumnReference) and node.table is None:

@@ -58,7 +58,7 @@ def check_repeatable(clauses: Sequence[plan.ChangePlan], position: int) -> None:
     """Each WHEN clause of a MERGE finds its own rows. Raises `FeatureNotSupportedError` if they could disagree."""
     for clause in clauses if len(clauses) > 1 else ():
         source = clause.input
-        while isinstance(source, plan.Project | plan.Apply):  # The new values can be volatile.
+        while isinstance(source, (plan.Project, plan.Apply)):  # The new values can be volatile.
             source = source.input
         waiting: list[plan.QueryNode] = [source]
         for node in waiting:  # The list grows during the loop.

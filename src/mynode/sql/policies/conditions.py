@@ -145,7 +145,7 @@ def commands_of(statement: ast.Change) -> tuple[str, ...]:
         reads = clause is not None and bool(clause.columns or clause.constraint)
     else:
         reads, parts = False, (*parts, statement.where, getattr(statement, "assignments", ()), statement.sources)
-    reads |= any(isinstance(node, ast.ColumnReference | ast.WholeRow | ast.Star) for node in ast.walk(parts))
+    reads |= any(isinstance(node, (ast.ColumnReference, ast.WholeRow, ast.Star)) for node in ast.walk(parts))
     return type(statement).__name__.upper(), *("SELECT",) * reads
 
 

@@ -55,7 +55,7 @@ def search_for_ranges(
 def _near(prefix: bytes, values: Sequence[Value]) -> Search:
     """The rows that can overlap one of these ranges or single values."""
     given = (each for each in values if each is not None)
-    ranges = [each if isinstance(each, Range | Multirange) else between(each, each, "[]") for each in given]
+    ranges = [each if isinstance(each, (Range, Multirange)) else between(each, each, "[]") for each in given]
     if len(values) > _MOST_PARTS or not all(each.parts for each in ranges):
         return EVERYTHING
     parts = [part for each in ranges for part in (each.parts if len(each.parts) <= _MOST_PARTS else (each.span,))]

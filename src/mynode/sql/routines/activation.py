@@ -182,7 +182,7 @@ def with_routines(
     calls_writers = any(routine.volatility == "v" for routine, _ in calls)
     is_query = isinstance(node, plan.Select)
     freezes = calls_writers and bool(tables.used)
-    changing = list(tables.used.values()) if isinstance(node, plan.DataPlan | plan.Explain) and not is_query else []
+    changing = list(tables.used.values()) if isinstance(node, (plan.DataPlan, plan.Explain)) and not is_query else []
     altering = [node.table] if isinstance(node, plan.AlterTable) and node.table is not None else []
 
     def to_end(execute: Execute, context: ExecutionContext, running: Running, batches: KeptBatches) -> Completion:

@@ -69,7 +69,7 @@ class Reads:
         skipped = {id(node) for part in lost for node in with_pauses(ast.walk(part))}
         self.nodes = [node for node in with_pauses(ast.walk(tree)) if id(node) not in skipped]
         self._columns: dict[PlanColumn, Read] = {}
-        items = (node for node in self.nodes if isinstance(node, ast.NamedTable | ast.DerivedTable | ast.FunctionTable))
+        items = (node for node in self.nodes if isinstance(node, (ast.NamedTable, ast.DerivedTable, ast.FunctionTable)))
         for number, item in with_pauses(enumerate(items)):
             row = 0
             for ordinal, column in enumerate(source.columns if (source := notes.source(item)) else ()):
@@ -98,7 +98,7 @@ class Reads:
             return [] if value is None else [(node.column, self._column(value) or Read("", value.type))]
         if (row := self.notes.row(node)) is None or not row.type.fields:
             return []
-        is_source = not isinstance(node, ast.Field) or isinstance(node.row, ast.ColumnReference | ast.WholeRow)
+        is_source = not isinstance(node, ast.Field) or isinstance(node.row, (ast.ColumnReference, ast.WholeRow))
         if is_source and isinstance(row, Case):  # the optional side of an outer join
             ((_, row),) = row.branches
         entries = [
@@ -114,7 +114,7 @@ class Reads:
         return self._columns[column].source if column in self._columns else None
 
     def _column(self, value: Expression) -> Read | None:
-        return self._columns.get(value.column) if isinstance(value, ColumnValue | OuterValue) else None
+        return self._columns.get(value.column) if isinstance(value, (ColumnValue, OuterValue)) else None
 
     def _all(self) -> Iterator[list[Read]]:
         notes = self.notes

@@ -248,7 +248,7 @@ def _type_of_value(value: Value) -> SqlType:
     if isinstance(value, ObjectId):
         return REGCLASS
     first = next((each for each in value if each is not None), None) if isinstance(value, tuple) else None
-    if isinstance(first, Record | ObjectId):
+    if isinstance(first, (Record, ObjectId)):
         return array_of(_type_of_value(first)) or TEXT
     return type_of_python(python_types((value,))[0]) or TEXT
 

@@ -207,7 +207,7 @@ def with_dependents(execute: Execute, node: plan.SchemaPlan, tree: ast.Statement
     def run(context: ExecutionContext) -> Execution:
         before = context.unrecorded_catalog()
         completion = yield from execute(context)
-        if isinstance(node, plan.Move | plan.RenameSchema):
+        if isinstance(node, (plan.Move, plan.RenameSchema)):
             _follow(node, before, context)
             return completion
         tables = TableNames(context.unrecorded_catalog())

@@ -230,7 +230,7 @@ class _Inliner:
             raise _NotInlinedError
         converted = tuple(type_.assigned(value, self._ids) for type_, value in zip(wanted, values, strict=True))
         parts = list(nodes(query))
-        if instance.routine.settings and any(isinstance(each, plan.CatalogRows | plan.FunctionRows) for each in parts):
+        if instance.routine.settings and any(isinstance(each, (plan.CatalogRows, plan.FunctionRows)) for each in parts):
             raise _NotInlinedError  # They may look up names, too.
         _check_path(instance.routine, chain(converted, *map(expressions, parts)), arguments)
         return query, converted
@@ -279,7 +279,7 @@ def _check_outer_values(query: plan.QueryNode, arguments: Sequence[Expression]) 
     """
     outer = outer_columns_of(arguments)
     for node in nodes(query) if outer else ():
-        for value in expressions(node) if isinstance(node, plan.Filter | plan.Join | plan.Sort) else ():
+        for value in expressions(node) if isinstance(node, (plan.Filter, plan.Join, plan.Sort)) else ():
             for part in (part for part in conjuncts(value) if uses(part, outer)):
                 test = comparison(part)
                 is_on_column = test is not None and columns_in(test.operand) and not uses(test.operand, outer)

@@ -206,7 +206,7 @@ def _check_definitions(new: Routine, before: Catalog, after: Catalog) -> None:
 def _is_own_check_or_default(definition: Definition, catalog: Catalog) -> bool:
     """These may start to use a cast, because pg_dump can write them before it."""
     part = definition.part or definition.owner
-    may_precede = isinstance(part, Check | Parameter | UserType) or (isinstance(part, Column) and not part.generated)
+    may_precede = isinstance(part, (Check, Parameter, UserType)) or (isinstance(part, Column) and not part.generated)
     return may_precede and has_privilege(catalog, current_role(catalog), definition.owner, OWNERSHIP)
 
 

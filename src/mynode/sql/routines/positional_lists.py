@@ -92,7 +92,7 @@ def _can_follow(row: ast.RowValue, reads: Reads, table: Table, dropped: Sequence
         return False
     # An aggregate or a set-returning function decides how many rows the query has.
     calls = (node for at in dropped for node in ast.walk(row.entries[at]) if isinstance(node, ast.FunctionCall))
-    return not any(isinstance(reads.notes.bound(call), AggregateCall | ColumnValue) for call in calls)
+    return not any(isinstance(reads.notes.bound(call), (AggregateCall, ColumnValue)) for call in calls)
 
 
 def _with_entries(text: str, position: int, dropped: Sequence[int], added: Sequence[str]) -> str:

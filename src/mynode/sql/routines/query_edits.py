@@ -102,7 +102,7 @@ def _references(reads: Reads, old: Table, new: Table) -> Iterator[tuple[int, tup
                     yield at, (reads.notes.row(node), cursor_at(reads.text, at).token.text, quoted(now))
                 case ast.ColumnReference(table, _, at) if now != name or (table is None and name in fresh):
                     value = reads.notes.bound(node)
-                    if isinstance(value, ColumnValue | OuterValue) and value.column.source:
+                    if isinstance(value, (ColumnValue, OuterValue)) and value.column.source:
                         row = None if now == name else read.source
                         yield at, (row, _name_at(reads.text, at), f"{quoted(value.column.source)}.{quoted(now)}")
 

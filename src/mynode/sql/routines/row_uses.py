@@ -168,7 +168,7 @@ def _has_unfit_rows(definition: Definition, text: str, catalog: Catalog) -> bool
     try:
         bind_view(replace(query_of(definition) or unreachable("it is a query"), query=text), catalog)
     except SqlError as error:
-        return isinstance(error, DatatypeMismatchError | UndefinedFunctionError) and _has_whole_row(text)
+        return isinstance(error, (DatatypeMismatchError, UndefinedFunctionError)) and _has_whole_row(text)
     return False
 
 

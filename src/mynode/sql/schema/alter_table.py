@@ -173,7 +173,7 @@ class _Alteration:
         for action in actions:
             table = self._table
             self._apply(action)
-            if isinstance(action, ast.DropColumn | ast.DropConstraint):
+            if isinstance(action, (ast.DropColumn, ast.DropConstraint)):
                 dropped = dict.fromkeys(_parts(table) - _parts(self._table), action.cascade) | dropped
         self._drop_defaults()
         table = self._table
@@ -237,7 +237,7 @@ class _Alteration:
                 yield replace(sequence, comment=known.comment, owner=known.owner, grants=known.grants)
 
     def _apply(self, action: ast.TableAlteration) -> None:
-        if self._table.partitioning is not None and isinstance(action, ast.DropColumn | ast.SetType):
+        if self._table.partitioning is not None and isinstance(action, (ast.DropColumn, ast.SetType)):
             partitions.check_not_in_key(self._table, action)
         match action:
             case ast.AddColumn():

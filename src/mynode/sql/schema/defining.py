@@ -89,7 +89,7 @@ def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) ->
             yield node.position, f"pg_catalog.{'bit(1)' if node.name == 'bit' else node.name}"
         elif isinstance(node, ast.FunctionCall) and (routine := notes.routine(node)) is not None:
             yield node.position, Name(Kind.FUNCTION, routine.schema, routine.name).stored(node.routine)
-        elif isinstance(node, ast.TypeName | ast.FunctionCall) and node.schema is not None:
+        elif isinstance(node, (ast.TypeName, ast.FunctionCall)) and node.schema is not None:
             yield node.position, quoted(node.name)  # It belongs to an extension, which can move to another schema.
         elif isinstance(node, ast.CollationName) and not node.is_of_code_points:
             found = collations.find_collation(node)

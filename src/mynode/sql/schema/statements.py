@@ -99,7 +99,7 @@ class Planner:
                 return self._show_indexes(statement.table)
         if isinstance(statement, ast.AccessChange):
             return plan.ChangeAccess(statement)
-        if isinstance(statement, ast.TransactionControl | ast.SessionControl):
+        if isinstance(statement, (ast.TransactionControl, ast.SessionControl)):
             raise FeatureNotSupportedError(
                 "the session runs this statement without a plan", position=statement.position
             )

@@ -167,7 +167,7 @@ def define_column(
 
 
 def _primary_keys(statement: ast.CreateTable) -> list[ast.PrimaryKey | ast.Unique]:
-    keys = (each for each in statement.constraints if isinstance(each, ast.PrimaryKey | ast.Unique))
+    keys = (each for each in statement.constraints if isinstance(each, (ast.PrimaryKey, ast.Unique)))
     return [key for key in keys if isinstance(key, ast.PrimaryKey) or key.is_primary]
 
 

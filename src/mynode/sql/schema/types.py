@@ -193,7 +193,7 @@ def _alter(tag: str, schema: Schema, old: UserType, action: ast.TypeAlteration, 
 
     def follow(definition: Definition) -> str:
         """The new text of a trigger's condition or a parameter's default. `change` takes care of the others."""
-        if not isinstance(definition.part, Trigger | Parameter):
+        if not isinstance(definition.part, (Trigger, Parameter)):
             return definition.text
         if isinstance(action, ast.RenameLabel):
             return routines.with_renamed_label(definition, old.oid, action, catalog)

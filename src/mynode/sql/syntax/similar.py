@@ -95,7 +95,7 @@ def opening_of(shape: Shape) -> Opening | None:
     for ordinal in shape.slots:
         pieces[ordinal] = "0"  # This is valid wherever another literal is.
     tree = parse("".join(pieces))
-    if not isinstance(tree, ast.Query | ast.Insert | ast.Update | ast.Delete | ast.Merge | ast.WithChanges | ast.Call):
+    if not isinstance(tree, (ast.Query, ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges, ast.Call)):
         return None
     whole, nested = replaceable_literals(nodes := list(walk(tree)))
     starts = list(accumulate(map(len, pieces), initial=1))

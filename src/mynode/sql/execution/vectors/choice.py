@@ -102,7 +102,7 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[Lar
     waiting = [(top, True)]
     while waiting:
         node, is_read_whole = waiting.pop()
-        if is_read_whole or isinstance(node, plan.Aggregation | plan.Sort):
+        if is_read_whole or isinstance(node, (plan.Aggregation, plan.Sort)):
             part = [node, *_part(node.input)] if _sorts_vectors(node) else list(_part(node))
             scans = _large_scans(part) or _fetching(node) or _large_scans(_paired(part))
             has_work = any(map(_has_work, part)) or all(map(_uses_few_columns, scans))
@@ -119,7 +119,7 @@ def chosen_parts(top: plan.QueryNode) -> Iterator[tuple[plan.QueryNode, list[Lar
 def _aggregates_table(node: plan.QueryNode) -> bool:
     """Whether it only aggregates rows of one table, so that no run leaves a hash table for the next."""
     below = node.input if isinstance(node, plan.Aggregation) and not node.keys else None
-    while isinstance(below, plan.Filter | plan.Project) and has_vector_form(below):
+    while isinstance(below, (plan.Filter, plan.Project)) and has_vector_form(below):
         below = below.input
     return isinstance(below, plan.Scan) and below.partitions is None and below.stake is None
 
@@ -434,7 +434,7 @@ def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
 
 
 def _inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
-    return inputs(node)[:1] if isinstance(node, plan.LookupJoin | plan.Apply) else inputs(node)
+    return inputs(node)[:1] if isinstance(node, (plan.LookupJoin, plan.Apply)) else inputs(node)
 
 
 def has_vector_form(node: plan.QueryNode) -> bool:
@@ -586,7 +586,7 @@ def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False, in_order: bool 
     """
     node = join.right
     conditions: list[Expression] = []
-    while isinstance(node, plan.Filter | plan.Project):
+    while isinstance(node, (plan.Filter, plan.Project)):
         if isinstance(node, plan.Filter):
             conditions.insert(0, node.condition)
         elif node.values != tuple(map(ColumnValue, node.columns)):

@@ -79,7 +79,7 @@ def parse(text: str) -> ast.Statement:
 def _into_table(statement: ast.Statement, select_position: int, table: ast.TableName) -> ast.CreateTableAs:
     """`SELECT ... INTO table` as CREATE TABLE ... AS. INTO must be in the first SELECT of the statement."""
     first: object = statement
-    while isinstance(first, ast.Query | ast.SetOperation):
+    while isinstance(first, (ast.Query, ast.SetOperation)):
         first = first.body if isinstance(first, ast.Query) else first.operands[0]
     if not (isinstance(statement, ast.Query) and isinstance(first, ast.Select) and first.position == select_position):
         raise SqlSyntaxError("SELECT ... INTO is not allowed here", position=table.position)

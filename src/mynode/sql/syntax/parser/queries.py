@@ -363,7 +363,7 @@ def _parse_as_of(cursor: Cursor) -> None:
             raise cursor.error(word.upper())
         cursor.advance()
     time = parse_expression(cursor)
-    if not isinstance(time, ast.IntegerLiteral | ast.StringLiteral):
+    if not isinstance(time, (ast.IntegerLiteral, ast.StringLiteral)):
         raise FeatureNotSupportedError(
             "AS OF SYSTEM TIME takes a version, or a time or an interval in quotes", position=position
         )

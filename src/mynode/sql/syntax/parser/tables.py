@@ -227,7 +227,7 @@ def parse_table_constraint(cursor: Cursor) -> ast.TableConstraint:
         raise cursor.error()
     _refuse_modes(cursor)
     if cursor.symbol == "NOT" and cursor.following.value == "valid":
-        if not isinstance(constraint, ast.Check | ast.ForeignKey):
+        if not isinstance(constraint, (ast.Check, ast.ForeignKey)):
             raise FeatureNotSupportedError(
                 "only checks and foreign keys can be NOT VALID", position=cursor.token.position
             )
