@@ -30,9 +30,12 @@ _FOR_A_VERSION: Final = (
     "importlib.resources",
 )
 """betterproto2 and hyperframe need these, more than a megabyte, only to read their versions while imported."""
+_FOR_AN_ERROR: Final = ("pickle", "_compat_pickle")
+"""structlog takes only the class of an error from these."""
 _OF_LIBRARIES: Final = """
     calendar difflib h11 idna locale msgspec.inspect msgspec.toml msgspec.yaml shutil sqlparse.cli sqlparse.engine
-    sqlparse.filters sqlparse.formatter sqlparse.sql structlog.stdlib structlog.threadlocal stringprep tempfile zoneinfo"""
+    sqlparse.filters sqlparse.formatter sqlparse.sql structlog.stdlib structlog.threadlocal stringprep tempfile
+    zoneinfo"""
 _OWN: Final = """
     backup.extraction cluster.survey mvcc.spill postgres.copying postgres.function_calls session.index_build
     session.together sql.binding.definition_text sql.binding.ordered_sets sql.execution.alter_table
@@ -66,7 +69,8 @@ def lean_imports() -> Iterator[None]:
     """The block in which a process imports a node's code."""
     strip_imports(*_WORDY.split())
     with hidden(*_UNUSED), postponed(*POSTPONED):
-        with borrowed(*_FOR_A_VERSION):  # This comes first, so that the other imports use the freed memory.
+        with borrowed(*_FOR_A_VERSION, *_FOR_AN_ERROR):  # First, so that the other imports use the freed memory.
+            import_module("structlog")
             import_module("hyperframe")
             import_module("mynode.rpc.generated.mynode.v1")
         import_module("mynode.base.process.exit_codes")  # A node that fails may be unable to import anything.

@@ -18,7 +18,7 @@ from mynode.testing.cluster import free_addresses
 UNWANTED = {
     "typer", "pydantic", "rich", "prometheus_client", "re2", "google.protobuf", "cryptography", "starlette",
     "http.client", "xml", "lzma", "mynode.console", "mynode.shell", "mynode.testing", "email", "zipfile",
-    "argparse", "importlib.metadata", "importlib.resources", "mynode.postgres.copy_data", *POSTPONED,
+    "pickle", "argparse", "importlib.metadata", "importlib.resources", "mynode.postgres.copy_data", *POSTPONED,
     *(f"mynode.sql.{module}" for module in MEMBERS),
 }  # fmt: skip
 MAX_SOURCE_BYTES = 4_650_000
