@@ -42,6 +42,7 @@ from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import Pending, parted, per_row, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of
+from mynode.sql.plan.parts import outer_columns
 from mynode.sql.planning import conflicts, copied_values, plain_rows, references
 from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
@@ -73,10 +74,8 @@ class _ChangedRows(Frozen):
         """Whether a row can occur more than once, because it can match several rows of the other tables."""
         return bool(self.sources.sources)
 
-    def source_columns(self, returning: Sequence[ast.SelectItem]) -> tuple[PlanColumn, ...]:
-        """The columns of the other tables, if RETURNING can use them."""
-        if not returning:
-            return ()
+    def source_columns(self) -> tuple[PlanColumn, ...]:
+        """The columns of the other tables."""
         columns = [*self.sources.columns(), *(column for source in self.sources.sources for column in source.columns)]
         return tuple(dict.fromkeys(columns))
 
@@ -345,14 +344,15 @@ class ChangePlanner:
         )
         name = statement.table.alias or table.name
         new_columns = self._ids.of_table(table, name)
-        passed = (changed.scan.columns[-1], *changed.source_columns(statement.returning))
+        key, others = changed.scan.columns[-1], changed.source_columns()
         old_columns = changed.scan.table_columns
         values = tuple(new_values.get(ordinal, ColumnValue(column)) for ordinal, column in enumerate(old_columns))
         rows = with_subqueries(changed.node, binder.take_pending())
-        new_rows = plan.Project(rows, (*values, *map(ColumnValue, passed)), (*new_columns, *passed))
-        source, computed = target.source(new_columns, passed[0])
+        source, computed = target.source(new_columns, key)
         scope = side_by_side(Scope((source,)), changed.sources, statement.position)
-        returning = self._returning(statement.returning, scope, new_rows.columns, computed)
+        returning = self._returning(statement.returning, scope, (*new_columns, key, *others), computed)
+        passed = (key, *_returned(others, returning))
+        new_rows = plan.Project(rows, (*values, *map(ColumnValue, passed)), (*new_columns, *passed))
         key_columns = table.primary_key.columns if table.primary_key else ()
         assigned = _with_generated(table, new_values.keys())
         moves = any(ordinal in assigned for ordinal in key_columns)
@@ -421,14 +421,15 @@ class ChangePlanner:
 
     def _delete(self, statement: ast.Delete, target: Target) -> plan.Delete:
         table, changed = target.table, self._changed_rows(statement, target, DELETE)
-        node, passed = changed.node, (*changed.scan.columns, *changed.source_columns(statement.returning))
-        if changed.repeats or target.is_view:
-            node = plan.Project(node, tuple(map(ColumnValue, passed)), passed)
+        node, others = changed.node, changed.source_columns()
         scope, computed = changed.scope, list[Pending]()
         if target.is_view:
             source, computed = target.source(changed.scan.table_columns, changed.scan.key)
             scope = side_by_side(Scope((source,)), changed.sources, statement.position)
-        returning = self._returning(statement.returning, scope, node.columns, computed)
+        returning = self._returning(statement.returning, scope, (*changed.scan.columns, *others), computed)
+        if changed.repeats or target.is_view:
+            passed = (*changed.scan.columns, *_returned(others, returning))
+            node = plan.Project(node, tuple(map(ColumnValue, passed)), passed)
         foreign_keys = references.of_delete(table, self._tables, self._ids)
         return plan.Delete(table, node, changed.repeats, foreign_keys, returning)
 
@@ -492,6 +493,15 @@ class ChangePlanner:
         )
         pending = _with_needed(computed, values, binder.take_pending())
         return plan.Returning(per_row(row, None, (values, pending), self._ids), columns)
+
+
+def _returned(columns: Sequence[PlanColumn], returning: plan.Returning | None) -> list[PlanColumn]:
+    """Those of the columns that RETURNING uses. The others need not be read, or computed by a view."""
+    if returning is None:
+        return []
+    query = returning.values.query
+    used = columns_of(returning.values.values) if query is None else outer_columns(query)
+    return [column for column in columns if column in used]
 
 
 def _with_needed(computed: Sequence[Pending], values: Sequence[Expression], own: Sequence[Pending]) -> list[Pending]:
