@@ -133,7 +133,7 @@ def capitalize(text: str) -> str:
 
 def _capitalized(text: str) -> str:
     changed = "".join(map(str.capitalize, _WORD_START.split(text.replace("Σ", "σ"))))
-    if len(changed) == len(text) and not NEWLY_CASED.search(text):
+    if len(changed) == len(text) and (text.isascii() or not NEWLY_CASED.search(text)):
         return changed
     return _WORD.sub(lambda word: upper_character(word[0][0]) + lower(word[0][1:]), text)
 
