@@ -109,6 +109,14 @@ def test_an_older_index_keeps_its_reading_of_similar_to(database):
     assert [len(database.rows(insert, (text,))) for text in ("1%", "d%", "dx")] == [2, 1, 2]
 
 
+def test_an_older_index_keeps_its_escaped_quotes(database):
+    database.execute(r"""CREATE UNIQUE INDEX ON t (b) WHERE a SIMILAR TO 'x\"' OR substring(a, 'y#"_#"', '#') = '1'""")
+    table = Catalog.load(database.view).tables["t"]
+    store(database, replace(table, indexes=(replace(table.indexes[0], reads_escapes=False),)))
+    insert = "INSERT INTO t SELECT $1, '2020-01-01' FROM generate_series(1, 2) ON CONFLICT DO NOTHING RETURNING a"
+    assert [len(database.rows(insert, (text,))) for text in ("x", 'x"', "y1", "y2")] == [2, 1, 0, 2]
+
+
 def test_an_older_index_keeps_its_reading_of_patterns_in_rows(database):
     database.execute("CREATE UNIQUE INDEX ON t (b) WHERE 'b' ~ a")
     database.execute("CREATE INDEX plain ON t (regexp_replace(a, '[a-c]', ''))")

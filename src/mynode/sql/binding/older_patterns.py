@@ -1,7 +1,7 @@
 """Keeps the meaning of the expressions in an index of d7b95e6, whose entries would otherwise become wrong.
 
-That release read `[a\\-z]` as `[a-z]`, and `\\d` in SIMILAR TO as `d`. It wrote the REAL 1e+06 as `1000000`.
-See `Index.reads_escapes`.
+That release read `[a\\-z]` as `[a-z]`, and `\\d` and `\\"` in SIMILAR TO as `d` and `"`. It wrote the REAL 1e+06 as
+`1000000`. See `Index.reads_escapes`.
 """
 
 from __future__ import annotations
@@ -33,9 +33,13 @@ def _without_escapes(before: str, escape: str, pattern: str) -> str:
 
 
 _REGULAR: Final = Function("older_pattern", (TEXT,), TEXT, lambda pattern: _without_escapes("-", "\\", pattern))
-_STANDARD: Final = Function(
-    "older_pattern", (TEXT, TEXT), TEXT, lambda pattern, escape: _without_escapes("[-0-9A-Za-z]", escape, pattern)
-)
+
+
+def _standard(before: str) -> Function:
+    return Function("older_pattern", (TEXT, TEXT), TEXT, lambda text, escape: _without_escapes(before, escape, text))
+
+
+_STANDARD: Final = {"similar to": _standard('["0-9A-Za-z-]'), "substring": _standard("[0-9A-Za-z-]")}
 
 
 def as_released(expression: Expression) -> Expression:
@@ -68,8 +72,8 @@ def _with_older_pattern(part: Expression) -> Expression | None:
     if not isinstance(part, Call) or part.function.routine is not None:
         return None
     name, types, arguments = part.function.name, part.function.parameters, part.arguments
-    if name in ("similar to", "substring") and types == (TEXT, TEXT, TEXT):
-        pattern = Call(_STANDARD, arguments[1:])
+    if name in _STANDARD and types == (TEXT, TEXT, TEXT):
+        pattern = Call(_STANDARD[name], arguments[1:])
     elif name.startswith("regexp_") or (name in (*_OPERATORS, "substring") and types == (TEXT, TEXT)):
         pattern = Call(_REGULAR, arguments[1:2])
     else:

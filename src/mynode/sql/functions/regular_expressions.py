@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache
 from itertools import chain, islice
-from typing import Any, Final, NamedTuple, Protocol
+from typing import Any, Final, NamedTuple, NoReturn, Protocol
 
 from mynode.base.limits import MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -207,14 +207,19 @@ def _similar_to_escape(pattern: str, escape: str = "\\") -> str:
 def _of_standard(pattern: str, escape: str) -> str:
     """A pattern of SIMILAR TO as a regular expression: `a%_` becomes `^(?:a.*.)$`.
 
-    `|*+?{}()[]` mean the same in both, and so do escapes. All other characters stand for themselves.
+    `|*+?{}()[]` mean the same in both, and so do escapes. Up to two escaped double quotes separate parts.
+    All other characters stand for themselves.
     """
     check_escape(escape)
     output: list[str] = []
     is_escaped = in_brackets = False
+    separators = iter(("){1,1}?(", "){1,1}(?:"))
     for character in pattern:
         pause_if_due()
-        if is_escaped:
+        if is_escaped and character == '"' and not in_brackets:
+            output.append(next(separators, None) or _too_many_separators())
+            is_escaped = False
+        elif is_escaped:
             output.append(f"\\{character}" if character.isascii() else character)
             is_escaped = False
         elif character == escape:
@@ -230,6 +235,10 @@ def _of_standard(pattern: str, escape: str) -> str:
         else:
             output.append(f"\\{character}" if character in "\\.^$" else character)
     return f"^(?:{''.join(output)})$"
+
+
+def _too_many_separators() -> NoReturn:
+    raise EscapeCharacterError("SQL regular expression may not contain more than two escape-double-quote separators")
 
 
 # --- parts -----------------------------------------------------------------------------------------------------------
@@ -317,9 +326,7 @@ def _similar_part(text: str, pattern: str, escape: str) -> str | None:
     cuts = [at for pair in with_pauses(pairs) if pair[0].endswith('"') for at in pair.span()]
     parts = [pattern[start:end] for start, end in zip([0, *cuts[1::2]], [*cuts[::2], None], strict=True)]
     if len(parts) > 3:
-        raise EscapeCharacterError(
-            "SQL regular expression may not contain more than two escape-double-quote separators"
-        )
+        _too_many_separators()
     before, middle, after = (("", *parts, "") if len(parts) == 1 else (*parts, ""))[:3]
     tests = [_of_standard(each, escape)[1:-1] for each in (before, middle, after)]
     rest = _expression(f"^({tests[1]}){tests[2]}$")
