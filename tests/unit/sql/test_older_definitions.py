@@ -117,6 +117,11 @@ def test_an_older_index_keeps_its_escaped_quotes(database):
     assert [len(database.rows(insert, (text,))) for text in ("x", 'x"', "y1", "y2")] == [2, 1, 0, 2]
 
 
+def test_a_quote_that_escapes_itself_is_still_a_quote(database):
+    """An older index could not keep this meaning otherwise."""
+    assert database.rows("""SELECT 'x"' SIMILAR TO 'x""' ESCAPE '"'""") == [(True,)]
+
+
 def test_an_older_index_keeps_its_reading_of_patterns_in_rows(database):
     database.execute("CREATE UNIQUE INDEX ON t (b) WHERE 'b' ~ a")
     database.execute("CREATE INDEX plain ON t (regexp_replace(a, '[a-c]', ''))")

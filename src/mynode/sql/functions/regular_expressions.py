@@ -216,7 +216,7 @@ def _of_standard(pattern: str, escape: str) -> str:
     separators = iter(("){1,1}?(", "){1,1}(?:"))
     for character in pattern:
         pause_if_due()
-        if is_escaped and character == '"' and not in_brackets:
+        if is_escaped and character == '"' != escape and not in_brackets:
             output.append(next(separators, None) or _too_many_separators())
             is_escaped = False
         elif is_escaped:
