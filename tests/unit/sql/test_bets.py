@@ -267,3 +267,11 @@ def test_a_page_does_not_look_up_the_groups_of_a_skewed_key(owners, sql):
 def test_a_lateral_does_not_fail_for_a_row_beyond_the_page(owners, owner, value):
     totals = f"LATERAL (SELECT {value} n FROM t WHERE {owner} = o.id) x"
     assert owners.rows(f"SELECT n FROM owner o, {totals} WHERE n > 0 ORDER BY id LIMIT 2") == [(3,), (2,)]
+
+
+def test_a_look_up_in_a_view_that_cannot_match_is_planned():
+    database = SqlDatabase.after(
+        ["CREATE TABLE t (id INT, a INT)", "CREATE TABLE u (id INT, a INT)", "CREATE INDEX ON u (id)"]
+    )
+    view = "SELECT FALSE AS f, max(t.a), NULL::BOOLEAN AS n FROM t JOIN u x ON x.a = t.a JOIN u ON u.id = t.id"
+    assert database.rows(f"WITH q AS ({view}) SELECT 1 FROM q a JOIN q b ON a.f = b.n") == []

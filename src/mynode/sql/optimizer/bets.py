@@ -38,7 +38,7 @@ SHARE_ON_VECTORS: Final = 0.5 / VECTOR_GAIN
 
 def rows_worth(ordered: plan.QueryNode, other_cost: float) -> float:
     """How many rows the first scans of a plan may read, if another plan has this cost."""
-    return _PATIENCE * other_cost / cost_of(ordered) * sum(map(estimated_rows, _first_scans(ordered)))
+    return _PATIENCE * other_cost / max(1, cost_of(ordered)) * sum(map(estimated_rows, _first_scans(ordered)))
 
 
 def bet(ordered: plan.QueryNode, rows: float) -> plan.QueryNode | None:
@@ -133,7 +133,8 @@ def bet_on_few(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin |
 
 def bet_on_runs(lookups: plan.LookupJoin, other_cost: float) -> plan.LookupJoin | None:
     """The join with as many runs of its right side at stake as this cost is worth; None if bets are not wanted."""
-    stake = max(_LEAST_ROWS, round(_PATIENCE * other_cost / cost_of_lookup(lookups.kind, lookups.right)))
+    each = max(1, cost_of_lookup(lookups.kind, lookups.right))  # A view that is known to be empty costs nothing.
+    stake = max(_LEAST_ROWS, round(_PATIENCE * other_cost / each))
     return replace(lookups, stake=stake) if (knowledge := knowledge_in(lookups)) and knowledge.may_bet else None
 
 
