@@ -45,7 +45,7 @@ from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.parsed import ParsedStatement
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import inputs, is_volatile_plan, nodes
+from mynode.sql.plan.parts import inputs, is_volatile_plan, nodes, volatile_sources
 from mynode.sql.plan.result import ColumnInfo, Notice, TableColumns
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
@@ -317,6 +317,8 @@ def _with_fallback(
     if not isinstance(node, plan.Select) or not knowledge.is_used or not knowledge.can_restart:
         return execute
     if not any(isinstance(part, (plan.Scan, plan.LookupJoin)) and part.stake for part in nodes(node.input)):
+        return execute
+    if volatile_sources(node.input):  # As in PostgreSQL, a page calls them for few rows. But none may run again.
         return execute
     return hedged(execute, knowledge, cache(lambda: again(knowledge.without_bets())), is_page=_is_page(node.input))
 

@@ -107,9 +107,11 @@ def test_no_query_starts_again_after_it_has_returned_rows(database):
     assert database.rows(sql) == [(n,) for n in (*range(1, 3001), 5401)]
 
 
-def test_no_query_with_effects_starts_again(database):
+@pytest.mark.parametrize("call", ["nextval('s')", "* FROM nextval('s')"])
+def test_no_query_with_effects_starts_again(database, call):
+    database.execute("DROP SEQUENCE IF EXISTS s")
     database.execute("CREATE SEQUENCE s")
-    sql = "SELECT nextval('s') UNION ALL (SELECT n FROM t WHERE late ORDER BY n LIMIT 1)"
+    sql = f"SELECT {call} UNION ALL (SELECT n FROM t WHERE late ORDER BY n LIMIT 1)"
     assert database.rows(sql) == [(1,), (5401,)]
 
 
