@@ -183,3 +183,38 @@ def test_a_volatile_function_in_from_runs_as_often_as_it_is_written(sales) -> No
     query = "SELECT max(id * n) FROM sale, nextval('s') AS n"
     assert sales.rows(f"{query} UNION ALL {query}") == [(4000,), (8000,)]
     assert sales.rows("WITH n AS (SELECT * FROM nextval('s')) TABLE n UNION ALL TABLE n") == [(3,), (3,)]
+
+
+@pytest.fixture(scope="module")
+def tied():
+    """An index on `k` returns tied rows in another order if it is read backwards."""
+    rows = "INSERT INTO t SELECT n, n % 300, 'x' FROM generate_series(1, 3000) AS n"
+    table = "CREATE TABLE t (id INT PRIMARY KEY, k INT, note TEXT)"
+    return SqlDatabase.after([table, rows, "CREATE INDEX ON t (k)", "ANALYZE"])
+
+
+CHOICES = (
+    "SELECT DISTINCT ON (k) k, id, note FROM t ORDER BY k DESC",
+    "SELECT k, row_number() OVER (PARTITION BY k ORDER BY k DESC) * id AS id, note FROM t",
+    "SELECT k, sum(id) OVER (PARTITION BY k ROWS 1 PRECEDING) AS id, note FROM t",
+    "SELECT k, id, note FROM t ORDER BY k DESC LIMIT 2925",
+)
+
+
+@pytest.mark.parametrize("choice", CHOICES)
+def test_all_uses_break_ties_alike(tied, choice):
+    uses = "SELECT id FROM q WHERE k = 7 EXCEPT SELECT id FROM q WHERE note > ''"
+    assert tied.rows(f"WITH q AS ({choice}) {uses}") == []
+    assert "Materialize" in str(tied.rows(f"EXPLAIN WITH q AS ({choice}) {uses}"))
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        f"WITH q AS ({CHOICES[0]}) SELECT * FROM q WHERE k = 7",
+        f"WITH q AS NOT MATERIALIZED ({CHOICES[0]}) SELECT * FROM q, q AS r WHERE q.k = 7 AND r.k = 8",
+        "WITH q AS (SELECT *, rank() OVER (PARTITION BY k) FROM t) SELECT * FROM q, q AS r WHERE q.k = 7 AND r.k = 8",
+    ],
+)
+def test_conditions_reach_the_index_if_no_uses_can_disagree(tied, sql):
+    assert "Index Cond: (k = 7)" in str(tied.rows(f"EXPLAIN {sql}"))

@@ -50,7 +50,6 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     walk,
 )
-from mynode.sql.plan.parts import calls_volatile
 from mynode.sql.planning import plain_rows, recursion, set_operations
 from mynode.sql.planning.from_clause import FromPlanner, Rows, called
 from mynode.sql.planning.grouping import Grouping, aggregate_calls, grouping_sets, with_determined, wrong_grouping
@@ -173,7 +172,7 @@ class QueryPlanner:
             names.add(table.name)
         for table in recursion.in_order(tables):
             outer, inner = inner, self._beside(self._outer)
-            new_plan = partial(outer._with_query, table, recursion.recursive_terms(table), self._ids.id())
+            new_plan = partial(outer._with_query, table, recursion.recursive_terms(table))
             inner._common = {**outer._common, table.name: self._uses.plans(table, statement, new_plan)}
         return inner
 
@@ -190,8 +189,8 @@ class QueryPlanner:
         self._uses.count(name.position)
         return self._common[name.name]()
 
-    def _with_query(self, table: ast.CommonTable, terms: ast.SetOperation | None, key: int) -> plan.QueryNode:
-        """The plan for a use of a common table. See `recursive_terms` for `terms`, and `plan.Shared` for `key`."""
+    def _with_query(self, table: ast.CommonTable, terms: ast.SetOperation | None) -> plan.QueryNode:
+        """The plan for a use of a common table. See `recursive_terms` for `terms`."""
         if terms is None:
             node = self.query(table.query)
         else:
@@ -200,8 +199,7 @@ class QueryPlanner:
             column.called(column.name.removeprefix(HIDDEN), table.name)
             for column in called(node.columns, table.name, table.columns)
         )
-        projection = plan.Project(node, tuple(map(ColumnValue, renamed)), renamed)
-        return plan.Shared(projection, key) if table.materialized or calls_volatile(projection) else projection
+        return plan.Project(node, tuple(map(ColumnValue, renamed)), renamed)
 
     def _recursion(self, table: ast.CommonTable, terms: ast.SetOperation) -> plan.QueryNode:
         """A query that refers to itself: `first UNION [ALL] following`."""

@@ -9,6 +9,9 @@ is planned once and runs once, as in PostgreSQL, and its uses only read its rows
                                                             the plan of c
 
 If a use wants only some of these rows, the engine also plans the statement with copies, and compares the costs.
+
+All uses must get the same rows. But copies with different plans can break ties differently, as for a LIMIT. So such a
+query counts as MATERIALIZED if it has several uses.
 """
 
 from __future__ import annotations
@@ -23,8 +26,9 @@ from mynode.base.limits import MAX_WITH_USES
 from mynode.base.sql_errors import StatementTooComplexError
 from mynode.sql import plan
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.plan.parts import nodes, outer_columns, with_scans
+from mynode.sql.plan.parts import calls_volatile, nodes, outer_columns, with_scans
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.ast.windows import FrameMode
 
 NewPlan: TypeAlias = Callable[[], plan.QueryNode]
 
@@ -32,6 +36,7 @@ _MOST_COPIES: Final = 6
 """A query with more copies in its plan is not copied itself."""
 _MOST_SPARED: Final = 64
 """So many further uses take about a second to plan."""
+_BY_POSITION: Final = ("row_number", "ntile", "lag", "lead", "first_value", "last_value", "nth_value")
 
 
 class WithUses:
@@ -76,35 +81,38 @@ class WithUses:
         """
         self.count(table.position)
         before, uses_before = self._copies, self._count + self._spared
-        ready = [new_plan()]
+        key, first = self._ids.id(), new_plan()
+        must_agree = table.materialized is None and _breaks_ties(first) and self._is_reused(table, statement)
+        runs_once = table.materialized or must_agree or calls_volatile(first)
+        ready = [first]
         copies, self._copies = self._copies - before, before  # They count where the plan is used.
-        if copies > _MOST_COPIES and self._may_share(table, statement) and not outer_columns(ready[0]):
-            return self._shared(table.name, ready[0], self._count + self._spared - uses_before)
+        may_share = copies > _MOST_COPIES and not self._copies_all and table.materialized is not False
+        if may_share and self._is_reused(table, statement) and not outer_columns(first):
+            planned = plan.With(first, table.name, key, first, runs_once=runs_once)
+            return self._shared(planned, self._count + self._spared - uses_before)
 
         def use() -> plan.QueryNode:
             self._copies += copies if ready else 1
-            return ready.pop() if ready else new_plan()
+            rows = ready.pop() if ready else new_plan()
+            return plan.Shared(rows, key) if runs_once else rows
 
         return use
 
-    def _may_share(self, table: ast.CommonTable, statement: ast.Statement) -> bool:
-        """Whether the table's name occurs twice outside its own query, and nobody asks for copies."""
-        if self._copies_all or table.materialized is False:
-            return False
+    def _is_reused(self, table: ast.CommonTable, statement: ast.Statement) -> bool:
+        """Whether the table's name occurs twice outside its own query."""
         if self._names is None or self._names[0] is not statement:
             self._names = statement, _names_in(statement)
         return self._names[1][table.name] - _names_in(table)[table.name] > 1
 
-    def _shared(self, name: str, query: plan.QueryNode, inner_uses: int) -> NewPlan:
-        key, rows = self._ids.id(), query.input if isinstance(query, plan.Shared) else query
-        self.planned_once.append(plan.With(rows, name, key, rows, runs_once=rows is not query))
-        picked = tuple(column.id for column in rows.columns)
+    def _shared(self, planned: plan.With, inner_uses: int) -> NewPlan:
+        self.planned_once.append(planned)
+        picked = tuple(column.id for column in planned.query.columns)
         spared = chain((0,), repeat(inner_uses))
 
         def use() -> plan.QueryNode:
             self._spared += next(spared)
-            columns = tuple(replace(column, id=self._ids.id()) for column in rows.columns)
-            return plan.WithScan(name, key, columns, picked)
+            columns = tuple(replace(column, id=self._ids.id()) for column in planned.query.columns)
+            return plan.WithScan(planned.name, planned.key, columns, picked)
 
         return use
 
@@ -121,6 +129,17 @@ class WithUses:
                 needed |= _needed(each.query)
                 node = replace(each, input=node)
         return node
+
+
+def _breaks_ties(query: plan.QueryNode) -> bool:
+    """Whether its rows can depend on an order that the query leaves open."""
+    for node in nodes(query):
+        if isinstance(node, (plan.Limit, plan.TiedLimit, plan.FirstOfEach)):
+            return True
+        calls = node.calls if isinstance(node, plan.Windowed) else ()
+        if any(call.frame.mode is FrameMode.ROWS or call.function.name in _BY_POSITION for call in calls):
+            return True
+    return False
 
 
 def _names_in(tree: object) -> Counter[str]:
