@@ -226,6 +226,17 @@ class LockNotes(Struct):
         self.shared_at.clear()
         self._most = 2 * len(wanted) + MAX_ROW_LOCKS // 8
 
+    def undoer(self) -> Callable[[], None]:
+        """A function that forgets the locks and the skipped rows that are noted from now on."""
+        before = self.wanted.copy(), self.whole.copy(), self.step_of.copy(), self.shared_at.copy()
+        skipped = len(self.skipped)
+
+        def undo() -> None:
+            self.wanted, self.whole, self.step_of, self.shared_at = before
+            del self.skipped[skipped:]
+
+        return undo
+
     def ask(self, key: bytes, modes: Modes) -> None:
         """Note a lock that the statement asks for."""
         self.need(key, modes)

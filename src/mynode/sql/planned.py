@@ -34,10 +34,11 @@ from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
 from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
-from mynode.sql.execution.variants import by_answers, by_lengths, by_values, hedged
+from mynode.sql.execution.variants import by_answers, by_lengths, by_values
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants, with_queries
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
+from mynode.sql.optimizer.bets import can_restart
 from mynode.sql.optimizer.optimizer import optimize, with_computed_paths, with_given_values
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
 from mynode.sql.optimizer.rewriting import Rule, change_top
@@ -45,7 +46,6 @@ from mynode.sql.optimizer.usable_paths import depends_on_literals
 from mynode.sql.parsed import ParsedStatement
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import inputs, is_volatile_plan, nodes, volatile_sources
 from mynode.sql.plan.result import ColumnInfo, Notice, TableColumns
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
@@ -142,7 +142,7 @@ def plan_statement(
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
         bound = with_given_values(with_computed_paths(bound))
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
-        knowledge.can_restart = bool(knowledge.statistics) and _can_restart(bound, tables)
+        knowledge.can_restart = bool(knowledge.statistics) and can_restart(bound)
         node = _optimized(bound, tables, knowledge, without_rule)
         return _Candidate(tables, bound, inlined, gone, knowledge, node, planner.uses.could_copy_all)
 
@@ -163,7 +163,7 @@ def plan_statement(
         )
         builder = new_builder()
         variant = partial(_variant, without_rule, new_builder, tables)
-        execute = _with_fallback(builder.statement(node), node, knowledge, partial(variant, bound))
+        execute = builder.hedged(node, knowledge, partial(variant, bound))
         has_arrays = bool(parameters.count) and "any" in text.lower()
         execute = _by_parameters(execute, bound, knowledge, variant, has_arrays=has_arrays)
         has_expressions = any(index.expressions for table in tables.used.values() for index in table.indexes)
@@ -298,37 +298,11 @@ def _variant(
     try:
         node = _optimized(bound, tables, knowledge, without_rule)
         again = partial(_variant, without_rule, new_builder, tables, bound)
-        return _with_fallback(new_builder().statement(node), node, knowledge, again)
+        return new_builder().hedged(node, knowledge, again)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     finally:
         CALLED.reset(token)
-
-
-def _can_restart(bound: plan.Plan, tables: TableNames) -> bool:
-    query = bound.plan if isinstance(bound, plan.Explain) else bound
-    return isinstance(query, plan.Select) and not tables.locked and not is_volatile_plan(query.input)
-
-
-def _with_fallback(
-    execute: Execute, node: plan.Plan, knowledge: Knowledge, again: Callable[[Knowledge], Execute]
-) -> Execute:
-    """With a second plan, if a query makes a bet (`optimizer.bets`) and can start again."""
-    if not isinstance(node, plan.Select) or not knowledge.is_used or not knowledge.can_restart:
-        return execute
-    if not any(isinstance(part, (plan.Scan, plan.LookupJoin)) and part.stake for part in nodes(node.input)):
-        return execute
-    if volatile_sources(node.input):  # As in PostgreSQL, a page calls them for few rows. But none may run again.
-        return execute
-    return hedged(execute, knowledge, cache(lambda: again(knowledge.without_bets())), is_page=_is_page(node.input))
-
-
-def _is_page(node: plan.QueryNode) -> bool:
-    while not isinstance(node, (plan.Limit, plan.TiedLimit)) or node.limit is None:
-        if not inputs(node):
-            return False
-        node = inputs(node)[0]
-    return True
 
 
 def _optimized(bound: plan.Plan, tables: TableNames, knowledge: Knowledge, without_rule: Rule | None) -> plan.Plan:

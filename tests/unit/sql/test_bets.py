@@ -129,7 +129,7 @@ def test_quick_plans_make_only_bets_that_they_can_give_up(database, page):
     marks = ("Nested Loop", "Different")
     assert any(mark in plan(page.format("")) for mark in marks)
     for sql in (
-        f"INSERT INTO owner {page.format('')}",
+        f"WITH gone AS (DELETE FROM owner) {page.format('')}",
         f"SELECT random(), ({page.format('')})",
         f"SELECT ({page.format('AND n <> x')}) FROM generate_series(1, 3) AS x",
     ):

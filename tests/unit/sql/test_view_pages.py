@@ -141,8 +141,9 @@ def test_a_small_view_is_computed_before_a_join_repeats_its_rows(database, monke
 
 
 def test_a_query_that_cannot_give_up_makes_no_bet_on_a_view(database):
-    sql = "SELECT p.id FROM plain_post p JOIN plain_author a ON a.id = author ORDER BY at LIMIT 2 FOR UPDATE OF p"
-    assert "Hash Join" in str(database.rows(f"EXPLAIN {sql}"))
+    sql = "SELECT p.id, {} FROM plain_post p JOIN plain_author a ON a.id = author ORDER BY at LIMIT 2 FOR UPDATE OF p"
+    assert "Hash Join" in str(database.rows(f"EXPLAIN {sql.format('random()')}"))
+    assert "Hash Join" not in str(database.rows(f"EXPLAIN {sql.format('clock_timestamp()')}"))
 
 
 def test_a_merge_is_given_up_if_the_wanted_rows_come_last(database):

@@ -73,9 +73,9 @@ def test_an_extreme_by_another_index_is_a_bet_that_ends_soon(database, fetches):
     assert 100 < len(fetches) < 200
 
 
-def test_an_extreme_in_a_change_makes_no_bet(database, fetches):
+def test_an_extreme_in_a_change_is_given_up_too(database, fetches):
     assert database.rows(f"DELETE FROM doc WHERE id = (SELECT max(id) {LIVE} code = 700) RETURNING id") == [(700,)]
-    assert not fetches
+    assert 0 < len(fetches) < 200
 
 
 def test_an_extreme_for_each_row_makes_no_bet(database):

@@ -17,6 +17,7 @@ __all__ = [
     "CALLED",
     "collations",
     "extensions",
+    "hedging",
     "held_queries",
     "inverted",
     "json_path_changes",
@@ -33,6 +34,7 @@ __all__ = [
 
 if TYPE_CHECKING:
     from mynode.sql.collations import api as collations
+    from mynode.sql.execution import hedging
     from mynode.sql.extensions import api as extensions
     from mynode.sql.functions import json_path_changes
     from mynode.sql.held_queries import api as held_queries
@@ -54,6 +56,7 @@ else:
     extensions = LateModule("mynode.sql.extensions.api", "extensions")
     text_search = LateModule("mynode.sql.text_search.api", "text search")
     inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")
+    hedging = LateModule("mynode.sql.execution.hedging", "this query's plan")
     held_queries = LateModule("mynode.sql.held_queries.api", "materialized views and policies")
     large_objects = LateModule("mynode.sql.large_objects.api", "large objects")
     materialized = LateModule("mynode.sql.materialized.api", "materialized views")

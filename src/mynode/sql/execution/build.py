@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from functools import cache
 from typing import TYPE_CHECKING, Final, assert_never
 
 from mynode.base.process.imports import LargeLateModule
@@ -16,7 +17,7 @@ from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, sea
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.binding.late import partitions, routines
+from mynode.sql.binding.late import hedging, partitions, routines
 from mynode.sql.execution import (
     access_changes,
     alter_table,
@@ -49,9 +50,11 @@ from mynode.sql.execution.output import Returning, long_ordinals, select, select
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.vectors.choice import is_large, picked_columns
 from mynode.sql.optimizer.costs import estimates_of
+from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn, is_volatile
-from mynode.sql.plan.parts import is_volatile_plan, nodes_read_whole, only_inserts
+from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.plan.parts import inputs, is_volatile_plan, nodes, nodes_read_whole, only_inserts, volatile_sources
 from mynode.values.types import Row
 
 if TYPE_CHECKING:
@@ -69,7 +72,7 @@ class Builder(QueryBuilder):
         catalog: the plan's catalog, if it has partitions. Other plans do not keep theirs alive.
     """
 
-    __slots__ = ("_among_changes", "_in_merge", "_partitioned")
+    __slots__ = ("_among_changes", "_bets", "_in_merge", "_partitioned")
 
     def __init__(
         self, tables: Iterable[TableRows], called: Sequence[Routine] = (), catalog: Catalog | None = None
@@ -77,6 +80,26 @@ class Builder(QueryBuilder):
         super().__init__(tables, called)
         self._among_changes = self._in_merge = False
         self._partitioned = catalog or _NO_PARTITIONS
+        self._bets: tuple[plan.QueryNode, Knowledge] | None = None
+        """The part of the statement that can lose a bet, and the knowledge of its plan."""
+
+    def hedged(self, node: plan.Plan, knowledge: Knowledge, careful: Callable[[Knowledge], Execute]) -> Execute:
+        """Like `statement`, with a second plan if the first makes a bet (`optimizer.bets`) that it can give up."""
+        if not (knowledge.is_used and knowledge.can_restart) or isinstance(node, plan.Explain):
+            return self.statement(node)
+        top = tops_of(node)[0]
+        has_bets = any(isinstance(part, (plan.Scan, plan.LookupJoin)) and part.stake for part in nodes(top))
+        # A page calls a volatile function in FROM for few rows, as in PostgreSQL. But no call may be repeated.
+        if not has_bets or self._calls_writers or volatile_sources(top):
+            return self.statement(node)
+        self._bets = top, knowledge
+        return hedging.hedged(
+            self.statement(node),
+            knowledge,
+            cache(lambda: careful(knowledge.without_bets())),
+            is_page=isinstance(node, plan.Select) and _is_page(top),
+            locks_rows=is_volatile_plan(top),
+        )
 
     def statement(self, node: plan.Plan) -> Execute:
         """The function that executes the statement."""
@@ -338,7 +361,7 @@ class Builder(QueryBuilder):
 
     def _source(self, node: plan.Insert | plan.Update | plan.Delete, key_ordinal: int | None = None) -> Batches:
         """The input of a change. If RETURNING can tell, as `currval` can, each row is computed just before its turn."""
-        if node.returning is None or self._among_changes or self._measures:
+        if node.returning is None or self._among_changes or self._measures or self._bets:
             return self._found(node.input, key_ordinal)
         values = node.returning.values
         can_tell = any(map(is_volatile, values.values)) if values.query is None else is_volatile_plan(values.query)
@@ -359,8 +382,11 @@ class Builder(QueryBuilder):
 
     def _found(self, node: plan.QueryNode, key_ordinal: int | None = None) -> Batches:
         """The rows that a statement changes. They are collected first if it could otherwise read its own writes."""
-        if self._among_changes:
-            return with_changes.as_before(self.query(node), key_ordinal, in_merge=self._in_merge)
+        if self._among_changes or self._bets:
+            rows = self.query(node)
+            if self._bets:
+                rows = hedging.before_writes(rows, self._bets[1], has_bets=node is self._bets[0])
+            return with_changes.as_before(rows, key_ordinal, in_merge=self._in_merge) if self._among_changes else rows
         rows_of = self._at_once(node)
         if self._is_interleaved:
             return self.query(node) if rows_of is None else lambda context: iter([rows_of(context.before_statement())])
@@ -369,6 +395,14 @@ class Builder(QueryBuilder):
         if isinstance(node, plan.Project) and isinstance(node.input, plan.FunctionRows) and node.input.count:
             return operators.value_rows(numbered_rows.for_all(node.values, node.input.count, self.query(node)))
         return self.query(node) if reads_at_once(node, self._direct) else operators.gathered(self.query(node))
+
+
+def _is_page(node: plan.QueryNode) -> bool:
+    while not isinstance(node, (plan.Limit, plan.TiedLimit)) or node.limit is None:
+        if not inputs(node):
+            return False
+        node = inputs(node)[0]
+    return True
 
 
 def _are_columns(values: plan.PerRow) -> bool:

@@ -24,7 +24,7 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
-from mynode.sql.binding.late import inverted
+from mynode.sql.binding.late import hedging, inverted
 from mynode.sql.execution import (
     analyze,
     batched_lookups,
@@ -77,7 +77,6 @@ from mynode.sql.execution.scan import (
     without_records,
 )
 from mynode.sql.execution.sort import limits_of, sort_passes, sorted_rows
-from mynode.sql.execution.variants import staked
 from mynode.sql.execution.vectors.choice import (
     Counts,
     Instead,
@@ -267,7 +266,7 @@ class QueryBuilder:
         if condition is None or not self._can_sift(node):
             return self.query(node)
         if not (node.fetches and id(node) in self._read_whole):
-            return self._scan(node, _sieve(node, condition))
+            return self._staked_scan(node, _sieve(node, condition))
         by_index = self._scan(node)  # An index is sifted only if its scan is exact.
         if self.uses_routines or not (fetches_many(replace(node, key=None)) and is_settled(node)):
             return by_index
@@ -382,10 +381,8 @@ class QueryBuilder:
             case plan.Scan() if self._calls_writers:
                 rows = self._scan(node)
                 return lambda context: rows(context.before_statement())
-            case plan.Scan(stake=int() as stake):
-                return staked(self._scan(node), stake, node.knowledge)
             case plan.Scan():
-                return self._scan(node)
+                return self._staked_scan(node)
             case plan.Filter(kept=True):
                 return self._kept_filter(node)
             case plan.Filter() | plan.Project() if self._is_on_demand(node):
@@ -465,6 +462,12 @@ class QueryBuilder:
             builder._read_whole.update(map(id, nodes_read_whole(node)))
         return builder.query(node)
 
+    def _staked_scan(self, node: plan.Scan, sieve: Sieve | None = None) -> Batches:
+        if node.stake is None:
+            return self._scan(node, sieve)
+        stake = hedging.Stake(node.stake, node.knowledge)
+        return stake.counted(self._scan(node, stake.counting(sieve) if sieve and node.fetches else sieve))
+
     def _scan(self, node: plan.Scan, sieve: Sieve | None = None, condition: Expression | None = None) -> Batches:
         is_read_whole = id(node) in self._read_whole
         first_rows = self._first_rows.pop(id(node), usual_first_rows)
@@ -523,7 +526,7 @@ class QueryBuilder:
         left, used = self.query(node.left), outer_columns(node.right)
         is_read_whole = id(node) in self._read_whole
         if node.stake is not None:
-            left = staked(left, node.stake, knowledge_in(node), is_read_whole=is_read_whole)
+            left = hedging.Stake(node.stake, knowledge_in(node)).counted(left, is_read_whole=is_read_whole)
         bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
         right = self.query(node.right)
         by_rows = lookup_joined(right, bindings, len(node.right.columns), node.kind)

@@ -1,4 +1,4 @@
-"""Chooses among several plans of a statement: by the values of its parameters, or after one has taken too long.
+"""Chooses among several plans of a statement by the values of its parameters.
 
     SELECT * FROM job WHERE tenant = $1 AND state = $2         with indexes on tenant and on state
 
@@ -14,9 +14,7 @@ dozens of short executions.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import count
 from math import dist, log, prod
@@ -24,24 +22,18 @@ from typing import Final, TypeAlias
 
 from msgspec.structs import replace
 
-from mynode.base.limits import MIB, PLAN_VARIANTS
+from mynode.base.limits import PLAN_VARIANTS
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
-from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.optimizer.optional_conditions import Answers
 from mynode.sql.plan.expressions import Expression, ParameterValue
-from mynode.sql.plan.knowledge import Knowledge, SearchTest, Test
-from mynode.sql.plan.result import Completion
-from mynode.values.sizes import estimated_bytes
+from mynode.sql.plan.knowledge import SearchTest, Test
 from mynode.values.types import Row, Value
 
 _STEP: Final = 4
 _LEAST_SHARE: Final = _STEP**-12
-
-_CAREFUL_RUNS: Final = 15
-_MOST_HELD_BYTES: Final = 4 * MIB
-"""Of the rows that are held back while a plan may give up."""
 
 _LENGTHS: Final = (0, 1, 4, 12, 32)
 _MOST_COMBINATIONS: Final = 512
@@ -141,86 +133,3 @@ def _padded(array: Value) -> Row | None:
     if not isinstance(array, tuple) or len(array) > _LENGTHS[-1] or (array and isinstance(array[0], tuple)):
         return None
     return (*array, *array[-1:] * (_LENGTHS[bisect_left(_LENGTHS, len(array))] - len(array)))
-
-
-class _BetLostError(Exception):
-    """An operator has returned more rows than its stake."""
-
-
-def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute], *, is_page: bool) -> Execute:
-    """Runs a query without effects by the bold plan. If that loses a bet before it returns a row, the other one runs.
-
-    The same values would probably lose again. So they get the other plan at once, for the next `_CAREFUL_RUNS` runs.
-
-    Args:
-        knowledge: that of the bold plan. It is a key of `ExecutionContext.kept` while the plan may give up, and
-            leads to the rows that each `staked` operator has returned.
-        is_page: whether the query has a limit. Then it holds its batches back, so that it can give up until the end.
-    """
-    loser, careful_runs = 0, 0
-
-    def run(context: ExecutionContext) -> Execution:
-        nonlocal loser, careful_runs
-        if careful_runs and hash(context.parameters) == loser:
-            careful_runs -= 1
-            return (yield from careful()(context))
-        kept, held = context.kept.copy(), len(context.held)
-        execution = bold(context)
-        context.kept[knowledge] = Counter()
-        try:
-            first = _first_batches(execution, _MOST_HELD_BYTES if is_page else 0)
-        except _BetLostError:
-            first = None
-        finally:
-            context.kept.pop(knowledge, None)
-        if first is None:
-            loser, careful_runs = hash(context.parameters), _CAREFUL_RUNS
-            context.kept = kept  # Both plans would find the rows of a WITH under the same key.
-            del context.held[held:]
-            return (yield from careful()(context))
-        batches, end = first
-        with closing(execution):
-            yield from batches
-            if isinstance(end, SqlError):
-                raise end
-            return (yield from execution) if end is None else end
-
-    return run
-
-
-def _first_batches(execution: Execution, most_bytes: int) -> tuple[list[list[Row]], Completion | SqlError | None]:
-    """At least one batch, and how the execution has ended, if it has. A cursor may never reach a row's error."""
-    batches, size = list[list[Row]](), 0
-    try:
-        while not batches or (most_bytes and (size := size + estimated_bytes(batches[-1])) < most_bytes):
-            batches.append(next(execution))
-    except StopIteration as stop:
-        return batches, stop.value
-    except SqlError as error:
-        if not batches or not error.is_due_to_data:
-            raise
-        return batches, error
-    return batches, None
-
-
-def staked(source: Batches, stake: int, knowledge: Knowledge | None, *, is_read_whole: bool = False) -> Batches:
-    """An operator that makes its plan give up after so many rows in all its runs, if it is `hedged`.
-
-    If all rows are needed, it counts the first ones before it returns any, so that a bet is lost early and cheaply.
-    """
-
-    def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        seen_bytes, held = 0, list[list[Row]]()
-        for batch in source(context):
-            held.append(batch)
-            may_hold = is_read_whole and knowledge in context.kept
-            if not may_hold or (seen_bytes := seen_bytes + estimated_bytes(batch)) > _MOST_HELD_BYTES:
-                yield from held
-                held.clear()
-            if (seen := context.kept.get(knowledge)) is not None:
-                seen[run] += len(batch)
-                if seen[run] > stake:
-                    raise _BetLostError
-        yield from held
-
-    return run

@@ -4,8 +4,8 @@
 
 If one job in a hundred has failed, the index on `created` should find ten among its first thousand rows. But if all
 failures are recent, it reads the whole table row by row, which takes many times as long as a sort. No statistics of
-single columns can tell. So such a scan gets a *stake*, a number of rows. Once it has read more, the query starts again
-with a plan that makes no bets (`execution.variants.hedged`).
+single columns can tell. So such a scan gets a *stake*, a number of rows. Once it has read more, the statement starts
+again with a plan that makes no bets (`execution.hedging`).
 
 Likewise, a join can have a hundred times the estimated rows. Looking each of them up in a sub-query is then a bet, too.
 """
@@ -17,13 +17,14 @@ from dataclasses import replace
 from types import NoneType
 from typing import Final
 
+from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.optimizer.costs import FETCHED, VECTOR_GAIN, cost_of, cost_of_lookup, reads_most_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, key_column
-from mynode.sql.optimizer.rewriting import rewrite_query
-from mynode.sql.plan.expressions import Constant
+from mynode.sql.optimizer.rewriting import rewrite_query, tops_of
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, walk
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import inputs, is_union, nodes, outer_columns, table_scans
+from mynode.sql.plan.parts import expressions, inputs, is_union, nodes, outer_columns, table_scans
 
 _PATIENCE: Final = 2
 """The stake is so many times the cost of the other plan. That cost assumes rows in the cache, and is often too low."""
@@ -34,6 +35,19 @@ _WIDE: Final = 0.4
 """For a smaller share of the table, going on with an index costs less than a scan whose columns are not cached."""
 SHARE_ON_VECTORS: Final = 0.5 / VECTOR_GAIN
 """Of the usual stake, if the other plan runs on vectors. A lost bet should take no longer than that plan does."""
+_REPEATABLE: Final = ("lock_row", "clock_timestamp", "gen_random_uuid")
+"""Volatile functions whose calls a second run can take back, or repeat without anybody noticing."""
+
+
+def can_restart(node: plan.Plan) -> bool:
+    """Whether the first of its `tops_of` can run again. Not in a MERGE, whose clauses must find the same rows."""
+    node = node.plan if isinstance(node, plan.Explain) else node
+    if not isinstance(node, (plan.Select, plan.Insert, plan.Update, plan.Delete, plan.WithChanges)):
+        return False
+    values = (value for each in with_pauses(nodes(tops_of(node)[0])) for value in expressions(each))
+    calls = (part for value in values if type(value) is not ColumnValue for part in walk(value))
+    functions = (each.function for each in calls if isinstance(each, Call) and each.function.volatile)
+    return all(function.name in _REPEATABLE and function.routine is None for function in functions)
 
 
 def rows_worth(ordered: plan.QueryNode, other_cost: float) -> float:

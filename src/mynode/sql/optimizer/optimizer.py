@@ -244,8 +244,12 @@ def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None)
             knowledge.read_whole |= {each.last.id for each in nodes_read_whole(top) if isinstance(each, plan.Recursion)}
         top = with_queries.in_parts(top, after_rules) if plan.With in kinds else after_rules(top)
         top = top if without is prune_columns else prune_columns(top)
+        knowledge.can_restart = False  # The later tops run after writes.
         scans = list(filter(_fetches_all, nodes(top)))
         return sort_after_all.sort_after_all(top, scans) if scans else top
 
+    can_restart = knowledge.can_restart
     with memo():
-        return share_results(change_top(node, optimized))
+        node = share_results(change_top(node, optimized))
+    knowledge.can_restart = can_restart
+    return node

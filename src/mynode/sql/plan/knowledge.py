@@ -95,7 +95,7 @@ class Knowledge:
         is_used: whether any estimate was made.
         computed: a cache for shares that take long to compute.
         may_bet: whether the plan may hope for an early end, or for few rows; see `optimizer.bets`.
-        can_restart: whether the statement has no effects, so that it can start again after a lost bet.
+        can_restart: whether the statement can start again after a lost bet; see `execution.hedging`.
         read_whole: the `Apply`s and `Recursion`s of which all rows are needed, by the ids of their own columns.
         leaves: counts the partitions that hold the rows of a table; 1 for an ordinary table.
     """

@@ -1,0 +1,132 @@
+"""A statement that writes or locks rows can give up its plan, too, and has its effects only once."""
+
+import pytest
+
+from mynode.mvcc.transaction import Transaction
+from mynode.sql.execution import hedging
+from tests.support.sql_database import SqlDatabase
+
+ROWS = 6000
+FROM = "FROM job LEFT JOIN claim ON claim.job = job.id"
+EARLY = f"SELECT id {FROM} WHERE worker IS NULL OR worker = 1 ORDER BY at LIMIT 2"
+LATE = f"SELECT id {FROM} WHERE worker IS NULL OR worker = 2 ORDER BY at LIMIT 2"
+"""It finds the job 3 at once, and the next one only near the end."""
+
+
+@pytest.fixture(scope="module")
+def original():
+    return SqlDatabase.after(
+        [
+            "CREATE TABLE job (id INT PRIMARY KEY, at INT UNIQUE, tries INT, late BOOL)",
+            "CREATE TABLE claim (job INT PRIMARY KEY, worker INT)",
+            "CREATE TABLE log (n INT, id SERIAL)",
+            f"INSERT INTO job SELECT n, n, 0, n > 5400 FROM generate_series(1, {ROWS}) AS n",
+            "INSERT INTO claim SELECT n, 1 FROM generate_series(1, 5400) AS n WHERE n <> 3",
+            "CREATE FUNCTION tell() RETURNS trigger AS 'BEGIN RAISE INFO ''x''; RETURN NEW; END' LANGUAGE plpgsql",
+            "ANALYZE",
+        ]
+    )
+
+
+@pytest.fixture
+def database(original):
+    return original.copy()
+
+
+@pytest.fixture
+def losses(monkeypatch):
+    lost = []
+    monkeypatch.setattr(hedging._BetLostError, "__init__", lambda _: lost.append(1), raising=False)
+    return lost
+
+
+CHANGES = (
+    "{} FOR UPDATE OF job SKIP LOCKED",
+    "UPDATE job SET tries = tries + 1 WHERE id IN ({} FOR UPDATE OF job) RETURNING id",
+    "WITH next AS ({} FOR UPDATE OF job) UPDATE job SET tries = 1 FROM next WHERE next.id = job.id RETURNING job.id",
+    "DELETE FROM job WHERE id = ANY (ARRAY({})) RETURNING id",
+    "INSERT INTO log SELECT id, 0 FROM ({}) AS page RETURNING n",
+    "WITH gone AS (DELETE FROM job WHERE id IN ({}) RETURNING id) INSERT INTO log SELECT id FROM gone RETURNING n",
+)
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_change_reads_only_its_page(database, losses, change):
+    transaction = Transaction(database.view)
+    transaction.reads.is_exact = True
+    assert sorted(database.run(transaction, change.format(EARLY)).rows) == [(1,), (2,)]
+    database.execute("UPDATE job SET tries = 9 WHERE id = 3000")
+    database.execute("UPDATE claim SET worker = 9 WHERE job = 3000")
+    assert database.commit(transaction)
+    assert not losses
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_change_that_loses_its_bet_writes_each_row_once(database, losses, change):
+    assert sorted(database.rows(change.format(LATE))) == [(3,), (5401,)]
+    assert len(losses) == 1
+    assert database.rows("SELECT FROM job WHERE tries > 1 UNION ALL SELECT FROM log WHERE id > 2") == []
+    assert database.rows("SELECT count(*) FROM log") == [(2 * ("log" in change),)]
+
+
+def test_only_the_rows_of_the_second_plan_are_locked(database, losses):
+    database.execute("CREATE INDEX ON job (tries DESC, at DESC)")
+    database.execute("UPDATE claim SET worker = 2 WHERE job IN (1, 2)")
+    database.execute("INSERT INTO claim SELECT n, 1 + n / 6000 FROM generate_series(5401, 6000) AS n")
+    database.execute("UPDATE job SET tries = id / 6001")
+    sql = f"SELECT id {FROM} WHERE worker IS NULL OR worker = 2 ORDER BY tries DESC LIMIT 2 FOR UPDATE OF job"
+    transaction = Transaction(database.view)
+    rows = database.run(transaction, sql).rows
+    assert losses
+    assert (6000,) not in rows, "the first plan found this row, which ties with the others"
+    assert len(transaction.notes.wanted) == len(rows) == 2
+
+
+def test_a_scan_that_drops_rows_before_it_locks_them_gives_up_unless_workers_would_conflict(database, losses):
+    sql = "SELECT id FROM job WHERE late ORDER BY at LIMIT 1 FOR UPDATE"
+    assert database.rows(f"{sql} SKIP LOCKED") == [(5401,)]
+    assert not losses
+    assert database.rows(sql) == [(5401,)]
+    assert losses
+
+
+@pytest.mark.parametrize(("each", "calls"), [("STATEMENT", 1), ("ROW", 2)])
+def test_triggers_fire_once(database, losses, each, calls):
+    database.execute(f"CREATE TRIGGER tell BEFORE UPDATE ON job FOR EACH {each} EXECUTE FUNCTION tell()")
+    assert len(database.execute(CHANGES[1].format(LATE)).completion.notices) == calls
+    assert losses
+
+
+PLAIN = "SELECT id FROM job WHERE late ORDER BY at LIMIT 1"
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        f"WITH first AS (INSERT INTO log SELECT id, 0 FROM ({EARLY}) AS page) {PLAIN}",
+        f"INSERT INTO log SELECT id, 0 FROM ({EARLY}) AS page RETURNING ({PLAIN})",
+        f"INSERT INTO log (n) SELECT id FROM ({EARLY}) AS page UNION ALL (SELECT 0 WHERE ({PLAIN}) < 0)",
+    ],
+)
+@pytest.mark.parametrize("has_trigger", [False, True])
+def test_no_plan_gives_up_after_a_write_or_a_number(database, losses, sql, has_trigger):
+    if has_trigger:
+        database.execute("CREATE TRIGGER tell BEFORE INSERT ON log FOR EACH ROW EXECUTE FUNCTION tell()")
+    database.execute(sql)
+    assert not losses
+    assert database.rows("SELECT n FROM log WHERE id <= 2 ORDER BY n") == [(1,), (2,)]
+
+
+def test_a_change_that_runs_before_the_first_one_ends_the_bets(database, losses):
+    """With triggers, the main statement precedes the changes whose rows it does not need."""
+    database.execute("CREATE TRIGGER tell BEFORE INSERT ON log FOR EACH ROW EXECUTE FUNCTION tell()")
+    database.execute(f"WITH gone AS (DELETE FROM job WHERE id IN ({LATE})) INSERT INTO log VALUES (7)")
+    assert not losses
+    assert database.rows("SELECT * FROM log") == [(7, 1)]
+    assert database.rows("SELECT count(*) FROM job") == [(ROWS - 2,)]
+
+
+def test_the_clauses_of_a_merge_keep_their_plans(database, losses):
+    actions = "WHEN MATCHED AND tries > 0 THEN DELETE WHEN MATCHED THEN UPDATE SET tries = 1"
+    merged = database.execute(f"MERGE INTO job USING ({LATE}) AS page ON page.id = job.id {actions}")
+    assert (merged.completion.rows_affected, losses) == (2, [])
