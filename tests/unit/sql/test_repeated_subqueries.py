@@ -134,3 +134,11 @@ def test_an_error_in_an_unused_branch_passes_joins(database, way, lateral, rest,
     view = f"SELECT *, CASE WHEN id < 0 THEN (SELECT id FROM c WHERE k <> o.id) ELSE 1 END AS y FROM o {lateral}"
     with way():
         assert database.copy().rows(f"SELECT sum(y), max(w::text) FROM ({view}) AS w {rest}")[0][0] == count
+
+
+def test_a_sub_query_of_a_row_farther_out_answers_whole_batches(database, monkeypatch):
+    asked, digest_of = [], subqueries._Runs.digest_of
+    monkeypatch.setattr(subqueries._Runs, "digest_of", lambda runs, row: asked.append(row) or digest_of(runs, row))
+    inner = "SELECT count(*) FROM generate_series(1, 9000) g WHERE g = 0 OR g IN (SELECT id FROM c WHERE id < o.id)"
+    assert database.rows(f"SELECT ({inner}) FROM o WHERE id IN (3, 5) ORDER BY id") == [(2,), (4,)]
+    assert len(asked) < 2000

@@ -154,7 +154,10 @@ class _Runs(Frozen):
         """The digests for these rows, as far as they can be found together; otherwise `_MISSING`."""
         bindings, digests = self.bindings, self.digests
         found = [digests.get(()) if bindings.is_constant else _MISSING] * len(rows)
-        if len(rows) >= FEWEST_OUTER_ROWS and bindings.repeatable and bindings.from_row:
+        if len(rows) > 1 and bindings.repeatable and bindings.from_outside and not bindings.from_row:
+            (key,) = _keys(rows[:1], bindings, self.context)
+            found = [digests.get(key)] * len(rows)
+        elif len(rows) >= FEWEST_OUTER_ROWS and bindings.repeatable and bindings.from_row:
             answers = for_many and for_many()
             if answers or digests.are_few():
                 keys = _keys(rows, bindings, self.context)
@@ -306,7 +309,8 @@ def _with_short_start(source: Iterable[list[Row]]) -> Iterator[list[Row]]:
 def _keys(rows: list[Row], bindings: Bindings, context: ExecutionContext) -> Sequence[Hashable]:
     """The keys of the digests for these outer rows."""
     own = [map(itemgetter(ordinal), rows) for _, ordinal in bindings.from_row]
-    keys = with_pauses(zip(*own, *[repeat(context.outer[column]) for column in bindings.from_outside], strict=False))
+    others = [repeat(context.outer[column], len(rows)) for column in bindings.from_outside]
+    keys = with_pauses(zip(*own, *others, strict=False))
     return list(map(exact, keys) if bindings.has_equal_forms else keys)
 
 
