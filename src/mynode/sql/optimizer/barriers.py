@@ -13,6 +13,7 @@ from itertools import filterfalse
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.functions.row_locks import IS_FREE
 from mynode.sql.optimizer.implied_conditions import compared, is_plain
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.plan.expressions import (
@@ -42,6 +43,9 @@ def admitted(barrier: plan.Barrier, conditions: Sequence[Expression]) -> tuple[p
     """The barrier as it must be if its leakproof conditions pass, and these conditions."""
     stored, first, passing = _stored_columns(barrier.input), dict.fromkeys(barrier.first), []
     for part in conditions:
+        if isinstance(part, Call) and part.function in IS_FREE.values():  # Nobody learns which rows SKIP LOCKED skips.
+            passing.append(part)
+            continue
         is_membership = isinstance(part, Call) and part.function.name == "= ANY" and not part.function.takes_context
         operands = children(part) if is_membership else compared(part)
         computed = [operand for operand in operands if not isinstance(operand, _PLAIN)]

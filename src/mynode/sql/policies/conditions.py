@@ -28,9 +28,10 @@ class _Policies:
     def __init__(self, table: Table, row: Sequence[PlanColumn], tables: TableNames, ids: ColumnIds) -> None:
         self._table, self._row, self._tables, self._ids = table, row, tables, ids
         self.pending: list[Pending] = []
+        self._given: list[tuple[bool, list[tuple[bool, View]]]] = []
 
     def conditions(self, command: str, *, of_new: bool = False) -> Iterator[tuple[str | None, Expression]]:
-        """All that must hold, each with the name of its policy if that is restrictive."""
+        """All that must hold beyond the earlier results, each with the name of its policy if that is restrictive."""
         table, present = self._table, self._tables.catalog.present
         if table.id != NO_ID:
             yield from self._of(table, self._tables.catalog, command, of_new=of_new)
@@ -62,6 +63,9 @@ class _Policies:
             if (condition := (policy.check if of_new else None) or policy.using) is not None
         ]
         is_today = catalog is not self._tables.catalog
+        if (meaning := (is_today, [(policy.is_permissive, each) for policy, each in chosen])) in self._given:
+            return  # A policy for ALL has the same sub-queries for SELECT and UPDATE.
+        self._given.append(meaning)
         permissive = [self._bound(each, is_today=is_today) for policy, each in chosen if policy.is_permissive]
         if not permissive:
             yield None, Constant(False, BOOLEAN)
