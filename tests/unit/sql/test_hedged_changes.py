@@ -130,3 +130,27 @@ def test_the_clauses_of_a_merge_keep_their_plans(database, losses):
     actions = "WHEN MATCHED AND tries > 0 THEN DELETE WHEN MATCHED THEN UPDATE SET tries = 1"
     merged = database.execute(f"MERGE INTO job USING ({LATE}) AS page ON page.id = job.id {actions}")
     assert (merged.completion.rows_affected, losses) == (2, [])
+
+
+CLAIMS = "SELECT FROM claim WHERE claim.job = job.id FOR UPDATE SKIP LOCKED"
+
+
+@pytest.mark.parametrize("order", ["at", "id"])
+@pytest.mark.parametrize("rows", [f"job WHERE id > 1 AND EXISTS ({CLAIMS})", f"job, LATERAL ({CLAIMS}) c WHERE id > 1"])
+def test_a_sub_query_locks_rows_only_until_the_page_is_full(database, rows, order):
+    transaction = Transaction(database.view)
+    transaction.records_searches = False
+    assert database.run(transaction, f"SELECT id FROM {rows} ORDER BY {order} LIMIT 2").rows == [(2,), (4,)]
+    assert len(transaction.notes.wanted) == 2
+
+
+def test_a_page_that_chooses_by_locks_never_sorts_instead(database, losses):
+    transaction = Transaction(database.view)
+    sql = "SELECT id FROM job WHERE EXISTS (SELECT FROM job o WHERE o.id = job.id AND late FOR UPDATE) ORDER BY at"
+    assert database.run(transaction, f"{sql} LIMIT 1").rows == [(5401,)]
+    assert (len(transaction.notes.wanted), losses) == (1, [])
+
+
+def test_an_advisory_lock_is_tried_in_the_order_of_the_page(database):
+    sql = "SELECT id FROM job JOIN claim ON claim.job = id WHERE pg_try_advisory_xact_lock(id) ORDER BY at LIMIT 1"
+    assert "Sort" not in str(database.rows(f"EXPLAIN {sql}"))

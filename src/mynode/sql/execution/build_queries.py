@@ -122,6 +122,7 @@ from mynode.sql.plan.parts import (
     expressions,
     inputs,
     is_volatile_plan,
+    locks_for_each_row,
     looked_up,
     nodes_read_whole,
     outer_columns,
@@ -298,6 +299,10 @@ class QueryBuilder:
             return False
         functions = (part.function for each in expressions(node) for part in walk(each) if isinstance(part, Call))
         return any(function.volatile and function.name not in _MAY_RUN_AHEAD for function in functions)
+
+    def _may_lock_too_much(self, node: plan.Apply | plan.LookupJoin) -> bool:
+        """Whether it would take locks for rows beyond a LIMIT, if it got them in batches."""
+        return id(node) not in self._read_whole and id(node) not in self._stored_whole and locks_for_each_row(node)
 
     def _measured(self, node: plan.QueryNode) -> Batches:
         operator = self._operator(node)
@@ -527,6 +532,8 @@ class QueryBuilder:
         is_read_whole = id(node) in self._read_whole
         if node.stake is not None:
             left = hedging.Stake(node.stake, knowledge_in(node)).counted(left, is_read_whole=is_read_whole)
+        if self._may_lock_too_much(node):
+            left = operators.row_by_row(left)
         bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in used]
         right = self.query(node.right)
         by_rows = lookup_joined(right, bindings, len(node.right.columns), node.kind)
@@ -592,7 +599,7 @@ class QueryBuilder:
                 asking = replace(asking, has_plain_operands=are_plain)
         bindings = subqueries.bindings_of(node.subquery, node.input.columns, repeatable=_is_repeatable(node))
         source, subquery = self.query(node.input), self.query(node.subquery)
-        if self._is_interleaved and is_volatile_plan(node.subquery):
+        if (self._is_interleaved and is_volatile_plan(node.subquery)) or self._may_lock_too_much(node):
             source = operators.row_by_row(source)
         is_lazy, must_wait = id(node) in self._lazy, self._lazy.pop(id(node), False)
         may_batch = self._may_batch and bindings.repeatable and not must_wait

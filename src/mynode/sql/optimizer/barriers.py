@@ -41,7 +41,7 @@ _PLAIN: Final = (ColumnValue, Constant, ParameterValue, OuterValue)
 
 def admitted(barrier: plan.Barrier, conditions: Sequence[Expression]) -> tuple[plan.Barrier, list[Expression]]:
     """The barrier as it must be if its leakproof conditions pass, and these conditions."""
-    stored, first, passing = _stored_columns(barrier.input), dict.fromkeys(barrier.first), []
+    stored, first, passing = _stored_columns(barrier.input), dict.fromkeys(barrier.first), list[Expression]()
     for part in conditions:
         if isinstance(part, Call) and part.function in IS_FREE.values():  # Nobody learns which rows SKIP LOCKED skips.
             passing.append(part)

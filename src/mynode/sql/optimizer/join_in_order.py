@@ -33,7 +33,7 @@ from mynode.sql.optimizer.estimate import estimated_rows, tied_rows
 from mynode.sql.optimizer.order_joins import collect_inner_joins
 from mynode.sql.optimizer.push_down_limits import first_rows
 from mynode.sql.optimizer.selectivity import known
-from mynode.sql.optimizer.streamed_joins import first_inputs, split_joins, streamed
+from mynode.sql.optimizer.streamed_joins import first_inputs, locks_to_choose, split_joins, streamed
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.plan.expressions import (
     ColumnValue,
@@ -143,9 +143,9 @@ def _most_partners(joins: plan.QueryNode, key: Expression) -> float:
 
 
 def _tests_each_row(node: plan.QueryNode) -> bool:
-    """Whether it ends with a LATERAL, a sub-query or a filter on a join, and the statement can give up a bet."""
+    """Whether it ends with a LATERAL, a sub-query or a filter on a join, and may bet on an early end."""
     top = below_filter(node)
-    return isinstance(top, (plan.Join, plan.LookupJoin, plan.Apply)) and is_hedged(node)
+    return isinstance(top, (plan.Join, plan.LookupJoin, plan.Apply)) and (is_hedged(node) or locks_to_choose(node))
 
 
 def _wanted(counts: tuple[Expression, ...], joins: plan.QueryNode) -> float:
@@ -179,5 +179,7 @@ def _in_order(
     joined = streamed(compute_last(joins, wanted) if is_hedged(joins) else joins, keys, part / UNEVEN)
     if joined is None or cost_of(joined) * part >= (usual_cost := final_cost(usual)):
         return None
+    if locks_to_choose(joins):
+        return joined  # The usual plan is no way out, because it takes more locks.
     staked = bet_on_lookups(joined, usual_cost)
     return staked and bet(staked, rows_worth(joined, usual_cost))

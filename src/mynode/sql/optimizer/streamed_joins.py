@@ -27,7 +27,15 @@ from mynode.sql.plan.expressions import (
     conjunction,
     is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, inputs, is_union, is_volatile_plan, nodes, unfiltered
+from mynode.sql.plan.parts import (
+    below_filter,
+    inputs,
+    is_union,
+    is_volatile_plan,
+    locks_for_each_row,
+    nodes,
+    unfiltered,
+)
 from mynode.values.types import BIGINT
 
 _KEEP_LEFT: Final = (*plan.ONE_SIDED, plan.JoinKind.LEFT)
@@ -99,9 +107,18 @@ def _keeps_order(node: plan.QueryNode) -> bool:
         case plan.Join():
             return node.kind in _KEEP_LEFT or (node.kind is plan.JoinKind.INNER and _follows_function(node))
         case plan.LookupJoin(right=each) | plan.Apply(subquery=each):
-            return not is_volatile_plan(each)
+            return not is_volatile_plan(each) or locks_for_each_row(node)
         case plan.Filter(plan.Join() | plan.LookupJoin() | plan.Apply(), condition):
-            return not is_volatile(condition) and is_hedged(node)
+            return (not is_volatile(condition) and is_hedged(node)) or locks_to_choose(node)
+    return False
+
+
+def locks_to_choose(node: plan.QueryNode) -> bool:
+    """Whether it tests rows by locking something. Before a sort, that would take the locks of all candidates."""
+    while isinstance(node, (plan.Filter, plan.Join, plan.LookupJoin, plan.Apply)):
+        if locks_for_each_row(node):
+            return True
+        node = inputs(node)[0]
     return False
 
 

@@ -289,6 +289,20 @@ def calls_volatile(node: plan.QueryNode) -> bool:
     return bool(volatile_sources(node)) or is_volatile_plan(node)
 
 
+def locks_for_each_row(node: plan.QueryNode) -> bool:
+    """Whether it tries an advisory lock as a filter, or runs a FOR UPDATE that depends on its row."""
+    match node:
+        case plan.Filter():
+            values = tuple(expressions(node))
+        case plan.Apply(subquery=each) | plan.LookupJoin(right=each) if outer_columns(each):
+            values = tuple(value for part in nodes(each) for value in expressions(part))
+        case _:
+            return False
+    functions = (part.function for value in values for part in walk(value) if isinstance(part, Call))
+    locks = "pg_try_advisory_" if isinstance(node, plan.Filter) else ("pg_try_advisory_", "lock_row")
+    return any(function.volatile and function.name.startswith(locks) for function in functions)
+
+
 def is_plain_left_join(node: plan.Join | plan.LookupJoin) -> bool:
     """Whether it is a left join, and a LATERAL may as well run for fewer of its left rows, or in another order."""
     return node.kind is plan.JoinKind.LEFT and (isinstance(node, plan.Join) or not is_volatile_plan(node.right))
