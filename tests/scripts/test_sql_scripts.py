@@ -11,7 +11,9 @@ import pytest
 
 from mynode.sql.optimizer.optimizer import ALL_RULES
 from mynode.sql.optimizer.rewriting import Rule
-from tests.support.sql_script import run_rule_script, run_sql_script
+from tests.support.cold_node import warm_and_cold
+from tests.support.examples import IS_SOAK
+from tests.support.sql_script import run_rule_script, run_sql_script, statements_of
 
 SCRIPTS = sorted((Path(__file__).parent / "sql").glob("*.txt"))
 
@@ -41,3 +43,11 @@ def test_a_rule_does_what_its_script_says(rule: Rule, rewrite: bool) -> None:
 def test_there_are_scripts() -> None:
     assert len(SCRIPTS) >= 10
     assert {path.stem for path in RULE_SCRIPTS.iterdir()} == {rule.__name__ for rule in ALL_RULES}
+
+
+@pytest.mark.parametrize(
+    "path", [each for each in SCRIPTS if IS_SOAK or each.stem == "printed_definitions"], ids=lambda path: path.stem
+)
+def test_each_statement_prints_the_same_as_the_first_of_a_node(path: Path) -> None:
+    warm, cold = warm_and_cold(statements_of(path.read_text()))
+    assert cold == warm

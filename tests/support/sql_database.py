@@ -57,9 +57,9 @@ class SqlDatabase:
             database.execute(sql)
         return database
 
-    def copy(self) -> SqlDatabase:
-        """The same data, with the default options and without the plans. Both share the cached rows of their leaves."""
-        other = SqlDatabase()
+    def copy(self, **options) -> SqlDatabase:
+        """The same data, with these options and without the plans. Both share the cached rows of their leaves."""
+        other = SqlDatabase(**options)
         other.view = ReadView(self.view.version, self.view.tree)
         return other
 

@@ -41,7 +41,14 @@ _VALUES: Final = re.compile(r"^-- values: (\[.*\])\n", re.MULTILINE)
 def run_sql_script(script: str) -> str:
     """The script with its outputs as they are now."""
     database = SqlDatabase(counts_rows=False)
-    return _run_script(script, lambda sql, parameters: _printed(sql, parameters, database))
+    return _run_script(script, lambda sql, parameters: printed(sql, parameters, database))
+
+
+def statements_of(script: str) -> list[tuple[str, Row]]:
+    """The statements of a script, with their parameters."""
+    found: list[tuple[str, Row]] = []
+    _run_script(script, lambda sql, parameters: found.append((sql, parameters)) or [])
+    return found
 
 
 def run_rule_script(script: str, rule: Rule) -> str:
@@ -49,7 +56,7 @@ def run_rule_script(script: str, rule: Rule) -> str:
     database, other = SqlDatabase(counts_rows=False), SqlDatabase(counts_rows=False, without_rule=rule)
 
     def run(sql: str, parameters: Row) -> list[str]:
-        after, before = (_printed(sql, parameters, one) for one in (database, other))
+        after, before = (printed(sql, parameters, one) for one in (database, other))
         if not sql.startswith("EXPLAIN"):
             failed = any(_ERROR.match(line) for line in (*before, *after))  # what is left out cannot fail
             invariant(failed or Counter(before) == Counter(after), f"the rule changes what this answers: {sql}")
@@ -92,7 +99,7 @@ def _outputs(text: str, first_parameters: Row, run: _Run) -> list[str]:
     return [line for number, sql in enumerate(statements) for line in run(sql, () if number else first_parameters)]
 
 
-def _printed(sql: str, parameters: Row, database: SqlDatabase) -> list[str]:
+def printed(sql: str, parameters: Row, database: SqlDatabase) -> list[str]:
     try:
         return _describe(database.execute(sql, parameters), shows_costs="COSTS" in sql)
     except SqlError as error:

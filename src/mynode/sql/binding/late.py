@@ -29,6 +29,7 @@ __all__ = [
     "routines",
     "spellings",
     "text_search",
+    "view_planning",
     "writable_views",
 ]
 
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
     from mynode.sql.materialized import api as materialized
     from mynode.sql.partitions import api as partitions
     from mynode.sql.plan import spellings
+    from mynode.sql.planning import views as view_planning
     from mynode.sql.policies import api as policies
     from mynode.sql.ranges import api as ranges
     from mynode.sql.routines import api as routines
@@ -63,6 +65,7 @@ else:
     partitions = LateModule("mynode.sql.partitions.api", "partitions")
     ranges = LateModule("mynode.sql.ranges.api", "exclusion constraints and indexes of ranges")
     spellings = LateModule("mynode.sql.plan.spellings", "indexes with expressions")
+    view_planning = LateModule("mynode.sql.planning.views", "definitions of views")
     routines = LateModule("mynode.sql.routines.api", "functions and triggers")
 
 CALLED: Final[ContextVar[list[tuple[Routine, ast.FunctionCall]]]] = ContextVar("routines that a plan calls")

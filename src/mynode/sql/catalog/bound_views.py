@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Final, TypeAlias
-
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import UndefinedTableError, UndefinedTypeError
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
 from mynode.relation.schema import View
+from mynode.sql.binding.late import view_planning
 from mynode.sql.binding.notes import Notes
 from mynode.sql.syntax import ast
 
@@ -26,15 +24,6 @@ class BoundView(Frozen):
     columns: frozenset[tuple[RelationKey, int]]
 
 
-BindView: TypeAlias = Callable[[View, Catalog], BoundView]
-_binders: Final[list[BindView]] = []
-
-
-def use_view_binder(bind: BindView) -> None:
-    """Install the planner's function. The planner cannot be imported here, because it reads the system tables."""
-    _binders[:] = [bind]
-
-
 def bound_view(view: View, catalog: Catalog) -> BoundView | None:
     """The meaning of a view's query in this catalog.
 
@@ -42,6 +31,6 @@ def bound_view(view: View, catalog: Catalog) -> BoundView | None:
     make the system tables unreadable.
     """
     try:
-        return _binders[0](view, catalog)
+        return view_planning.bind_view(view, catalog)
     except UndefinedTableError, UndefinedTypeError:
         return None

@@ -10,7 +10,7 @@ from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import as_stored
-from mynode.sql.catalog.bound_views import BoundView, use_view_binder
+from mynode.sql.catalog.bound_views import BoundView
 from mynode.sql.plan.parts import nodes
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.syntax.parser import parse_stored_query
@@ -29,6 +29,3 @@ def bind_view(view: View, catalog: Catalog) -> BoundView:
         if planned in notes.columns
     )
     return BoundView(tree, notes, columns)
-
-
-use_view_binder(bind_view)
