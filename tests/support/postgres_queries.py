@@ -69,12 +69,12 @@ class PostgresQueryGenerator(QueryGenerator):
         which = Leaf(f"grouping({keys})", Kind.INTEGER, goes_down=False)
         return (*scope, which), f" GROUP BY {sets}{has_having}{having}"
 
-    def _windowed(self, columns: Scope) -> Leaf:
+    def _windowed(self, columns: Scope, *, may_count_rows: bool) -> Leaf:
         """Without columns that order the groups of several sets, a window leaves a choice."""
         if self._has_sets and not columns:
             return Leaf("0", Kind.INTEGER)
         if not self._chance(0.15):
-            return super()._windowed(columns)
+            return super()._windowed(columns, may_count_rows=may_count_rows)
         before, after = self._random.choices(("0", "1 day", "36 hours", "1 month"), k=2)
         order = self._time(self._leaf(Kind.INTEGER, columns)) + self._random.choice(("", " DESC"))
         frame = f"RANGE BETWEEN '{before}' PRECEDING AND '{after}' FOLLOWING"

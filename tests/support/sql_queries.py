@@ -173,7 +173,7 @@ class QueryGenerator:
             keys = tail.partition(" HAVING ")[0].removeprefix(" GROUP BY ").split(", ")
             columns = tuple(leaf for leaf in scope if leaf.text in keys)  # Only all keys together order the groups.
         if self._chance(0.25):
-            scope = (*scope, *(self._windowed(columns) for _ in range(3)))
+            scope = (*scope, *(self._windowed(columns, may_count_rows=not at) for at in range(3)))
         values = [self._expression(kind, scope, self._random.randint(0, 2), relations) for kind in kinds]
         if grouped and not tail.startswith(" GROUP BY"):
             values[0] = _aggregated(values[0])
@@ -221,8 +221,11 @@ class QueryGenerator:
             text += f" FILTER (WHERE {self._boolean(columns, 1, relations)})"
         return Leaf(text, kind, goes_down=False)
 
-    def _windowed(self, columns: Scope) -> Leaf:
-        """A window function over the rows of a SELECT, which have these columns."""
+    def _windowed(self, columns: Scope, *, may_count_rows: bool) -> Leaf:
+        """A window function over the rows of a SELECT, which have these columns.
+
+        Only one in a SELECT `may_count_rows`. Two could put equal rows into different orders, and pair other results.
+        """
 
         def argument(*kinds: Kind) -> Leaf:
             fitting = [leaf for leaf in columns if leaf.kind in kinds]
@@ -252,7 +255,7 @@ class QueryGenerator:
             Leaf(f"last_value({value.text})", value.kind),
             Leaf(f"nth_value({value.text}, {count})", value.kind),
         )
-        wholly_ordered = self._chance(0.6)
+        wholly_ordered = may_count_rows and self._chance(0.9)
         call = self._random.choice((*of_peers, *of_rows) if wholly_ordered else of_peers)
         numbers = [leaf.text for leaf in columns if leaf.kind in (Kind.INTEGER, Kind.NUMBER)]
         window = over(self._random, [leaf.text for leaf in columns], numbers, wholly_ordered=wholly_ordered)
