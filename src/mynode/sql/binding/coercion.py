@@ -20,6 +20,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.records import ROW, row_function
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue
+from mynode.sql.plan.result import NO_ORIGIN
 from mynode.values.casts import Cast, CastLevel, find_cast, widened_row
 from mynode.values.datetime_texts import names_now
 from mynode.values.interval_texts import parse_interval
@@ -156,6 +157,16 @@ def _converted(
     if target in SEARCH_NAMES or (expression.type in SEARCH_NAMES and target.category is Category.NUMBER):
         return Call(text_search.cast_function(expression.type, target), (expression,))
     return _call_or_constant(CASTS.get()(cast), expression)
+
+
+def as_column(expression: Expression) -> ColumnValue | None:
+    """The column that it is, perhaps with a cast to the modifiers that its table declares: `name::varchar(20)`."""
+    match expression:
+        case ColumnValue():
+            return expression
+        case Call(cast, (ColumnValue(column) as value,)) if column.origin != NO_ORIGIN and cast.result is column.type:
+            return value if column.declared and cast is restricting_function(column.declared, explicit=True) else None
+    return None
 
 
 def as_implicit(expression: Expression) -> Expression | None:

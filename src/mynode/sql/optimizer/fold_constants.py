@@ -24,10 +24,10 @@ from typing import Final
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
-from mynode.sql.binding.coercion import as_implicit
+from mynode.sql.binding.coercion import as_column, as_implicit
 from mynode.sql.binding.late import spellings
 from mynode.sql.functions.comparison import ENUM_ORDERS
-from mynode.sql.functions.conversions import CAST_SYMBOL, restricting_function
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.rewriting import change_expressions
@@ -44,11 +44,9 @@ from mynode.sql.plan.expressions import (
     Not,
     Or,
     ParameterValue,
-    PlanColumn,
     conjuncts,
     rewrite,
 )
-from mynode.sql.plan.result import NO_ORIGIN
 from mynode.values.types import BOOLEAN, TEXT, VARCHAR
 
 _TO_TEXT: Final = f"{CAST_SYMBOL}{TEXT}"
@@ -83,8 +81,8 @@ def _fold(expression: Expression) -> Expression | None:
     if isinstance(expression, (Constant, ParameterValue, ColumnValue)):
         return None
     match expression:
-        case Call(function, (ColumnValue(column) as value,)):
-            return value if _is_own_type(function, column) else as_implicit(expression)
+        case Call(_, (ColumnValue(),)):
+            return as_column(expression) or as_implicit(expression)
         case Call(function, (operand,)) if is_cast_to_text(function) and (text := text_in(operand)):
             return text
         case Call(function, (Call() | And() | Or() | InList() as test, Constant(True))) if is_truth_test(function):
@@ -110,13 +108,6 @@ def _fold(expression: Expression) -> Expression | None:
         case And(operands) | Or(operands):
             return _folded_logical(expression, operands)
     return None
-
-
-def _is_own_type(cast: Function, column: PlanColumn) -> bool:
-    """Whether it applies the modifiers that a table's column already has: `name::varchar(20)`."""
-    if column.origin == NO_ORIGIN or column.declared is None or cast.result is not column.type:
-        return False
-    return cast is restricting_function(column.declared, explicit=True)
 
 
 def _hides_key(test: Expression) -> bool:

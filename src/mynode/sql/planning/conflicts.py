@@ -16,7 +16,7 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.relation.schema import Index, Table
-from mynode.sql.binding.coercion import as_implicit
+from mynode.sql.binding.coercion import as_column, as_implicit
 from mynode.sql.binding.index_expressions import BoundIndex, bind_index_condition, bind_index_expression, bound_index
 from mynode.sql.binding.late import spellings
 from mynode.sql.binding.names import find_column
@@ -71,7 +71,7 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
 
 
 def _key(value: Expression) -> Expression:
-    return value if isinstance(value, ColumnValue) else spellings.normalized(_plain(value))
+    return as_column(value) or spellings.normalized(_plain(value))
 
 
 def _plain(expression: Expression) -> Expression:

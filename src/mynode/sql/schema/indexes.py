@@ -28,13 +28,14 @@ from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
 from mynode.sql.binding import older_patterns
+from mynode.sql.binding.coercion import as_column
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, bound_index, column_names
 from mynode.sql.binding.late import extensions, ranges, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import is_immutable
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, walk
+from mynode.sql.plan.expressions import Call, Expression, PlanColumn, walk
 from mynode.sql.plan.result import Notice
 from mynode.sql.schema import operator_classes, renaming
 from mynode.sql.schema.constraint_names import default_names
@@ -122,8 +123,8 @@ def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]
     if isinstance(column.value, ast.Identifier):
         return KeyColumn(_ordinal(table, column.value), column.descending, nulls_first)
     text, bound = immutable(column.value, _MUTABLE_KEY, lambda node: bind_index_expression(node, table, row))
-    if isinstance(bound, ColumnValue):  # only parentheses around a column
-        return KeyColumn(row.index(bound.column), column.descending, nulls_first)
+    if (plain := as_column(bound)) is not None:
+        return KeyColumn(row.index(plain.column), column.descending, nulls_first)
     if not is_stored(bound.type):
         raise InvalidTableDefinitionError(f"an index column cannot have pseudo-type {bound.type}")
     return KeyColumn(EXPRESSION, column.descending, nulls_first, text)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError, WindowingError
@@ -10,10 +10,11 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
 from mynode.relation.schema import Table, View
 from mynode.sql.binding.aggregate_calls import names_aggregate
-from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.names import TableNames, domain_named, resolve_type
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.bound_views import bound_view
-from mynode.sql.plan.expressions import ColumnValue
+from mynode.sql.plan.expressions import ColumnValue, PlanColumn
 from mynode.sql.planning.stored_selects import binding
 from mynode.sql.syntax import ast
 
@@ -75,14 +76,26 @@ def _level(view: View, catalog: Catalog) -> Level | str:
     row = ids.of_table(below, below.name)
     try:  # The view is valid, so only these functions can make a row's binder fail.
         with binding(named, below, row, inner, ids) as binder:
-            values = [binder.bind(item) for item in items]
+            plain = [_without_own_cast(item, binder, row, below) for item in items]
+            values = list(map(binder.bind, plain))
     except GroupingError, WindowingError, FeatureNotSupportedError:
         return "that return aggregate, window or set-returning functions"
     ordinals = tuple(
         row.index(value.column) if isinstance(item, ast.ColumnReference) and isinstance(value, ColumnValue) else None
-        for item, value in zip(items, values, strict=True)
+        for item, value in zip(plain, values, strict=True)
     )
     return Level(view, named, items, select.where, below, ordinals)
+
+
+def _without_own_cast(item: ast.Expression, binder: Binder, row: Sequence[PlanColumn], below: Table) -> ast.Expression:
+    """The item without a cast of a column to exactly its own type, which PostgreSQL does not store."""
+    if not isinstance(item, ast.Cast) or not isinstance(item.operand, ast.ColumnReference) or domain_named(item.type):
+        return item
+    value = binder.bind(item.operand)
+    column = below.columns[row.index(value.column)] if isinstance(value, ColumnValue) else None
+    cast = resolve_type(item.type)
+    is_own = column and not column.domain and (column.type.base, column.type.modifiers) == (cast.base, cast.modifiers)
+    return item.operand if is_own else item
 
 
 def check_option_allowed(view: View, catalog: Catalog, position: int) -> None:
