@@ -5,15 +5,19 @@ After a wanted change run pytest with `--rewrite`.
 
 from __future__ import annotations
 
+from contextlib import suppress
+from contextvars import Context
 from pathlib import Path
 
 import pytest
 
+from mynode.base.sql_errors import SqlError
 from mynode.sql.optimizer.optimizer import ALL_RULES
 from mynode.sql.optimizer.rewriting import Rule
 from tests.support.cold_node import warm_and_cold
 from tests.support.examples import IS_SOAK
-from tests.support.sql_script import run_rule_script, run_sql_script, statements_of
+from tests.support.sql_database import SqlDatabase
+from tests.support.sql_script import printed, run_rule_script, run_sql_script, statements_of
 
 SCRIPTS = sorted((Path(__file__).parent / "sql").glob("*.txt"))
 
@@ -51,3 +55,15 @@ def test_there_are_scripts() -> None:
 def test_each_statement_prints_the_same_as_the_first_of_a_node(path: Path) -> None:
     warm, cold = warm_and_cold(statements_of(path.read_text()))
     assert cold == warm
+
+
+@pytest.mark.parametrize(
+    "path", [each for each in SCRIPTS if IS_SOAK or each.stem == "bound_late"], ids=lambda path: path.stem
+)
+def test_each_statement_prints_the_same_with_the_plan_of_another_task(path: Path) -> None:
+    database = SqlDatabase()
+    for sql, parameters in statements_of(path.read_text()):
+        database, other = database.copy(counts_rows=False), database.copy(counts_rows=False)
+        with suppress(SqlError):
+            Context().run(other.engine.prepare, other.engine.parse(sql), other.view, parameters)
+        assert Context().run(printed, sql, parameters, other) == printed(sql, parameters, database), sql

@@ -348,6 +348,7 @@ class SqlEngine:
     def check_deferred(self, context: ExecutionContext, deferral: Deferral) -> tuple[Notice, ...]:
         """`Deferral.settle` at the end of a transaction."""
         context.engine = self
+        use_types(context.unrecorded_catalog())
         return deferral.settle(context, at_end=True)
 
     # --- the catalog --------------------------------------------------------------------------------------------------

@@ -84,6 +84,8 @@ class Planned(Frozen):
         intents: see `LockNotes`.
         reliance: the catalogs in which it is valid.
         column_types: the types of `columns`, as a routine sees them.
+        needs_types: whether a run must call `use_types`. Partition keys and the expressions of indexes are bound when
+            they are first needed, and that can be in another task than the one that has made the plan.
     """
 
     columns: tuple[ColumnInfo, ...]
@@ -104,6 +106,7 @@ class Planned(Frozen):
     reliance: Reliance
     column_types: tuple[SqlType, ...]
     literal_checks: Callable[[bool], tuple[literal_casts.Check, ...]]
+    needs_types: bool
 
 
 class _Candidate(NamedTuple):
@@ -215,6 +218,7 @@ def plan_statement(
     may_only_read = only_explains or (not writes and (parsed.is_read_only or isinstance(parsed.ast, ast.Call)))
     calls_writer = not only_explains and any(routine.volatility == "v" for routine, _ in calls)
     absent = () if isinstance(node, plan.SchemaPlan) else [key for key in searched if catalog.relation(key) is None]
+    has_types = any(schema.types for schema in catalog.schemas.values())
     return Planned(
         _column_infos(_plan_columns(node)),
         parameters.types(),
@@ -238,6 +242,7 @@ def plan_statement(
         reliance=reliance_of(text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
+        needs_types=catalog.has_partitions or bool(catalog.additions) or has_types,
     )
 
 

@@ -15,6 +15,7 @@ from mynode.relation.counters import Numbers
 from mynode.relation.keys import ACCESS_CHANGED, table_record_key
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.sql.binding import signatures
+from mynode.sql.binding.names import use_types
 from mynode.sql.binding.parameters import (
     Convert,
     Signature,
@@ -59,6 +60,7 @@ class PreparedStatement:
         "_export",
         "_insert_all",
         "_intents",
+        "_needs_types",
         "_tables",
         "_text_types",
         "assumptions",
@@ -95,7 +97,7 @@ class PreparedStatement:
         self._export = planned.export
         self._insert_all, self._copy_all = planned.insert_all, planned.copy_all
         self._text_types = planned.parameter_types if are_texts(signature[0]) else None
-        self._engine = engine
+        self._engine, self._needs_types = engine, planned.needs_types
 
     def accepts(self, values: Row, declared: tuple[str | None, ...]) -> bool:
         """Whether it can run with these parameters."""
@@ -151,6 +153,8 @@ class PreparedStatement:
         if self._intents and notes.intents is not self._intents:
             notes.intents = {**notes.intents, **self._intents} if notes.intents else self._intents
         context.engine = self._engine
+        if self._needs_types:
+            use_types(context.unrecorded_catalog())
         context.parameters = self._convert(context.parameters)
         return self._execute(context) if identity() is FIRST_IDENTITY else _discreetly(self._execute, context)
 
@@ -173,6 +177,8 @@ class PreparedStatement:
         """
         bulk = None if self.columns else self._insert_all()
         context.engine = self._engine
+        if self._needs_types:
+            use_types(context.unrecorded_catalog())
         if bulk is not None and not bulk.is_optimistic:
             converted = self._convert_all(rows, declared, prepared)
             return None if converted is None else bulk.insert(bulk.compute(converted, context))(context)
@@ -224,6 +230,8 @@ class PreparedStatement:
         """Like `run_for_all`, for statements that all have this plan. Each row takes its session's numbers."""
         bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
         context.engine = self._engine
+        if self._needs_types:
+            use_types(context.unrecorded_catalog())
         rows: list[Row] = []
         checks = self.literal_checks(False)
         for prepared, parameters, context.numbers in with_pauses(runs):

@@ -7,8 +7,9 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 
+from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, RowTerms, use_expressions
 from mynode.relation.schema import Index, Table
@@ -17,6 +18,7 @@ from mynode.sql.binding.late import inverted, routines
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler, RowsFunction
+from mynode.sql.functions.late import using
 from mynode.sql.plan.expressions import ColumnValue, IsNull, Not, PlanColumn, columns_in
 from mynode.sql.plan.implication import all_imply
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
@@ -33,6 +35,13 @@ class _NoContext:
     outer: dict[int, Value] = field(default_factory=dict)
     kept: dict[object, Any] = field(default_factory=dict)
 
+    @property
+    def routines(self) -> NoReturn:
+        """An index has copies of the functions that its domains called when it was created, but of no later ones."""
+        raise FeatureNotSupportedError(
+            "an index casts to a domain whose new check calls a function", hint="Drop the index and create it again."
+        )
+
 
 NO_CONTEXT: Final = _NoContext()
 
@@ -45,7 +54,7 @@ class _Expressions:
 
     def kept_for(self, index: Index, catalog: Catalog) -> _Expressions:
         text = " ".join(index.expressions).lower()
-        names = (type_.name.lower() for schema in catalog.schemas.values() for type_ in schema.types)
+        names = (type_.name.lower().replace('"', '""') for schema in catalog.schemas.values() for type_ in schema.types)
         return _Expressions(catalog) if any(name in text for name in names) else self
 
     def compiled(self, table: Table, index: Index) -> Compute:
@@ -56,7 +65,7 @@ class _Expressions:
     def terms(self, table: Table, index: Index) -> RowTerms:
         columns, bound = self._bound(table, index)
         compute = _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, bound.keys))
-        find = inverted.term_finder(table, index)
+        find = self._in_its_catalog(table, index, lambda: inverted.term_finder(table, index))
         return lambda row: () if (values := compute(row)) is None else find(values)
 
     def inputs(self, table: Table, index: Index) -> Collection[int]:
@@ -70,7 +79,11 @@ class _Expressions:
         return bound.condition is None or all_imply(known, bound.condition)
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
-        return self._in_its_catalog(table, index, lambda: shown_keys(table, index.columns, pretty=True))
+        def show() -> Sequence[str]:
+            with using(index.searched_with):
+                return shown_keys(table, index.columns, pretty=True)
+
+        return self._in_its_catalog(table, index, show)
 
     def _bound(self, table: Table, index: Index) -> tuple[Sequence[PlanColumn], BoundIndex]:
         columns = ColumnIds().of_new_row(table)

@@ -87,7 +87,11 @@ def with_copies(index: Index, catalog: Catalog) -> Index:
 
 
 def _named(index: Index, catalog: Catalog) -> list[Routine]:
-    names = (name for text in index.expressions for name in names_in(text) if name.kind is Kind.FUNCTION)
+    """The routines that its expressions call, also through the checks of the domains to which they cast."""
+    cast_to = {name.name for text in index.expressions for name in names_in(text) if name.kind is Kind.TYPE}
+    types = (own for schema in catalog.schemas.values() for own in schema.types if own.name in cast_to)
+    texts = (*index.expressions, *(check.condition for own in types for base in own.lineage() for check in base.checks))
+    names = (name for text in texts for name in names_in(text) if name.kind is Kind.FUNCTION)
     return [routine for name in names for routine in catalog.overloads(name.schema, name.name)]
 
 
