@@ -154,3 +154,12 @@ def test_a_page_that_chooses_by_locks_never_sorts_instead(database, losses):
 def test_an_advisory_lock_is_tried_in_the_order_of_the_page(database):
     sql = "SELECT id FROM job JOIN claim ON claim.job = id WHERE pg_try_advisory_xact_lock(id) ORDER BY at LIMIT 1"
     assert "Sort" not in str(database.rows(f"EXPLAIN {sql}"))
+
+
+def test_a_worker_gives_up_for_an_index_that_finds_few_rows(database, losses):
+    database.execute("UPDATE job SET tries = id % 30")
+    database.execute("CREATE INDEX ON job (tries)")
+    database.execute("ANALYZE job")
+    database.execute("UPDATE job SET tries = 99 WHERE tries = 7 AND NOT late")
+    assert database.rows("SELECT id FROM job WHERE tries = 7 ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED") == [(5407,)]
+    assert losses

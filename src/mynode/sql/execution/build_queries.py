@@ -471,7 +471,8 @@ class QueryBuilder:
         if node.stake is None:
             return self._scan(node, sieve)
         stake = hedging.Stake(node.stake, node.knowledge)
-        return stake.counted(self._scan(node, stake.counting(sieve) if sieve and node.fetches else sieve))
+        sieve = stake.counting(sieve, node.table_rows) if sieve and node.fetches else sieve
+        return stake.counted(self._scan(node, sieve))
 
     def _scan(self, node: plan.Scan, sieve: Sieve | None = None, condition: Expression | None = None) -> Batches:
         is_read_whole = id(node) in self._read_whole

@@ -26,6 +26,8 @@ from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
 
 _CAREFUL_RUNS: Final = 15
+_NARROW: Final = 0.1
+"""A scan of the whole table is worth a stake of more than this share of its rows."""
 _MOST_HELD_BYTES: Final = 4 * MIB
 """Of the rows that are held back while a plan may give up."""
 
@@ -122,16 +124,17 @@ class Stake:
 
         return run
 
-    def counting(self, sieve: Sieve) -> Sieve:
+    def counting(self, sieve: Sieve, table_rows: float) -> Sieve:
         """The sieve of an index scan, with the rows counted that it drops.
 
-        Not for SKIP LOCKED at SERIALIZABLE. A worker had better pass many finished jobs slowly than read the whole
-        queue, and so conflict with every new job.
+        Not for SKIP LOCKED at SERIALIZABLE, unless the stake shows that the other plan reads few rows. A worker had
+        better pass many finished jobs slowly than read the whole queue, and so conflict with every new job.
         """
+        is_other_narrow = self._most < _NARROW * table_rows
 
         def passing(rows: Sequence[Row], context: ExecutionContext) -> Sequence[int]:
             found = sieve(rows, context)
-            if not context.transaction.notes.reads_exactly:
+            if is_other_narrow or not context.transaction.notes.reads_exactly:
                 self._spend(len(rows) - len(found), context)
             return found
 

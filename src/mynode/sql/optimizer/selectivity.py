@@ -22,7 +22,6 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.relation.statistics.records import ColumnStatistics, expression_slot
 from mynode.sql import plan
-from mynode.sql.functions.row_locks import IS_FREE, LOCKS
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NULL, comparison, equated
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.plan.expressions import (
@@ -160,8 +159,6 @@ def passing_share(conditions: Iterable[Expression], *nodes: plan.QueryNode) -> f
 def _share_of_other(condition: Expression, nodes: Sequence[plan.QueryNode]) -> float:
     if is_fixed(condition) and calls_query(condition):
         return 1  # It keeps all rows or none, and then any plan is quick.
-    if isinstance(condition, Call) and (condition.function in LOCKS or condition.function in IS_FREE.values()):
-        return 1  # Few rows are locked by others.
     columns = columns_in(condition)
     if (
         isinstance(condition, Call)
