@@ -227,12 +227,14 @@ class LockNotes(Struct):
         self._most = 2 * len(wanted) + MAX_ROW_LOCKS // 8
 
     def undoer(self) -> Callable[[], None]:
-        """A function that forgets the locks and the skipped rows that are noted from now on."""
-        before = self.wanted.copy(), self.whole.copy(), self.step_of.copy(), self.shared_at.copy()
-        skipped = len(self.skipped)
+        """A function that forgets the rows that are wanted or skipped from now on. A stronger mode stays."""
+        wanted, skipped = len(self.wanted), len(self.skipped)
 
         def undo() -> None:
-            self.wanted, self.whole, self.step_of, self.shared_at = before
+            while len(self.wanted) > wanted:
+                key, _ = self.wanted.popitem()
+                self.step_of.pop(key, None)
+                self.shared_at.pop(key, None)
             del self.skipped[skipped:]
 
         return undo

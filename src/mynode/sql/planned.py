@@ -145,7 +145,8 @@ def plan_statement(
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
         bound = with_given_values(with_computed_paths(bound))
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
-        knowledge.can_restart = bool(knowledge.statistics) and can_restart(bound)
+        calls_writers = any(routine.volatility == "v" and routine.id not in gone for routine, _ in calls)
+        knowledge.can_restart = bool(knowledge.statistics) and can_restart(bound, calls_writers=calls_writers)
         node = _optimized(bound, tables, knowledge, without_rule)
         return _Candidate(tables, bound, inlined, gone, knowledge, node, planner.uses.could_copy_all)
 

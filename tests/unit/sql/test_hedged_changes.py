@@ -163,3 +163,8 @@ def test_a_worker_gives_up_for_an_index_that_finds_few_rows(database, losses):
     database.execute("UPDATE job SET tries = 99 WHERE tries = 7 AND NOT late")
     assert database.rows("SELECT id FROM job WHERE tries = 7 ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED") == [(5407,)]
     assert losses
+
+
+def test_a_change_with_a_volatile_function_makes_no_bet_that_it_cannot_give_up(database):
+    database.execute("CREATE FUNCTION note(n INT) RETURNS INT AS 'INSERT INTO log VALUES (n) RETURNING n' LANGUAGE sql")
+    assert "Sort" in str(database.rows(f"EXPLAIN DELETE FROM job WHERE id IN ({LATE}) RETURNING note(id)"))

@@ -98,7 +98,6 @@ class Builder(QueryBuilder):
             knowledge,
             cache(lambda: careful(knowledge.without_bets())),
             is_page=isinstance(node, plan.Select) and _is_page(top),
-            locks_rows=is_volatile_plan(top),
         )
 
     def statement(self, node: plan.Plan) -> Execute:

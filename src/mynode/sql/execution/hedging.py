@@ -36,9 +36,7 @@ class _BetLostError(Exception):
     """An operator has returned more rows than its stake."""
 
 
-def hedged(
-    bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute], *, is_page: bool, locks_rows: bool
-) -> Execute:
+def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute], *, is_page: bool) -> Execute:
     """Runs a statement by the bold plan. If that loses a bet in time, the other one runs.
 
     The same values would probably lose again. So they get the other plan at once, for the next `_CAREFUL_RUNS` runs.
@@ -55,7 +53,7 @@ def hedged(
             careful_runs -= 1
             return (yield from careful()(context))
         kept, held = context.kept.copy(), len(context.held)
-        take_back = context.transaction.notes.undoer() if locks_rows else None
+        take_back = context.transaction.notes.undoer()
         execution = bold(context)
         context.kept[knowledge] = Counter()
         try:
@@ -68,8 +66,7 @@ def hedged(
             loser, careful_runs = hash(context.parameters), _CAREFUL_RUNS
             context.kept = kept  # Both plans would find the rows of a WITH under the same key.
             del context.held[held:]
-            if take_back is not None:
-                take_back()
+            take_back()
             return (yield from careful()(context))
         batches, end = first
         with closing(execution):

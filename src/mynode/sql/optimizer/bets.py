@@ -39,10 +39,11 @@ _REPEATABLE: Final = ("lock_row", "clock_timestamp", "gen_random_uuid")
 """Volatile functions whose calls a second run can take back, or repeat without anybody noticing."""
 
 
-def can_restart(node: plan.Plan) -> bool:
+def can_restart(node: plan.Plan, *, calls_writers: bool) -> bool:
     """Whether the first of its `tops_of` can run again. Not in a MERGE, whose clauses must find the same rows."""
     node = node.plan if isinstance(node, plan.Explain) else node
-    if not isinstance(node, (plan.Select, plan.Insert, plan.Update, plan.Delete, plan.WithChanges)):
+    is_change = isinstance(node, (plan.Insert, plan.Update, plan.Delete, plan.WithChanges))
+    if not (isinstance(node, plan.Select) or (is_change and not calls_writers)):
         return False
     values = (value for each in with_pauses(nodes(tops_of(node)[0])) for value in expressions(each))
     calls = (part for value in values if type(value) is not ColumnValue for part in walk(value))
