@@ -212,6 +212,7 @@ def test_all_uses_break_ties_alike(tied, choice):
     "sql",
     [
         f"WITH q AS ({CHOICES[0]}) SELECT * FROM q WHERE k = 7",
+        "WITH q AS (SELECT k, (SELECT 1 FROM t u WHERE id = t.k LIMIT 1) FROM t) SELECT * FROM q, q r WHERE q.k = 7",
         f"WITH q AS NOT MATERIALIZED ({CHOICES[0]}) SELECT * FROM q, q AS r WHERE q.k = 7 AND r.k = 8",
         "WITH q AS (SELECT *, rank() OVER (PARTITION BY k) FROM t) SELECT * FROM q, q AS r WHERE q.k = 7 AND r.k = 8",
     ],

@@ -26,7 +26,7 @@ from mynode.base.limits import MAX_WITH_USES
 from mynode.base.sql_errors import StatementTooComplexError
 from mynode.sql import plan
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.plan.parts import calls_volatile, nodes, outer_columns, with_scans
+from mynode.sql.plan.parts import calls_volatile, inputs, nodes, outer_columns, with_scans
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.windows import FrameMode
 
@@ -132,8 +132,11 @@ class WithUses:
 
 
 def _breaks_ties(query: plan.QueryNode) -> bool:
-    """Whether its rows can depend on an order that the query leaves open."""
-    for node in nodes(query):
+    """Whether its rows can depend on an order that it leaves open. Its uses do not affect a correlated sub-query."""
+    waiting = [query]
+    for node in waiting:  # The list grows during the loop.
+        is_correlated = isinstance(node, (plan.Apply, plan.LookupJoin)) and outer_columns(inputs(node)[1])
+        waiting += inputs(node)[: 1 if is_correlated else None]
         if isinstance(node, (plan.Limit, plan.TiedLimit, plan.FirstOfEach)):
             return True
         calls = node.calls if isinstance(node, plan.Windowed) else ()
