@@ -2,7 +2,7 @@
 
 import pytest
 
-from mynode.sql.catalog import bound_views
+from mynode.sql.planning import views
 from mynode.sql.planning.views import bind_view
 from tests.support.sql_database import SqlDatabase
 
@@ -20,7 +20,7 @@ def database():
 @pytest.fixture
 def planned(monkeypatch):
     names = []
-    monkeypatch.setattr(bound_views, "_binders", [lambda view, at: names.append(view.name) or bind_view(view, at)])
+    monkeypatch.setattr(views, "bind_view", lambda view, at: names.append(view.name) or bind_view(view, at))
     return names
 
 
