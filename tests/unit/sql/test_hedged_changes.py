@@ -157,7 +157,7 @@ def test_an_advisory_lock_is_tried_in_the_order_of_the_page(database):
 
 
 def test_a_worker_gives_up_for_an_index_that_finds_few_rows(database, losses):
-    database.execute("UPDATE job SET tries = id % 30")
+    database.execute("UPDATE job SET tries = id % 20")
     database.execute("CREATE INDEX ON job (tries)")
     database.execute("ANALYZE job")
     database.execute("UPDATE job SET tries = 99 WHERE tries = 7 AND NOT late")

@@ -10,7 +10,7 @@ While a plan may give up, its `Knowledge` is a key of `ExecutionContext.kept`. I
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from typing import Final
@@ -26,7 +26,7 @@ from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
 
 _CAREFUL_RUNS: Final = 15
-_NARROW: Final = 0.1
+_NARROW: Final = 0.2
 """A scan of the whole table is worth a stake of more than this share of its rows."""
 _MOST_HELD_BYTES: Final = 4 * MIB
 """Of the rows that are held back while a plan may give up."""
@@ -55,7 +55,7 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute], 
         kept, held = context.kept.copy(), len(context.held)
         take_back = context.transaction.notes.undoer()
         execution = bold(context)
-        context.kept[knowledge] = Counter()
+        context.kept[knowledge] = defaultdict(int)
         try:
             first = _first_batches(execution, _MOST_HELD_BYTES if is_page else 0)
         except _BetLostError:
@@ -69,18 +69,22 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute], 
             take_back()
             return (yield from careful()(context))
         batches, end = first
+        if isinstance(end, Completion):
+            yield from batches
+            return end
         with closing(execution):
             yield from batches
-            if isinstance(end, SqlError):
+            if end is not None:
                 raise end
-            return (yield from execution) if end is None else end
+            return (yield from execution)
 
     return run
 
 
 def _first_batches(execution: Execution, most_bytes: int) -> tuple[list[list[Row]], Completion | SqlError | None]:
     """At least one batch, and how the execution has ended, if it has. A cursor may never reach a row's error."""
-    batches, size = list[list[Row]](), 0
+    batches: list[list[Row]] = []
+    size = 0
     try:
         while not batches or (most_bytes and (size := size + estimated_bytes(batches[-1])) < most_bytes):
             batches.append(next(execution))
@@ -109,7 +113,8 @@ class Stake:
         """
 
         def run(context: ExecutionContext) -> Iterator[list[Row]]:
-            seen_bytes, held = 0, list[list[Row]]()
+            held: list[list[Row]] = []
+            seen_bytes = 0
             for batch in source(context):
                 held.append(batch)
                 may_hold = is_read_whole and self._knowledge in context.kept
