@@ -9,6 +9,7 @@ import pickle
 import subprocess
 import sys
 import traceback
+from importlib import import_module
 
 
 def warm_and_cold(statements):
@@ -32,7 +33,7 @@ def _run_cold(steps):
     from mynode.cli.lean_imports import lean_imports
 
     with lean_imports():
-        import mynode.cluster.node_process  # noqa: F401
+        import_module("mynode.cluster.node_process")
     from mynode.mvcc.transaction import Transaction
     from tests.support.sql_database import SqlDatabase
     from tests.support.sql_script import printed

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from functools import cache
 from typing import TYPE_CHECKING, Final, assert_never
 
 from mynode.base.process.imports import LargeLateModule
@@ -54,7 +53,7 @@ from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn, is_volatile
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import inputs, is_volatile_plan, nodes, nodes_read_whole, only_inserts, volatile_sources
+from mynode.sql.plan.parts import is_volatile_plan, nodes, nodes_read_whole, only_inserts, volatile_sources
 from mynode.values.types import Row
 
 if TYPE_CHECKING:
@@ -93,12 +92,7 @@ class Builder(QueryBuilder):
         if not has_bets or self._calls_writers or volatile_sources(top):
             return self.statement(node)
         self._bets = top, knowledge
-        return hedging.hedged(
-            self.statement(node),
-            knowledge,
-            cache(lambda: careful(knowledge.without_bets())),
-            is_page=isinstance(node, plan.Select) and _is_page(top),
-        )
+        return hedging.hedged(self.statement(node), node, knowledge, careful)
 
     def statement(self, node: plan.Plan) -> Execute:
         """The function that executes the statement."""
@@ -394,14 +388,6 @@ class Builder(QueryBuilder):
         if isinstance(node, plan.Project) and isinstance(node.input, plan.FunctionRows) and node.input.count:
             return operators.value_rows(numbered_rows.for_all(node.values, node.input.count, self.query(node)))
         return self.query(node) if reads_at_once(node, self._direct) else operators.gathered(self.query(node))
-
-
-def _is_page(node: plan.QueryNode) -> bool:
-    while not isinstance(node, (plan.Limit, plan.TiedLimit)) or node.limit is None:
-        if not inputs(node):
-            return False
-        node = inputs(node)[0]
-    return True
 
 
 def _are_columns(values: plan.PerRow) -> bool:

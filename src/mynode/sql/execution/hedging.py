@@ -13,14 +13,17 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
+from functools import cache
 from typing import Final
 
 from mynode.base.limits import MIB
 from mynode.base.sql_errors import SqlError
+from mynode.sql import plan
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.operators import gathered
 from mynode.sql.execution.scan import Sieve
 from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.plan.parts import inputs
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
@@ -36,15 +39,18 @@ class _BetLostError(Exception):
     """An operator has returned more rows than its stake."""
 
 
-def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute], *, is_page: bool) -> Execute:
+def hedged(bold: Execute, node: plan.Plan, knowledge: Knowledge, planned: Callable[[Knowledge], Execute]) -> Execute:
     """Runs a statement by the bold plan. If that loses a bet in time, the other one runs.
 
     The same values would probably lose again. So they get the other plan at once, for the next `_CAREFUL_RUNS` runs.
 
     Args:
-        knowledge: that of the bold plan.
-        is_page: whether it is a query with a limit. Then it holds its batches back, to give up until the end.
+        node, knowledge: the bold plan and what it knows. A query with a limit holds its batches back, so that it can
+            give up until the end.
+        planned: makes the other plan.
     """
+    careful = cache(lambda: planned(knowledge.without_bets()))
+    held_bytes = _MOST_HELD_BYTES if isinstance(node, plan.Select) and _is_page(node.input) else 0
     loser, careful_runs = 0, 0
 
     def run(context: ExecutionContext) -> Execution:
@@ -57,7 +63,7 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute], 
         execution = bold(context)
         context.kept[knowledge] = defaultdict(int)
         try:
-            first = _first_batches(execution, _MOST_HELD_BYTES if is_page else 0)
+            first = _first_batches(execution, held_bytes)
         except _BetLostError:
             first = None
         finally:
@@ -79,6 +85,14 @@ def hedged(bold: Execute, knowledge: Knowledge, careful: Callable[[], Execute], 
             return (yield from execution)
 
     return run
+
+
+def _is_page(node: plan.QueryNode) -> bool:
+    while not isinstance(node, (plan.Limit, plan.TiedLimit)) or node.limit is None:
+        if not inputs(node):
+            return False
+        node = inputs(node)[0]
+    return True
 
 
 def _first_batches(execution: Execution, most_bytes: int) -> tuple[list[list[Row]], Completion | SqlError | None]:
