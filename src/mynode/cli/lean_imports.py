@@ -60,7 +60,7 @@ _OWN: Final = """
     sql.binding.signatures sql.schema.sequences sql.syntax.padding sql.schema.indexes sql.schema.tables
     sql.execution.batched_lookups sql.execution.schema_changes sql.binding.window_calls sql.execution.carried
     sql.execution.copied sql.execution.foreign_keys sql.execution.prepared_calls sql.syntax.parser.indexes
-    sql.execution.batched_subqueries sql.execution.digests"""
+    sql.execution.batched_subqueries sql.execution.digests sql.execution.variants"""
 POSTPONED: Final = (*_OF_LIBRARIES.split(), *(f"mynode.{name}" for name in _OWN.split()))
 
 

@@ -29,12 +29,12 @@ from mynode.sql.binding.parameters import (
 )
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
-from mynode.sql.execution import copied, literal_casts
+from mynode.sql.binding.session_context import SessionContext, as_planned, session_context
+from mynode.sql.execution import copied, literal_casts, variants
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
 from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
-from mynode.sql.execution.variants import by_answers, by_lengths, by_values
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants, with_queries
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
@@ -166,7 +166,7 @@ def plan_statement(
             catalog if catalog.has_partitions else None,
         )
         builder = new_builder()
-        variant = partial(_variant, without_rule, new_builder, tables)
+        variant = partial(_variant, without_rule, new_builder, tables, session_context())
         execute = builder.hedged(node, knowledge, partial(variant, bound))
         has_arrays = bool(parameters.count) and "any" in text.lower()
         execute = _by_parameters(execute, bound, knowledge, variant, has_arrays=has_arrays)
@@ -176,7 +176,7 @@ def plan_statement(
             tests += index_constants.tests_for_indexes(bound)
         if tests:
             knowledge.is_used = True  # by the variants
-            execute = by_answers(execute, tests, partial(_answered, bound, knowledge, variant, has_arrays))
+            execute = variants.by_answers(execute, tests, partial(_answered, bound, knowledge, variant, has_arrays))
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
         if catalog.holds_queries:
@@ -219,7 +219,7 @@ def plan_statement(
     may_only_read = only_explains or (not writes and (parsed.is_read_only or isinstance(parsed.ast, ast.Call)))
     calls_writer = not only_explains and any(routine.volatility == "v" for routine, _ in calls)
     absent = () if isinstance(node, plan.SchemaPlan) else [key for key in searched if catalog.relation(key) is None]
-    has_types = any(schema.types for schema in catalog.schemas.values())
+    has_own_names = bool(catalog.additions) or any(schema.types for schema in catalog.schemas.values())
     return Planned(
         _column_infos(_plan_columns(node)),
         parameters.types(),
@@ -243,7 +243,7 @@ def plan_statement(
         reliance=reliance_of(text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
-        needs_types=catalog.has_partitions or bool(catalog.additions) or has_types,
+        needs_types=has_own_names or catalog.has_partitions or has_expressions or not isinstance(node, plan.DataPlan),
     )
 
 
@@ -273,11 +273,13 @@ def _by_parameters(
 ) -> Execute:
     """With variants for the lengths of arrays, and for the shares of rows that the optimizer has asked for."""
     if knowledge.asked:
-        general = by_values(general, tuple(knowledge.asked), lambda shares: variant(bound, knowledge.assuming(shares)))
+        general = variants.by_values(
+            general, tuple(knowledge.asked), lambda shares: variant(bound, knowledge.assuming(shares))
+        )
     if not has_arrays or not (arrays := array_parameters.arrays_in(bound)):
         return general
     knowledge.is_used = True  # by the variants
-    return by_lengths(
+    return variants.by_lengths(
         general, arrays, lambda lists: _again(array_parameters.with_lists(bound, lists), knowledge, variant)
     )
 
@@ -295,6 +297,7 @@ def _variant(
     without_rule: Rule | None,
     new_builder: Callable[[], Builder],
     tables: TableNames,
+    session: SessionContext,
     bound: plan.Plan,
     knowledge: Knowledge,
 ) -> Execute:
@@ -302,9 +305,10 @@ def _variant(
     use_types(tables.catalog)
     token = CALLED.set([])
     try:
-        node = _optimized(bound, tables, knowledge, without_rule)
-        again = partial(_variant, without_rule, new_builder, tables, bound)
-        return new_builder().hedged(node, knowledge, again)
+        with as_planned(session):
+            node = _optimized(bound, tables, knowledge, without_rule)
+            again = partial(_variant, without_rule, new_builder, tables, session, bound)
+            return new_builder().hedged(node, knowledge, again)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     finally:

@@ -7,9 +7,9 @@ from contextlib import contextmanager
 from datetime import UTC, tzinfo
 from typing import TypeAlias
 
-from mynode.relation.names import SearchPath, search_path
+from mynode.relation.names import SearchPath, search_path, use_search_path
 from mynode.values.interval_texts import USUAL_STYLE, interval_style, use_interval_style
-from mynode.values.styles import Styles, styles, usual_styles
+from mynode.values.styles import Styles, styles, use_styles, usual_styles
 from mynode.values.time_zones import session_zone, use_session_zone
 
 SessionContext: TypeAlias = tuple[tzinfo, str, Styles, SearchPath]
@@ -18,6 +18,24 @@ SessionContext: TypeAlias = tuple[tzinfo, str, Styles, SearchPath]
 def session_context() -> SessionContext:
     """The time zone, the styles of values and the search path of the current statement."""
     return session_zone(), interval_style(), styles(), search_path()
+
+
+@contextmanager
+def as_planned(planned: SessionContext) -> Iterator[None]:
+    """A block for a part of a plan that is made late. Its session may have changed the settings since."""
+    before = session_context()
+    _use(*planned)
+    try:
+        yield
+    finally:
+        _use(*before)
+
+
+def _use(zone: tzinfo, of_intervals: str, of_others: Styles, path: SearchPath) -> None:
+    use_session_zone(zone)
+    use_interval_style(of_intervals)
+    use_styles(of_others)
+    use_search_path(path)
 
 
 @contextmanager

@@ -13,6 +13,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, RowTerms, use_expressions
 from mynode.relation.schema import Index, Table
+from mynode.sql.binding.dependencies import Kind, names_in
 from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_keys
 from mynode.sql.binding.late import inverted, routines
 from mynode.sql.binding.names import current_catalog, use_types
@@ -55,7 +56,8 @@ class _Expressions:
     def kept_for(self, index: Index, catalog: Catalog) -> _Expressions:
         text = " ".join(index.expressions).lower()
         names = (type_.name.lower().replace('"', '""') for schema in catalog.schemas.values() for type_ in schema.types)
-        return _Expressions(catalog) if any(name in text for name in names) else self
+        names_row = any(name.kind is Kind.TYPE for each in index.expressions for name in names_in(each))
+        return _Expressions(catalog) if names_row or any(name in text for name in names) else self
 
     def compiled(self, table: Table, index: Index) -> Compute:
         columns, bound = self._bound(table, index)

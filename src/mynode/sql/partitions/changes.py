@@ -29,6 +29,7 @@ from mynode.sql.binding.index_expressions import shown_keys
 from mynode.sql.binding.late import CALLED, routines
 from mynode.sql.binding.names import TableNames, current_catalog
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.session_context import as_planned, session_context
 from mynode.sql.binding.stored_expressions import row_rules
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import changed_by_routine, finish, microseconds
@@ -112,7 +113,13 @@ class _Leaves:
     def __init__(self, root: Node, catalog: Catalog, *, only_inserts: bool) -> None:
         self.root = root
         self.guards: Mapping[plan.Moment, RowCheck] = {}
-        self.of = cache(partial(_Leaf, root=root, catalog=catalog, only_inserts=only_inserts))
+        session = session_context()
+
+        def leaf_of(node: Node) -> _Leaf:
+            with as_planned(session):
+                return _Leaf(node, root=root, catalog=catalog, only_inserts=only_inserts)
+
+        self.of = cache(leaf_of)
 
     @cached_property
     def by_prefix(self) -> dict[bytes, Node]:

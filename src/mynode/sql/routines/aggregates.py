@@ -24,6 +24,7 @@ from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.binding.session_context import session_context
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import ExecutionContext
@@ -97,7 +98,7 @@ def bind_aggregate(
     CALLED.get([]).append((choice.routine, node))
     if (notes := current_notes()) is not None:
         notes.routines[id(node)] = choice.routine
-    key = (Aggregate, choice.routine.id, *[each.type for each in choice.types])
+    key = (Aggregate, choice.routine.id, session_context(), *[each.type for each in choice.types])
     return catalog.derived.setdefault(key, _aggregate(choice, catalog)), values  # Equal calls must be equal in plans.
 
 
