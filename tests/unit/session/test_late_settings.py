@@ -52,3 +52,18 @@ def test_the_first_state_of_an_aggregate():
     )
     assert run(database, TOKYO, "SELECT start(1)::text") == [("2024-01-01 00:00:00+09",)]
     assert run(database, "SELECT start(1)::text") == [("2024-01-01 00:00:00+00",)]
+
+
+@pytest.mark.parametrize(
+    ("key", "depends"),
+    [
+        *((each, True) for each in ("zs::text", "zs::date[]", "spans::text", "ROW(z)::text", "quote_literal(z)")),
+        *((each, False) for each in ("ns::text", "spans::time[]", "z AT TIME ZONE 'UTC'")),
+    ],
+)
+def test_a_key_that_depends_on_the_session_gives_a_warning_or_an_error(key, depends):
+    session, columns = SessionDatabase().session(), "(z TIMESTAMPTZ, zs TIMESTAMPTZ[], spans INTERVAL[], ns INT[])"
+    session.execute(f"CREATE TABLE t {columns}")
+    index = session.answer(f"CREATE INDEX ON t (({key}))")
+    assert (index.error, len(index.notices)) == (None, depends)
+    assert (session.answer(f"CREATE TABLE p {columns} PARTITION BY LIST (({key}))").error is not None) == depends

@@ -34,6 +34,7 @@ from mynode.sql.binding.late import extensions, ranges, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.volatility import is_immutable
 from mynode.sql.plan.expressions import Call, Expression, PlanColumn, walk
 from mynode.sql.plan.result import Notice
@@ -42,13 +43,17 @@ from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import bound_as_stored, for_storing
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.types import is_stored
+from mynode.values.types import INTERVAL, TEXTS, TIMESTAMPTZ, is_stored
 
 _INDEX: Final = "idx"
 _CONSTRAINT: Final = "key"
 _ONLY_EQUAL: Final = (
     "a GIN index finds only equal values of an ordinary type, and PostgreSQL would need btree_gin for it. For LIKE and "
     "similarity, use gin_trgm_ops of pg_trgm"
+)
+_SAME_ZONE: Final = (
+    "this index is right only while all sessions have the same time zone and interval style, and PostgreSQL would "
+    "refuse it. Index the times themselves, or convert them with AT TIME ZONE"
 )
 _MUTABLE_KEY: Final = "functions in index expression must be marked IMMUTABLE"
 _MUTABLE_CONDITION: Final = "functions in index predicate must be marked IMMUTABLE"
@@ -105,6 +110,9 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
         raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')
     if operator_classes.lacks_btree_gin(table, draft, tables.catalog.additions):
         tables.notices.append(Notice(_ONLY_EQUAL, "01000", "WARNING"))
+    bound = bound_index(table, draft, row)
+    if any(map(converts_inner_times, filter(None, (*bound.keys, bound.condition)))):
+        tables.notices.append(Notice(_SAME_ZONE, "01000", "WARNING"))
     return with_present_reals(table, draft)
 
 
@@ -163,6 +171,21 @@ def immutable(
         hint = "Write the constant with a time zone, such as '2026-01-01 00:00+01'."
         raise InvalidObjectDefinitionError(message, hint=hint)
     return text, bound
+
+
+def converts_inner_times(expression: Expression) -> bool:
+    """Whether it needs the session's zone or interval style in a way that `immutable` allows, as d7b95e6 did."""
+    return any(_converts_inner_times(node) for node in walk(expression) if isinstance(node, Call))
+
+
+def _converts_inner_times(call: Call) -> bool:
+    name = call.function.name
+    if call.function.routine is not None or not name.startswith((CAST_SYMBOL, "quote_literal", "quote_nullable")):
+        return call.function.routine is None and name.endswith("_tz")
+    before, after = ([part.base for part in each.type.parts()] for each in (call.arguments[0], call))
+    has_texts = any(each in TEXTS for each in (*before, *after))
+    changing = (TIMESTAMPTZ, INTERVAL) if has_texts else (TIMESTAMPTZ,)
+    return any(before.count(type_) != after.count(type_) for type_ in changing)
 
 
 def uses_whole_row(text: str, table: Table) -> bool:
