@@ -29,7 +29,7 @@ from mynode.sql.binding.parameters import (
 )
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
-from mynode.sql.binding.session_context import SessionContext, as_planned, session_context
+from mynode.sql.binding.session_context import SessionContext, in_session, session_context
 from mynode.sql.execution import copied, literal_casts, variants
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
@@ -305,7 +305,7 @@ def _variant(
     use_types(tables.catalog)
     token = CALLED.set([])
     try:
-        with as_planned(session):
+        with in_session(session):
             node = _optimized(bound, tables, knowledge, without_rule)
             again = partial(_variant, without_rule, new_builder, tables, session, bound)
             return new_builder().hedged(node, knowledge, again)

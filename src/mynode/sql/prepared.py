@@ -152,11 +152,14 @@ class PreparedStatement:
         notes.statements += 1
         if self._intents and notes.intents is not self._intents:
             notes.intents = {**notes.intents, **self._intents} if notes.intents else self._intents
+        self._enter(context)
+        context.parameters = self._convert(context.parameters)
+        return self._execute(context) if identity() is FIRST_IDENTITY else _discreetly(self._execute, context)
+
+    def _enter(self, context: ExecutionContext) -> None:
         context.engine = self._engine
         if self._needs_types:
             use_types(context.unrecorded_catalog())
-        context.parameters = self._convert(context.parameters)
-        return self._execute(context) if identity() is FIRST_IDENTITY else _discreetly(self._execute, context)
 
     def export(self, context: ExecutionContext) -> Export | None:
         """After `run` with this context: an execution to use instead, if it can return the rows as records."""
@@ -176,9 +179,7 @@ class PreparedStatement:
             prepared: returns this statement, prepared for one of the rows.
         """
         bulk = None if self.columns else self._insert_all()
-        context.engine = self._engine
-        if self._needs_types:
-            use_types(context.unrecorded_catalog())
+        self._enter(context)
         if bulk is not None and not bulk.is_optimistic:
             converted = self._convert_all(rows, declared, prepared)
             return None if converted is None else bulk.insert(bulk.compute(converted, context))(context)
@@ -229,9 +230,7 @@ class PreparedStatement:
     ) -> Execution:
         """Like `run_for_all`, for statements that all have this plan. Each row takes its session's numbers."""
         bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
-        context.engine = self._engine
-        if self._needs_types:
-            use_types(context.unrecorded_catalog())
+        self._enter(context)
         rows: list[Row] = []
         checks = self.literal_checks(False)
         for prepared, parameters, context.numbers in with_pauses(runs):

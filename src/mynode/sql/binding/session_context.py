@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from datetime import UTC, tzinfo
 from typing import TypeAlias
 
 from mynode.relation.names import SearchPath, search_path, use_search_path
 from mynode.values.interval_texts import USUAL_STYLE, interval_style, use_interval_style
-from mynode.values.styles import Styles, styles, use_styles, usual_styles
+from mynode.values.styles import USUAL_STYLES, Styles, styles, use_styles
 from mynode.values.time_zones import session_zone, use_session_zone
 
 SessionContext: TypeAlias = tuple[tzinfo, str, Styles, SearchPath]
@@ -21,10 +21,10 @@ def session_context() -> SessionContext:
 
 
 @contextmanager
-def as_planned(planned: SessionContext) -> Iterator[None]:
-    """A block for a part of a plan that is made late. Its session may have changed the settings since."""
+def in_session(session: SessionContext) -> Iterator[None]:
+    """A block with these settings, as for a late part of a plan whose session may have changed them since."""
     before = session_context()
-    _use(*planned)
+    _use(*session)
     try:
         yield
     finally:
@@ -38,19 +38,10 @@ def _use(zone: tzinfo, of_intervals: str, of_others: Styles, path: SearchPath) -
     use_search_path(path)
 
 
-@contextmanager
-def as_stored(*, in_utc: bool = False) -> Iterator[None]:
+def as_stored(*, in_utc: bool = False) -> AbstractContextManager[None]:
     """In this block, constants are read and written in the styles of stored definitions, not in the session's.
 
     Stored times have their offsets, so the time zone matters only for text from older versions, which read it in the
     session's zone. Indexes and generated columns have always used UTC.
     """
-    zone, style = session_zone(), interval_style()
-    use_session_zone(UTC if in_utc else zone)
-    use_interval_style(USUAL_STYLE)
-    try:
-        with usual_styles():
-            yield
-    finally:
-        use_session_zone(zone)
-        use_interval_style(style)
+    return in_session((UTC if in_utc else session_zone(), USUAL_STYLE, USUAL_STYLES, search_path()))

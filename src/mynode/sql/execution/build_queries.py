@@ -293,16 +293,19 @@ class QueryBuilder:
             return node.input, _tested(node)
         return node, None
 
+    def _runs_to_its_end(self, node: plan.QueryNode) -> bool:
+        return id(node) in self._read_whole or id(node) in self._stored_whole
+
     def _is_on_demand(self, node: plan.Filter | plan.Project) -> bool:
         """Whether its functions must not see rows in advance: `WHERE pg_try_advisory_lock(id) LIMIT 1`."""
-        if not self._is_interleaved and (id(node) in self._read_whole or id(node) in self._stored_whole):
+        if not self._is_interleaved and self._runs_to_its_end(node):
             return False
         functions = (part.function for each in expressions(node) for part in walk(each) if isinstance(part, Call))
         return any(function.volatile and function.name not in _MAY_RUN_AHEAD for function in functions)
 
     def _may_lock_too_much(self, node: plan.Apply | plan.LookupJoin) -> bool:
         """Whether it would take locks for rows beyond a LIMIT, if it got them in batches."""
-        return id(node) not in self._read_whole and id(node) not in self._stored_whole and locks_for_each_row(node)
+        return not self._runs_to_its_end(node) and locks_for_each_row(node)
 
     def _measured(self, node: plan.QueryNode) -> Batches:
         operator = self._operator(node)

@@ -29,7 +29,7 @@ from mynode.sql.binding.index_expressions import shown_keys
 from mynode.sql.binding.late import CALLED, routines
 from mynode.sql.binding.names import TableNames, current_catalog
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.session_context import as_planned, session_context
+from mynode.sql.binding.session_context import in_session, session_context
 from mynode.sql.binding.stored_expressions import row_rules
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import changed_by_routine, finish, microseconds
@@ -116,7 +116,7 @@ class _Leaves:
         session = session_context()
 
         def leaf_of(node: Node) -> _Leaf:
-            with as_planned(session):
+            with in_session(session):
                 return _Leaf(node, root=root, catalog=catalog, only_inserts=only_inserts)
 
         self.of = cache(leaf_of)
