@@ -117,6 +117,15 @@ def test_an_older_index_keeps_its_escaped_quotes(database):
     assert [len(database.rows(insert, (text,))) for text in ("x", 'x"', "y1", "y2")] == [2, 1, 0, 2]
 
 
+@pytest.mark.parametrize("escape", ["#", ".", "*"])
+def test_an_older_index_keeps_its_reading_of_brackets(database, escape):
+    database.execute(f"CREATE UNIQUE INDEX ON t (b) WHERE a SIMILAR TO '[[:alpha:]_][]%]_' ESCAPE '{escape}'")
+    table = Catalog.load(database.view).tables["t"]
+    store(database, replace(table, indexes=(replace(table.indexes[0], reads_escapes=False),)))
+    insert = "INSERT INTO t SELECT $1, '2020-01-01' FROM generate_series(1, 2) ON CONFLICT DO NOTHING RETURNING a"
+    assert [len(database.rows(insert, (text,))) for text in ("_]x", "a%x", ".*x", "a]x")] == [2, 2, 1, 0]
+
+
 def test_a_quote_that_escapes_itself_is_still_a_quote(database):
     """An older index could not keep this meaning otherwise."""
     assert database.rows("""SELECT 'x"' SIMILAR TO 'x""' ESCAPE '"'""") == [(True,)]

@@ -1,7 +1,7 @@
 """Keeps the meaning of the expressions in an index of d7b95e6, whose entries would otherwise become wrong.
 
-That release read `[a\\-z]` as `[a-z]`, and `\\d` and `\\"` in SIMILAR TO as `d` and `"`. It wrote the REAL 1e+06 as
-`1000000`. See `Index.reads_escapes`.
+That release read `[a\\-z]` as `[a-z]`. In SIMILAR TO, it read `\\d` and `\\"` as `d` and `"`, and `[[:alpha:]_]` as
+`[[:alpha:].]`. It wrote the REAL 1e+06 as `1000000`. See `Index.reads_escapes`.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import Final
 from mynode.sql.binding.coercion import CASTS
 from mynode.sql.functions.conversions import cast_function
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.standard_patterns import SYMBOLS, standard_characters
 from mynode.sql.plan.expressions import Call, Constant, Expression, rewrite
 from mynode.values.arrays import change_elements
 from mynode.values.casts import Cast
@@ -35,8 +36,26 @@ def _without_escapes(before: str, escape: str, pattern: str) -> str:
 _REGULAR: Final = Function("older_pattern", (TEXT,), TEXT, lambda pattern: _without_escapes("-", "\\", pattern))
 
 
+def _with_older_brackets(pattern: str, escape: str) -> str:
+    """That release took any `]` for the end of the brackets, and translated the symbols that follow."""
+    output: list[str] = []
+    was_closed = False
+    for character, is_escaped, in_brackets in standard_characters(pattern, escape):
+        if is_escaped:
+            output.append(escape + character)
+        elif was_closed and in_brackets and character in SYMBOLS:
+            output += [escape + each if each == escape else each for each in SYMBOLS[character]]
+        else:
+            output.append(character)
+            was_closed = character == "]" or (was_closed and character != "[")
+    return "".join(output)
+
+
 def _standard(before: str) -> Function:
-    return Function("older_pattern", (TEXT, TEXT), TEXT, lambda text, escape: _without_escapes(before, escape, text))
+    def older(pattern: str, escape: str) -> str:
+        return _with_older_brackets(_without_escapes(before, escape, pattern), escape)
+
+    return Function("older_pattern", (TEXT, TEXT), TEXT, older)
 
 
 _STANDARD: Final = {"similar to": _standard('["0-9A-Za-z-]'), "substring": _standard("[0-9A-Za-z-]")}

@@ -11,20 +11,17 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache
 from itertools import chain, islice
-from typing import Any, Final, NamedTuple, NoReturn, Protocol
+from operator import add
+from typing import Any, Final, NamedTuple, Protocol
 
 from mynode.base.limits import MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.process.imports import late_import
-from mynode.base.sql_errors import (
-    EscapeCharacterError,
-    InvalidParameterValueError,
-    ProgramLimitExceededError,
-)
+from mynode.base.sql_errors import InvalidParameterValueError, ProgramLimitExceededError
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.patterns import check_escape
 from mynode.sql.functions.regular_syntax import Flags, invalid, read_flags, translate
 from mynode.sql.functions.series import returning
+from mynode.sql.functions.standard_patterns import standard_parts
 from mynode.values.portions import find, too_long
 from mynode.values.types import BOOLEAN, INTEGER, TEXT, Row, array_of
 
@@ -163,9 +160,13 @@ def _aside[Found](search: Callable[[], Found]) -> Found:
 
 def _expression(pattern: str, letters: str = "", *, tests: bool = False) -> _Expression:
     """The compiled pattern. Raises the errors of `translate`, and `ProgramLimitExceededError`."""
+    return _known(_bounded(pattern), letters[:_MOST_FLAGS], tests)
+
+
+def _bounded(pattern: str) -> str:
     if len(pattern) > _MOST_PATTERN_CHARS:
         raise ProgramLimitExceededError(f"a regular expression has at most {_MOST_PATTERN_CHARS:,} characters")
-    return _known(pattern, letters[:_MOST_FLAGS], tests)
+    return pattern
 
 
 @lru_cache(_KEPT)
@@ -197,48 +198,11 @@ def similar(text: str, pattern: str, escape: str) -> bool:
     return _known(_similar_to_escape(pattern, escape), "", True).first(text) is not None
 
 
-def _similar_to_escape(pattern: str, escape: str = "\\") -> str:
-    if len(pattern) > _MOST_PATTERN_CHARS:
-        raise ProgramLimitExceededError(f"a regular expression has at most {_MOST_PATTERN_CHARS:,} characters")
-    return _of_standard(pattern, escape)
-
-
 @lru_cache(_KEPT)
-def _of_standard(pattern: str, escape: str) -> str:
-    """A pattern of SIMILAR TO as a regular expression: `a%_` becomes `^(?:a.*.)$`.
-
-    `|*+?{}()[]` mean the same in both, and so do escapes. Up to two escaped double quotes separate parts.
-    All other characters stand for themselves.
-    """
-    check_escape(escape)
-    output: list[str] = []
-    is_escaped = in_brackets = False
-    separators = iter(("){1,1}?(", "){1,1}(?:"))
-    for character in pattern:
-        pause_if_due()
-        if is_escaped and character == '"' != escape and not in_brackets:
-            output.append(next(separators, None) or _too_many_separators())
-            is_escaped = False
-        elif is_escaped:
-            output.append(f"\\{character}" if character.isascii() else character)
-            is_escaped = False
-        elif character == escape:
-            is_escaped = True
-        elif in_brackets:
-            output.append("\\\\" if character == "\\" else character)
-            in_brackets = character != "]"
-        elif character == "[":
-            in_brackets = True
-            output.append(character)
-        elif character in "%_(":
-            output.append({"%": ".*", "_": ".", "(": "(?:"}[character])
-        else:
-            output.append(f"\\{character}" if character in "\\.^$" else character)
-    return f"^(?:{''.join(output)})$"
-
-
-def _too_many_separators() -> NoReturn:
-    raise EscapeCharacterError("SQL regular expression may not contain more than two escape-double-quote separators")
+def _similar_to_escape(pattern: str, escape: str = "\\") -> str:
+    first, *others = standard_parts(_bounded(pattern), escape, escape != '"')
+    rest = "".join(map(add, ("){1,1}?(", "){1,1}(?:"), others))
+    return f"^(?:{first}{rest})$"
 
 
 # --- parts -----------------------------------------------------------------------------------------------------------
@@ -322,13 +286,8 @@ def _span(matches: Iterator[Match], number: int, group: int) -> tuple[int, int] 
 
 def _similar_part(text: str, pattern: str, escape: str) -> str | None:
     """`substring(text SIMILAR pattern ESCAPE escape)`: the part between two escaped double quotes."""
-    pairs = re.finditer(f"{re.escape(escape)}.", pattern, re.DOTALL) if len(escape) == 1 else ()
-    cuts = [at for pair in with_pauses(pairs) if pair[0].endswith('"') for at in pair.span()]
-    parts = [pattern[start:end] for start, end in zip([0, *cuts[1::2]], [*cuts[::2], None], strict=True)]
-    if len(parts) > 3:
-        _too_many_separators()
-    before, middle, after = (("", *parts, "") if len(parts) == 1 else (*parts, ""))[:3]
-    tests = [_of_standard(each, escape)[1:-1] for each in (before, middle, after)]
+    parts = standard_parts(_bounded(pattern), escape, True)
+    tests = [f"(?:{part})" for part in (("", *parts, "") if len(parts) == 1 else (*parts, ""))[:3]]
     rest = _expression(f"^({tests[1]}){tests[2]}$")
     if not matches(text, f"^{''.join(tests)}$"):
         return None
