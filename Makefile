@@ -26,8 +26,10 @@ bench: .venv/.runtime ## Measure writes and reads on that cluster, 10 seconds ea
 	@$(BIN)/mynode bench write --seconds 10
 	@$(BIN)/mynode bench read --seconds 10
 
-versus: .venv/.runtime ## Measure five nodes against a replicated PostgreSQL; needs its server, pgbench and sysbench
+versus: .venv/.dev .venv/duckdb/.done ## Compare rates and TPC-H with PostgreSQL; needs its server, pgbench and sysbench
 	@$(BIN)/python benches/postgres.py $(OPTIONS)
+	@echo
+	@$(BIN)/python benches/tpch.py
 
 # Without cached bytecode, each worker and each node that a test starts would compile hundreds of modules.
 unit soak: export PYTHONDONTWRITEBYTECODE :=
@@ -115,6 +117,11 @@ distclean: clean ## Remove the virtual environments too
 	@echo "installing MyNode and what the tests need into .venv (once)"
 	@$(PIP_INSTALL) --no-compile --editable '.[dev]'
 	@touch .venv/.runtime $@
+
+# The shell must have the extension's version. DuckDB's Python module, which the extension asks for, is not needed.
+.venv/duckdb/.done: | .venv/.pip
+	@$(PIP_INSTALL) --no-deps --only-binary :all: --target .venv/duckdb duckdb-cli==1.5.5 duckdb-extension-tpch==1.5.5
+	@touch $@
 
 .venv-release/.done: tools/install_release | .venv/.pip
 	@tools/install_release

@@ -1,10 +1,7 @@
 """One node beside one PostgreSQL process, in CPU time: TPC-H's 22 queries, COPY in and `SELECT *` out. For Linux.
 
-    python benches/tpch.py --postgres postgresql://postgres@127.0.0.1:5432/postgres --generator /path/to/python
-
-The data and the queries come from DuckDB's TPC-H extension. `--generator` is a Python with the packages `duckdb` and
-`duckdb-extension-tpch` in the same version. PostgreSQL must run on this machine; the benchmark creates a database there
-and drops it afterwards. Parallel workers and JIT are off, because both only add CPU time at this size.
+`make versus` runs this, and installs DuckDB's shell with its TPC-H extension, which supply the data and the queries.
+PostgreSQL's server must be installed. Its parallel workers and JIT are off, since they only add CPU time at this size.
 
 Prints a Markdown table with the first and the best run of each query. Exits with 1 if an answer differs.
 """
@@ -13,6 +10,7 @@ Prints a Markdown table with the first and the best run of each query. Exits wit
 from __future__ import annotations
 
 import argparse
+import json
 import os
 import subprocess
 import sys
@@ -31,7 +29,7 @@ from tempfile import TemporaryDirectory, gettempdir
 from typing import Any, Final
 
 import psycopg
-from postgres import python_of
+from postgres import postgresql, python_of
 from psycopg.pq.abc import PGresult
 
 from mynode.testing.cluster import free_addresses
@@ -52,18 +50,13 @@ COMPARED_ROWS: Final = 50_000
 START_S: Final = 120
 SAME: Final = "same"
 
+DUCKDB: Final = Path(sys.prefix, "duckdb")
 GENERATE: Final = """
-import sys, duckdb, duckdb_extension_tpch
-from pathlib import Path
-scale, folder = float(sys.argv[1]), Path(sys.argv[2])
-db = duckdb.connect()
-db.load_extension(str(next(Path(duckdb_extension_tpch.__file__).parent.rglob("*.duckdb_extension"))))
-db.execute(f"CALL dbgen(sf = {scale})")
-for table, sql in db.execute("SELECT table_name, sql FROM duckdb_tables()").fetchall():
-    (folder / f"{table}.sql").write_text(sql)
-    db.table(table).write_csv(str(folder / f"{table}.csv"), header=False)
-for number, sql in db.execute("FROM tpch_queries()").fetchall():
-    (folder / f"q{number}.sql").write_text(sql)
+LOAD '{extension}';
+CALL dbgen(sf = {scale});
+EXPORT DATABASE '.' (FORMAT csv, HEADER false);
+COPY (SELECT table_name AS name, sql FROM duckdb_tables() UNION ALL SELECT 'q' || query_nr, query FROM tpch_queries())
+TO 'texts.json' (ARRAY)
 """
 
 
@@ -85,22 +78,22 @@ class Server:
 def generated(options: argparse.Namespace) -> Path:
     folder: Path = options.data / str(options.scale)
     if not (folder / "q22.sql").exists():
+        extension = next(DUCKDB.rglob("tpch.duckdb_extension"), None) or sys.exit("DuckDB is missing; run make versus")
         folder.mkdir(parents=True, exist_ok=True)
-        subprocess.run([options.generator, "-c", GENERATE, str(options.scale), folder], check=True)
+        script = GENERATE.format(extension=str(extension).replace("'", "''"), scale=options.scale)
+        subprocess.run([DUCKDB / "duckdb_cli/duckdb", "-c", script], cwd=folder, stdout=subprocess.DEVNULL, check=True)
+        for text in json.loads((folder / "texts.json").read_text()):
+            (folder / f"{text['name']}.sql").write_text(text["sql"])
     return folder
 
 
 @contextmanager
-def postgres(url: str) -> Iterator[Server]:
-    name = f"tpch_{os.getpid()}"
-    settings = "-c max_parallel_workers_per_gather=0 -c jit=off"
-    with psycopg.connect(url, autocommit=True) as admin:
-        admin.execute(f"CREATE DATABASE {name} TEMPLATE template0 LOCALE 'C'")
-        try:
-            with psycopg.connect(url, dbname=name, options=settings, autocommit=True, prepare_threshold=None) as own:
-                yield Server(own, own.info.backend_pid)
-        finally:
-            admin.execute(f"DROP DATABASE {name} WITH (FORCE)")
+def postgres() -> Iterator[Server]:
+    with postgresql(free_addresses(1)[0].port, standbys=0) as (target, _):
+        target.run("createdb", "--template=template0", "--locale=C", "tpch")
+        with connected(f"postgresql://{target.name}@127.0.0.1:{target.port}/tpch") as connection:
+            connection.execute("SET max_parallel_workers_per_gather = 0; SET jit = off")
+            yield Server(connection, connection.info.backend_pid)
 
 
 @contextmanager
@@ -227,7 +220,7 @@ def print_row(*cells: str) -> None:
 
 def main(options: argparse.Namespace) -> bool:
     with ExitStack() as stack:
-        servers = [stack.enter_context(postgres(options.postgres))]
+        servers = [stack.enter_context(postgres())]
         servers.append(stack.enter_context(mynode(options.source, options.timeout, options.keep, options.port)))
         if options.before:
             servers.append(stack.enter_context(mynode(options.before, options.timeout)))
@@ -255,8 +248,6 @@ def main(options: argparse.Namespace) -> bool:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add("--postgres", required=True, metavar="URL", help="a server on this machine, as a role that creates databases")
-    add("--generator", default=sys.executable, metavar="PYTHON", help="a Python with DuckDB and its TPC-H extension")
     add("--data", type=Path, default=Path(gettempdir(), "tpch"), help="where generated files are kept between runs")
     add("--scale", type=float, default=0.1)
     add("--queries", type=int, nargs="*", default=range(1, 23), metavar="N", help="all by default; none if empty")
