@@ -106,6 +106,7 @@ class PageCheckpoint:
             given_up = GivenUp.of(number, self._epoch, [location for location in locations if location is not None])
             page, content = self._ledger.make_free_list(given_up)
             free_list = self._write_at(page, Kind.FREE_LIST, content)
+            self._replaced.append(free_list)  # If writing the meta fails, the file may still have it.
             self._file.sync()
             meta = Meta(
                 checkpoint=number,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from mynode.base.disk import Disk, File
 from mynode.base.errors import CorruptionError, DiskError, DiskFullError
@@ -41,7 +41,7 @@ class PageFile:
     """The open page file. Any thread may read; one at a time may write.
 
     After a failed write or sync nobody knows what is durable. So this call and every later write raise the same
-    `DiskError`. A full disk is the exception, unless it prevented writing a meta.
+    `DiskError`. A full disk is the exception: the write can be repeated.
     """
 
     def __init__(self, file: File) -> None:
@@ -178,9 +178,10 @@ class PageFile:
     def shorten(self, pages: int, is_hurried: Callable[[], bool]) -> None:
         """Return everything after so many pages to the file system, or only a part once `is_hurried`.
 
+        A file system that copies on write needs room even for this. If it has none, the rest is left to a later call.
         Raises the same errors as `sync`.
         """
-        with self._poisoned_by_failure():
+        with self._poisoned_by_failure(), suppress(DiskFullError):
             for length in reversed(range(pages * PAGE_BYTES, self._file.size(), _CUT_BYTES)):
                 self._file.truncate(length)
                 if is_hurried():
@@ -192,10 +193,12 @@ class PageFile:
             self._file.sync()
 
     def write_meta(self, meta: Meta) -> None:
-        """Write the meta and make it durable. Raises the same errors as `sync`."""
-        with self._poisoned_by_failure():
-            self._file.write(meta.checkpoint % META_PAGES * PAGE_BYTES, encode_meta(meta))
-            self._file.sync()
+        """Write the meta and make it durable. Raises the same errors as `write_run`.
+
+        After a `DiskFullError`, the page may hold the old meta, this one, or neither.
+        """
+        self._write(meta.checkpoint % META_PAGES * PAGE_BYTES, encode_meta(meta))
+        self.sync()
 
     def check_usable(self) -> None:
         """Raise the `DiskError` of an earlier write, if one has failed for good."""

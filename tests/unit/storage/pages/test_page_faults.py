@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import pytest
 
-from mynode.base.disk.memory import MemoryDisk, Operation
+from mynode.base.disk.memory import MemoryDisk, MemoryFile, Operation
 from mynode.base.errors import DiskError, DiskFullError, InvariantViolation
 from mynode.storage.pages import free_space
 from mynode.storage.pages.engine import PageEngine
-from mynode.storage.pages.format import FILE_NAME, MAX_PAGES, PAGE_BYTES
+from mynode.storage.pages.format import FILE_NAME, MAX_PAGES, META_PAGES, PAGE_BYTES
 from tests.support.page_engine import PageWorkload, assert_sound
 
 
@@ -64,6 +66,60 @@ def test_a_crash_after_a_full_disk() -> None:
         workload.checkpoint()
         workload.check()
         assert_sound(disk)
+
+
+@pytest.mark.parametrize("written_bytes", [0, 10, PAGE_BYTES - 1])
+def test_a_disk_that_has_no_room_for_the_meta(written_bytes: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A file system that copies on write needs room even to overwrite. The meta stays old, is torn, or is valid."""
+    disk = MemoryDisk()
+    workload, write = checkpointed(disk), MemoryFile.write
+    acknowledged = workload.acknowledged
+
+    def write_no_meta(file: MemoryFile, offset: int, data: bytes) -> None:
+        if offset >= META_PAGES * PAGE_BYTES:
+            return write(file, offset, data)
+        write(file, offset, data[:written_bytes])
+        raise DiskFullError("no room")
+
+    for _ in range(3):
+        workload.apply(60)
+        with monkeypatch.context() as patch:
+            patch.setattr(MemoryFile, "write", write_no_meta)
+            with pytest.raises(DiskFullError):
+                workload.checkpoint()
+        assert workload.engine.durable_index == acknowledged
+        on_disk = workload.engine.applied_index if written_bytes == PAGE_BYTES - 1 else acknowledged
+        workload.apply(60)
+        disk.capacity_bytes = disk.open(FILE_NAME).size()
+        with pytest.raises(DiskFullError):  # This overwrites all free pages.
+            workload.checkpoint()
+        disk.capacity_bytes = None
+        restarted = disk.copy()
+        assert PageEngine.open(restarted).applied_index == on_disk
+        PageEngine.open(restarted).checkpoint(force=True)
+        assert_sound(restarted)
+    for _ in range(3):
+        workload.apply(3)
+        workload.checkpoint()
+        assert_sound(disk)
+    disk.crash()
+    workload.reopen()
+    workload.check()
+
+
+def test_a_disk_that_has_no_room_to_shorten_the_file(monkeypatch: pytest.MonkeyPatch) -> None:
+    disk = MemoryDisk()
+    workload, file = checkpointed(disk), disk.open(FILE_NAME)
+    file.truncate(long := file.size() + 100 * PAGE_BYTES)
+    workload.apply(3)
+    with monkeypatch.context() as patch:
+        patch.setattr(MemoryFile, "truncate", Mock(side_effect=DiskFullError("no room")))
+        workload.checkpoint()
+    assert (workload.engine.durable_index, file.size()) == (workload.engine.applied_index, long)
+    workload.apply(3)
+    workload.checkpoint()
+    assert file.size() < long
+    assert_sound(disk)
 
 
 def test_no_page_lies_beyond_what_a_ref_can_name() -> None:
