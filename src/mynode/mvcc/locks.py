@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence, Set
-from typing import Final, TypeAlias
+from contextlib import AbstractContextManager
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 from msgspec import Struct
 
@@ -19,6 +20,9 @@ from mynode.base.pausing import with_pauses
 from mynode.mvcc.keyspace import COUNTERS, ROWS, TABLE_BYTES, crowded, table_of
 from mynode.mvcc.recheck import Recheck
 from mynode.mvcc.view import ReadView
+
+if TYPE_CHECKING:
+    from mynode.mvcc.transaction import Transaction
 
 Modes: TypeAlias = int
 Locks: TypeAlias = dict[bytes, Modes]
@@ -127,6 +131,28 @@ class Among(Frozen):
         return record is not None and self.values_of(record) in self.wanted
 
 
+class Scopes(Protocol):
+    """How routines tell the coordinator which of their statements need which locks; see `transactions.routine_locks`.
+
+    Attributes:
+        is_eager: whether each statement that may need locks must run in a `waiting` block.
+    """
+
+    is_eager: bool
+
+    def begin(self, transaction: Transaction, *, catches_waits: bool) -> Transaction:
+        """A subtransaction begins; `catches_waits` if it handles errors that end a wait. The result is for `end`."""
+
+    def end(self, transaction: Transaction, begun: Transaction, *, catches_waits: bool, undoes: int | None) -> None:
+        """The subtransaction ends. If it fails, `undoes` is the savepoint to which its writes will be rolled back."""
+
+    def note_statement(self) -> None:
+        """A statement begins that may need locks."""
+
+    def waiting(self, transaction: Transaction) -> AbstractContextManager[None]:
+        """A block that waits at its end for the locks that were noted in it. Raises the errors of a wait."""
+
+
 class LockNotes(Struct):
     """What one run of a statement has noted.
 
@@ -153,6 +179,8 @@ class LockNotes(Struct):
         statements: how many statements have begun; functions and triggers run more than one.
         steps: for the first statements of routines that need locks, how many keys were written when they began.
         step_of: how many `steps` had begun when a key was first `wanted` exclusively, or else at all.
+        scopes: given if a coordinator runs the statement.
+        skips_locked: whether it has SKIP LOCKED.
         shared_at: the earlier `step_of` a key that was shared before it was wanted exclusively.
     """
 
@@ -178,6 +206,8 @@ class LockNotes(Struct):
     statements: int = 0
     steps: list[int] = []
     step_of: dict[bytes, int] = {}
+    scopes: Scopes | None = None
+    skips_locked: bool = False
     shared_at: dict[bytes, int] = {}
     _has_wanted: bool = False
     _most: int = MAX_ROW_LOCKS
@@ -225,6 +255,30 @@ class LockNotes(Struct):
         self.step_of.clear()
         self.shared_at.clear()
         self._most = 2 * len(wanted) + MAX_ROW_LOCKS // 8
+
+    @property
+    def has_locks(self) -> bool:
+        """Whether `swap` would hand over anything."""
+        return bool(self.wanted or self.whole or self.intents or self.predicates)
+
+    def swap(self, other: LockNotes) -> None:
+        """Exchange the notes from which locks follow, so that those of a part of the statement stay apart."""
+        self.wanted, other.wanted = other.wanted, self.wanted
+        self.whole, other.whole = other.whole, self.whole
+        self.intents, other.intents = other.intents, self.intents
+        self.predicates, other.predicates = other.predicates, self.predicates
+
+    def add(self, other: LockNotes) -> None:
+        """Add what `swap` has set apart."""
+        wanted = self.wanted
+        for key, modes in with_pauses(other.wanted.items()) if other.wanted else ():
+            wanted[key] = wanted.get(key, 0) | modes
+        for table, modes in other.whole.items():
+            self.need_whole(table, modes)
+        self.intents = {**self.intents, **other.intents} if self.intents else other.intents
+        self.predicates += other.predicates
+        if len(wanted) > self._most:
+            self._escalate()
 
     def undoer(self) -> Callable[[], None]:
         """A function that forgets the rows that are wanted or skipped from now on. A stronger mode stays."""

@@ -132,6 +132,18 @@ class Transaction:
         statement.notes.busy, statement._reads.is_exact = busy, not self.records_searches
         return statement
 
+    def swap_notes(self, other: Transaction) -> None:
+        """Like `LockNotes.swap`. Below SERIALIZABLE, locks also follow from the reads."""
+        self.notes.swap(other.notes)
+        if not self.records_searches:
+            self._reads, other._reads = other._reads, self._reads
+
+    def add_notes(self, other: Transaction) -> None:
+        """Add what `swap_notes` has set apart."""
+        self.notes.add(other.notes)
+        if other._reads:
+            self._reads.add_all(other._reads)
+
     def check_writable(self, command: str, *, is_harmless: bool = False) -> None:
         """Raises `ReadOnlyTransactionError` if it `is_read_only`, or records no reads and so cannot be committed.
 

@@ -304,7 +304,7 @@ class Autocommit:
         answer: Collected | SqlError
         try:
             coordinator.skips_locks = is_first
-            answer = yield from runner.locked(coordinator, partial(self._run, write, coordinator), None)
+            answer = yield from runner.locked(coordinator, partial(self._run, write, coordinator))
         except IndexTooBigError as needed:
             runner.data.locks.release_all()
             build = index_build.IndexBuild(needed, transaction, submission, self._random, runner.data.locks)

@@ -62,7 +62,7 @@ class CursorControl:
             if with_keys:
                 cursor.hide_keys()
             cursor.holds, cursor.scrolls = control.holds, control.scrolls
-            self._cursors.add(control.name, cursor, savepoints=block.savepoints)
+            self._cursors.add(control.name, cursor)
             return
         if not control.holds:
             raise NoActiveTransactionError("DECLARE CURSOR can only be used in transaction blocks")
@@ -78,7 +78,7 @@ class CursorControl:
         coordinator = yield from self._runner.opened(block)
         if not self._runner.only_reads(request, query, coordinator.transaction):  # All its rows are locked at once.
             work = partial(self._runner.collect, request, query, block.now)
-            result = yield from self._runner.locked(coordinator, work, block)
+            result = yield from self._runner.locked(coordinator, work)
             return Cursor(result.again(), result.columns, Memory())
         return self._runner.cursor(request, query, coordinator.transaction.at_present(), block.now)
 
@@ -94,7 +94,7 @@ class CursorControl:
             if not portal.name and portal.name in self._cursors:
                 self._cursors.close(portal.name)
             self._cursors.check_free(portal.name)
-            self._cursors.add(portal.name, cursor, savepoints=block.savepoints)
+            self._cursors.add(portal.name, cursor)
         cursor = self._cursors.find(portal.name)
         run = _fetched(cursor, FetchFrom.HERE, portal.max_rows or None, "PORTAL")
         yield from self._runner.send(request, request.floor, cursor.columns, run)

@@ -221,13 +221,15 @@ class Cursors:
     Invariant: the cursors in `_outliving` need no view and no transaction. All others end with the open transaction.
     """
 
-    __slots__ = ("_depths", "_outliving", "by_name")
+    __slots__ = ("_numbers", "_outliving", "by_name", "opened")
 
     def __init__(self) -> None:
         self.by_name: dict[str, Cursor] = {}
         self._outliving: set[str] = set()
-        self._depths: dict[str, int] = {}
-        """How many savepoints existed when each cursor was declared."""
+        self.opened = 0
+        """How many cursors were ever opened in transactions."""
+        self._numbers: dict[str, int] = {}
+        """For each cursor of the open transaction, how many were opened before it."""
 
     def __len__(self) -> int:
         return len(self.by_name)
@@ -249,10 +251,11 @@ class Cursors:
         if name in self.by_name:
             raise DuplicateCursorError(f'cursor "{name}" already exists')
 
-    def add(self, name: str, cursor: Cursor, *, savepoints: int) -> None:
+    def add(self, name: str, cursor: Cursor) -> None:
         """Add a cursor of the open transaction."""
         self.by_name[name] = cursor
-        self._depths[name] = savepoints
+        self._numbers[name] = self.opened
+        self.opened += 1
 
     def add_outliving(self, cursors: Mapping[str, Cursor]) -> None:
         """Add cursors that have read all their rows, and survive their transaction."""
@@ -271,7 +274,7 @@ class Cursors:
         self.find(name).close()
         del self.by_name[name]
         self._outliving.discard(name)
-        self._depths.pop(name, None)
+        self._numbers.pop(name, None)
 
     def close_all(self) -> None:
         """Close all cursors, even those WITH HOLD."""
@@ -284,7 +287,7 @@ class Cursors:
         """Remove and return the cursors WITH HOLD of the open transaction, which must survive it."""
         found = {name: cursor for name, cursor in self.by_name.items() if cursor.holds and name not in self._outliving}
         for name in found:
-            del self.by_name[name], self._depths[name]
+            del self.by_name[name], self._numbers[name]
         return found
 
     def end_transaction(self) -> None:
@@ -292,9 +295,9 @@ class Cursors:
         for name in [name for name in self.by_name if name not in self._outliving] if self.by_name else ():
             self.close(name)
 
-    def rollback_to(self, savepoints: int) -> None:
-        """Close the cursors that were declared after the savepoint that is being restored."""
-        for name in [name for name, depth in self._depths.items() if depth > savepoints]:
+    def rollback_to(self, opened: int) -> None:
+        """Close the cursors that were opened after so many others."""
+        for name in [name for name, number in self._numbers.items() if number >= opened]:
             self.close(name)
 
     def end_views(self, why: MyNodeError) -> None:

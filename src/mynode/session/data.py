@@ -19,6 +19,7 @@ state that it knows.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from contextvars import Context
 from dataclasses import replace
 from datetime import tzinfo
@@ -47,6 +48,7 @@ from mynode.session.api import ColumnInfo, Completion, TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
 from mynode.session.fence_queues import FenceQueues
+from mynode.session.marks import Mark
 from mynode.session.own_tables import cursor_rows, prepared_rows
 from mynode.session.settings import (
     AUTHORIZATION,
@@ -237,6 +239,7 @@ class SessionData:
         ROW_SECURITY.set(self.state.settings.effective.has_row_security)
         IS_REPLICA.set(self.state.settings.effective.is_replica)
         use_allowance(self.allowance)
+        self.locks.timeout_ms = self.state.settings.effective.lock_timeout_ms
 
     @property
     def allowance(self) -> Allowance:
@@ -308,11 +311,10 @@ class SessionData:
         return self.cursors.find(name).current_keys()
 
     def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]]) -> None:
-        """Take over a cursor that a function has opened. An earlier run of the statement may have left the same one."""
+        """Take over a cursor that a function has opened. Raises `DuplicateCursorError`."""
         if self.block is None:
             return
-        if name in self.cursors:
-            self.cursors.close(name)
+        self.cursors.check_free(name)
 
         def run() -> Generator[list[Row], None, Completion]:
             yield from rows
@@ -320,7 +322,7 @@ class SessionData:
 
         cursor = Cursor(run(), tuple(starmap(ColumnInfo.of, columns)), Memory())
         cursor.keep_all()
-        self.cursors.add(name, cursor, savepoints=self.block.savepoints)
+        self.cursors.add(name, cursor)
 
     def discard_temporary(self) -> None:
         """Abandon the temporary tables. The sweeper drops them soon."""
@@ -345,6 +347,23 @@ class SessionData:
         self.end_block()
         if transaction:
             self.block = TransactionBlock.lost(transaction, self.state.settings)
+
+    def mark(self) -> Mark:
+        """The point to which `rollback_to` returns; see `marks`."""
+        deferral = None if self.block is None else self.block.deferral.snapshot()
+        return Mark(self.state.settings, deferral, self.cursors.opened, self.locks.mark(), len(self.advisory.asked))
+
+    def rollback_to(self, mark: Mark, *, keeps_locks: bool = False) -> bool:
+        """Return to the mark. The caller undoes the writes. Returns whether `set_variables` is needed."""
+        if self.block is not None and mark.deferral is not None:
+            self.block.deferral.restore(mark.deferral)
+        self.cursors.rollback_to(mark.cursors)
+        del self.advisory.asked[mark.advisory :]
+        if not keeps_locks:
+            self.locks.release_to(mark.locks)
+        is_changed = self.state.settings is not mark.settings
+        self.use(mark.settings)
+        return is_changed
 
     def block_for(self, command: str) -> TransactionBlock:
         """The open transaction. `command` is for the error if there is none."""
@@ -534,6 +553,17 @@ class SessionData:
         if "." in name and len(self._own_names) < MAX_SESSION_SETTINGS:
             self._own_names |= {name}
         return settings.get(name) if "." in name else self.get(name)
+
+    @contextmanager
+    def clause(self, name: str, text: str, catalog: Catalog) -> Iterator[None]:
+        """See `SessionSettings.clause`."""
+        before, names = self.state.settings, (name, ROLE) if name == AUTHORIZATION else (name,)
+        self.set(name, text, local=True, catalog=catalog)
+        self.use(self.state.settings.in_clause(names))
+        try:
+            yield
+        finally:
+            self.use(self.state.settings.after_clause(names, before))
 
     text_of = staticmethod(text_of)
     check_default = staticmethod(check_default)

@@ -71,7 +71,7 @@ class ExplicitTransactions:
         ):
             yield from runner.stream(request, parsed, coordinator.transaction, block.now)
             return
-        result = yield from self.locked(coordinator, parsed, partial(runner.collect, request, parsed, block.now), block)
+        result = yield from self.locked(coordinator, parsed, partial(runner.collect, request, parsed, block.now))
         yield from runner.send(request, coordinator.transaction.version, result.columns, result.again())
 
     def locked[T](
@@ -79,13 +79,12 @@ class ExplicitTransactions:
         coordinator: Coordinator,
         parsed: ParsedStatement,
         work: Callable[[Transaction], T],
-        block: TransactionBlock,
         *,
         in_step: bool = False,
     ) -> Steps[T]:
         """See `Runner.locked`. Programs that write at SERIALIZABLE retry after 40001, but need not know 40P01."""
         try:
-            return (yield from self._runner.locked(coordinator, work, block, in_step=in_step))
+            return (yield from self._runner.locked(coordinator, work, in_step=in_step))
         except DeadlockError as error:
             if isinstance(parsed.ast, (ast.Query, ast.LockTable)):
                 raise
@@ -117,12 +116,11 @@ class ExplicitTransactions:
                 block.check_usable()
                 if block.coordinator is None:
                     yield from self._runner.opened(block, takes_snapshot=False)
-                block.savepoint(name, self._data.state.settings)
+                block.savepoint(name, self._data.mark())
                 yield self._runner.done(request, WriteResult(Completion("SAVEPOINT", -1)), request.floor)
             case ast.RollbackTo(name=name):
                 block = self._data.block_for("ROLLBACK TO SAVEPOINT")
-                self._data.use(block.rollback_to(name))
-                self._data.cursors.rollback_to(block.savepoints - 1)
+                self._data.rollback_to(block.rollback_to(name))
                 yield self._runner.done(request, WriteResult(Completion("ROLLBACK", -1)), request.floor)
             case ast.Release(name=name):
                 block = self._data.block_for("RELEASE SAVEPOINT")

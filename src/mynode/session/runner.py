@@ -240,21 +240,19 @@ class Runner:
                 raise
 
         if block.deferral.has_notes:
-            yield from self.locked((yield from self.opened(block)), check, block)
+            yield from self.locked((yield from self.opened(block)), check)
 
     def locked[T](
         self,
         coordinator: Coordinator,
         work: Callable[[Transaction], T],
-        block: TransactionBlock | None,
         *,
         waits: bool = True,
         in_step: bool = False,
     ) -> Steps[T]:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
         data = self.data
-        numbers, state = data.last_numbers, data.state
-        deferral = None if block is None else block.deferral.snapshot()
+        numbers, mark = data.last_numbers, data.mark()
         runs = 0
 
         def run(transaction: Transaction) -> T:
@@ -263,10 +261,7 @@ class Runner:
             data.last_numbers = numbers.copy()
             if data.advisory.is_used:
                 data.advisory.run_again()
-            if runs > 1 and block is not None and deferral is not None:
-                block.deferral = deferral.snapshot()
-            if data.state is not state:
-                data.state = state
+            if runs > 1 and data.rollback_to(mark, keeps_locks=True):
                 data.set_variables()
             return work(transaction)
 
@@ -335,7 +330,7 @@ class Runner:
         self,
         request: StatementRequest,
         call: ast.Execute,
-        locked: Callable[[Coordinator, ParsedStatement, _WithArguments, TransactionBlock], Steps[StatementRequest]],
+        locked: Callable[[Coordinator, ParsedStatement, _WithArguments], Steps[StatementRequest]],
     ) -> Steps[tuple[StatementRequest, ParsedStatement]]:
         """The request that the client would have sent without EXECUTE: the prepared statement, with the arguments as
         parameters.
@@ -359,7 +354,7 @@ class Runner:
         if block is None:
             self._late_arguments = request.sequence, arguments
             return bare, statement
-        called = yield from locked((yield from self.opened(block)), statement, arguments, block)
+        called = yield from locked((yield from self.opened(block)), statement, arguments)
         if self.data.advisory.is_used:  # The runs of the statement would forget these calls.
             self.data.settle_advisory_locks()
         return called, statement

@@ -232,7 +232,6 @@ class Session:
                 data.take_defaults(view, self._engine.catalog(view))
             data.set_variables()
             report_to(data.backend.note_progress)
-            data.locks.timeout_ms = data.state.settings.effective.lock_timeout_ms
             if (timeout_ms := data.timeout_ms) is not None:
                 yield Limit(timeout_ms)
             parsed = self._engine.parse(request.sql)

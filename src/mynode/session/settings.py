@@ -10,7 +10,7 @@ support are rejected:
 from __future__ import annotations
 
 import difflib
-from collections.abc import Container, Mapping
+from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, tzinfo
 from functools import cached_property, lru_cache
@@ -125,6 +125,7 @@ class Settings:
         initial: the values from the client's start-up, to which RESET returns.
         defaults: the stored defaults (`relation.defaults`), which all other values hide.
         channels: those of LISTEN, which a rollback undoes like SET. They stay on this node.
+        clauses: the settings that return to an earlier value when the routine whose SET clause names them ends.
         changed: the current values of the settings that were set in any way.
     """
 
@@ -133,6 +134,7 @@ class Settings:
     initial: Mapping[str, str] = field(default_factory=dict)
     defaults: Mapping[str, str] = field(default_factory=dict)
     channels: frozenset[Channel] = frozenset()
+    clauses: frozenset[str] = frozenset()
     changed: Mapping[str, str] = field(init=False, compare=False)
     effective: Effective = field(init=False, compare=False)
 
@@ -159,10 +161,21 @@ class Settings:
         text = read_value(name, self.initial.get(name) if text is None else text, position)
         if local:
             text = self.defaults.get(name, find_setting(name, position).default) if text is None else text
-            return self._with(self.session, {**self.local, name: text})
+            return self._with(self.session, {**self.local, name: text}, self.clauses)
         others = {key: value for key, value in self.session.items() if key != name}
         hidden = {key: value for key, value in self.local.items() if key != name}
-        return self._with(others if text is None else {**others, name: text}, hidden)
+        return self._with(others if text is None else {**others, name: text}, hidden, self.clauses - {name})
+
+    def in_clause(self, names: Collection[str]) -> Settings:
+        """A copy in which the local values of these settings are those of a routine's SET clause."""
+        return self._with(self.session, self.local, self.clauses.union(names))
+
+    def after_clause(self, names: Collection[str], before: Settings) -> Settings:
+        """The settings when the routine ends. As in PostgreSQL, its SET outlasts the clause, but not its SET LOCAL."""
+        ended = self.clauses.intersection(names)
+        local = {name: value for name, value in self.local.items() if name not in ended}
+        local |= {name: before.local[name] for name in ended if name in before.local}
+        return self._with(self.session, local, self.clauses - (ended - before.clauses))
 
     def reset(self, kept: Container[str] = (DATABASE, ROLE, AUTHORIZATION)) -> Settings:
         """The settings after RESET ALL.
@@ -170,7 +183,7 @@ class Settings:
         The session stays in its database, because connection pools send RESET ALL between two users of a connection.
         """
         session = {**self.initial, **{name: value for name, value in self.session.items() if name in kept}}
-        return self._with(session, {}) if self.local or session != self.session else self
+        return self._with(session, {}, frozenset()) if self.local or session != self.session else self
 
     def get(self, name: str, position: int | None = None) -> str:
         """The current value. Raises `UndefinedSettingError`."""
@@ -179,12 +192,12 @@ class Settings:
 
     def without_local(self) -> Settings:
         """The settings after the end of a transaction."""
-        return self._with(self.session, {}) if self.local else self
+        return self._with(self.session, {}, frozenset()) if self.local else self
 
-    def _with(self, session: Mapping[str, str], local: Mapping[str, str]) -> Settings:
+    def _with(self, session: Mapping[str, str], local: Mapping[str, str], clauses: frozenset[str]) -> Settings:
         if len(session) + len(local) > MAX_SESSION_SETTINGS:
             raise ProgramLimitExceededError(f"a session can have at most {MAX_SESSION_SETTINGS} settings")
-        return Settings(session, local, self.initial, self.defaults, self.channels)
+        return Settings(session, local, self.initial, self.defaults, self.channels, clauses)
 
 
 class Effective:

@@ -68,7 +68,7 @@ class Together:
         coordinator = yield from runner.opened(self._block)
         try:
             if any(member.may_write for member in self._members):
-                results = yield from runner.locked(coordinator, self._work, self._block, waits=False)
+                results = yield from runner.locked(coordinator, self._work, waits=False)
             else:
                 results = self._work(coordinator.transaction)
         except SqlError, _StatementFailed:

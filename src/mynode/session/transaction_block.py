@@ -20,6 +20,7 @@ from mynode.base.sql_errors import (
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.session.api import Notice, TransactionStatus
+from mynode.session.marks import Mark
 from mynode.session.settings import LEVELS, Settings
 from mynode.sql.binding.late import materialized
 from mynode.sql.engine import Deferral, ParsedStatement, PreparedStatement
@@ -84,7 +85,7 @@ class TransactionBlock:
         self.deferral = Deferral()
         self.notices: tuple[Notice, ...] = ()
         self.holds_view = False
-        self._savepoints: list[tuple[str, Settings, Deferral, tuple[int, int]]] = []
+        self._savepoints: list[tuple[str, Mark, int]] = []
         self._writable_savepoints = 0
         """How many savepoints there were when it became READ ONLY. That mode ends with any of them."""
         self.transaction: Transaction | None = None
@@ -162,7 +163,7 @@ class TransactionBlock:
         """
         self.status = _FAILED
         if self.coordinator is not None:
-            self.coordinator.locks.release_to(self._savepoints[-1][3][1] if self._savepoints else 0)
+            self.coordinator.locks.release_to(self._savepoints[-1][1].locks if self._savepoints else 0)
 
     def time_out(self, why: MyNodeError) -> None:
         """End the transaction and free its memory. All statements before ROLLBACK fail with `why`."""
@@ -201,44 +202,36 @@ class TransactionBlock:
         if self.is_read_only and not is_allowed:
             raise ReadOnlyTransactionError(f"cannot execute {command_of(parsed)} in a read-only transaction")
 
-    @property
-    def savepoints(self) -> int:
-        """The number of savepoints."""
-        return len(self._savepoints)
-
     # --- savepoints --------------------------------------------------------------------------------------------------
 
-    def savepoint(self, name: str, settings: Settings) -> None:
-        """Create a savepoint. It also remembers the settings and the deferred constraints.
+    def savepoint(self, name: str, mark: Mark) -> None:
+        """Create a savepoint at this mark of the session.
 
         If there is already one with this name, it is hidden until the new one is released.
         """
         if len(self._savepoints) == MAX_SAVEPOINTS:
             raise ProgramLimitExceededError(f"a transaction can have at most {MAX_SAVEPOINTS:,} savepoints")
-        self._savepoints.append((name, settings, self.deferral.snapshot(), self._open.savepoint()))
+        self._savepoints.append((name, mark, self._open.savepoint()))
 
-    def rollback_to(self, name: str) -> Settings:
-        """Undo the writes and locks after the savepoint, and the transaction's failure. Returns its settings.
+    def rollback_to(self, name: str) -> Mark:
+        """Undo the writes after the savepoint, and the transaction's failure. The session must return to its mark.
 
         At SERIALIZABLE, what was read after it is still validated at COMMIT, because the client has seen it.
         """
         self.check_not_timed_out()
         number = self._number(name)
-        _, settings, deferral, marks = self._savepoints[number]
-        self._open.rollback_to(number, marks)
+        _, mark, guards = self._savepoints[number]
+        self._open.rollback_to(number, guards)
         del self._savepoints[number + 1 :]
         self.end_modes_since(number)
         self.status = _OPEN
-        self.deferral = deferral.snapshot()
-        return settings
+        return mark
 
     def forget_channels(self) -> None:
         """Let no rollback restore the channels on which the session has listened."""
         self.settings = replace(self.settings, channels=frozenset())
-        self._savepoints = [
-            (name, replace(settings, channels=frozenset()), deferral, marks)
-            for name, settings, deferral, marks in self._savepoints
-        ]
+        for _, mark, _ in self._savepoints:
+            mark.settings = replace(mark.settings, channels=frozenset())
 
     def release(self, name: str) -> None:
         """Remove the savepoint and all later ones. The writes stay."""

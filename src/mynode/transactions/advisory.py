@@ -22,7 +22,7 @@ from mynode.base.ids import NodeId, Version
 from mynode.base.limits import MAX_READ_SET_ITEMS
 from mynode.base.sql_errors import AdvisoryLocksLostError
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, advisory_prefix, revocation_key
-from mynode.mvcc.locks import ALL_MODES, NOWAIT, SESSION_EXCLUSIVE, SESSION_MODES, Modes, covers
+from mynode.mvcc.locks import ALL_MODES, NOWAIT, SESSION_EXCLUSIVE, SESSION_MODES, Locks, Modes, covers
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.databases import was_dropped
@@ -58,6 +58,7 @@ class AdvisoryLocks:
         is_lost: whether the locks do not count any more. Anybody may set it, and `settle` releases them.
         must_tell: whether the client still believes that it has locks. Its next statement fails.
         is_granted: whether a lock was granted after the transaction's view was chosen.
+        asked: the locks for the transaction that the current run has asked for, without those that it has rolled back.
         warnings: for the running statement's client.
     """
 
@@ -74,6 +75,7 @@ class AdvisoryLocks:
         self._has_told = self._is_first_request = False
         self.since: Version | None = None
         self.is_used = self.is_lost = self.must_tell = self.is_granted = False
+        self.asked: list[_Lock] = []
         self.warnings: list[str] = []
 
     @property
@@ -132,7 +134,16 @@ class AdvisoryLocks:
             self.is_granted = True
         if lasts:
             self._calls[key, mode] += 1
+        elif self.asked[-1:] != [(key, mode)]:
+            self.asked.append((key, mode))
         return True
+
+    def with_asked(self, needed: Locks) -> Locks:
+        """The locks that the statement needs, with those that it has `asked` for."""
+        needed = needed.copy() if self.asked else needed
+        for key, mode in self.asked:
+            needed[key] = needed.get(key, 0) | mode
+        return needed
 
     def _request(self, key: bytes, modes: Modes) -> Steps[object]:
         if not modes & SESSION_MODES:
@@ -196,7 +207,7 @@ class AdvisoryLocks:
     def run_again(self) -> None:
         """Forget the calls of the statement's last run. Its locks stay, since the next run will ask for them."""
         self._calls = Counter(dict.fromkeys(self._calls, 0))
-        self.warnings = []
+        self.asked, self.warnings = [], []
 
     @property
     def has_new_for_session(self) -> bool:
@@ -232,6 +243,7 @@ class AdvisoryLocks:
                 del self._counts[lock]
                 self._release(lock)
         self._calls, self.warnings, self.is_lost, self._has_told = Counter(), [], False, False
+        self.asked = []
         while self._of_transaction and next(reversed(self._of_transaction)) not in self._locks.held:
             self._of_transaction.popitem()
         if not (self._of_session or self._of_transaction):

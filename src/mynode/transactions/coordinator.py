@@ -69,6 +69,7 @@ from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
 from mynode.transactions.lock_messages import Busy, TurnedAway
 from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
+from mynode.transactions.routine_locks import RoutineLocks
 from mynode.transactions.schema_locks import SchemaGuard
 
 _THOROUGH_RUNS: Final = 2
@@ -216,17 +217,16 @@ class Coordinator:
         if self._loads is not None and self._loads.version < view.version and self._loads.holds(view):
             self._loads = replace(self._loads, version=view.version)
 
-    def savepoint(self) -> tuple[int, int]:
+    def savepoint(self) -> int:
         """Set a savepoint in the write set. The result is for `rollback_to`."""
         self.transaction.writes.savepoint()
-        return len(self._guards), self.locks.mark()
+        return len(self._guards)
 
-    def rollback_to(self, number: int, marks: tuple[int, int]) -> None:
-        """Undo the writes after a savepoint, and release their locks. What SERIALIZABLE has read is still validated."""
+    def rollback_to(self, number: int, guards: int) -> None:
+        """Undo the writes after a savepoint. What SERIALIZABLE has read is still validated."""
         self.transaction.writes.rollback_to(number)
         if self.level is not Level.SERIALIZABLE:
-            del self._guards[marks[0] :]
-        self.locks.release_to(marks[1])
+            del self._guards[guards:]
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
@@ -262,7 +262,8 @@ class Coordinator:
         busy: set[bytes] = set()
         restarts, is_first_write = 0, not transaction.writes
         recheck: Recheck | None = None
-        busy_since = transaction.version
+        newest: ReadView | None = None
+        busy_since, runs, is_eager = transaction.version, 0, False
         while True:
             if busy:  # A row that a newer view has changed was busy because of a writer that has committed.
                 busy -= set(transaction.view.tree.newer(busy, busy_since))
@@ -273,7 +274,15 @@ class Coordinator:
             statement.notes.loaded, statement.notes.keeps_view = self._loaded, self.keeps_view
             if self.level is Level.REPEATABLE_READ:
                 statement.notes.open_newest = _NewestView()
+            routines = RoutineLocks(locks, self._needs_of_part, self._committed_catalog, is_eager=is_eager)
+            statement.notes.scopes, runs = routines, runs + 1
             answer = _answer(work, statement)
+            routines.finish(answer)
+            newest = routines.newest or newest  # The next run holds these locks, and so gets no view with them.
+            if routines.busy:
+                busy.update(routines.busy)
+                transaction.writes.rollback_to(savepoint)
+                continue
             if recheck is not None and statement.notes.statements > 1:  # Only this run has reached a function.
                 recheck = None
                 transaction.writes.rollback_to(savepoint)
@@ -283,43 +292,51 @@ class Coordinator:
             whole = self._large | self._loaded if self._loaded and not statement.notes.intents else self._large
             written = transaction.writes.written_since(savepoint, whole)
             is_plain = self._is_plain(statement, written)
-            if is_plain and not isinstance(answer, SqlError) and not self._gains_from_locks(statement, written):
+            may_skip = is_plain and not (isinstance(answer, SqlError) or routines.is_timed)
+            if may_skip and not self._gains_from_locks(statement, written):
                 return self._without_locks(statement, answer, mark, written)
             catalog = self._committed_catalog(statement)
             escalates = restarts >= _RUNS_WITH_ROW_LOCKS
-            needs = needs_of(
+            kept = needs_of(
                 statement,
                 written,
                 catalog,
-                locks.held,
+                {} if routines.is_scoped else locks.held,
                 escalates=escalates,
                 large=self._large,
                 loaded=self._loaded,
                 room=self._room,
             )
+            needs, only_tries = routines.with_undone(kept), routines.is_scoped and not is_eager
             if in_step:
                 yield _KEEP_STEP
             try:
-                granted = yield from self._acquire(statement, needs, waits)
+                granted = (yield from self._acquire(statement, needs, waits and not only_tries)) or newest
             except DeadlockError:
                 if not (is_plain and needs.large) or statement.notes.intents:  # Others may hold the rows it changes.
                     raise
                 self._keep_count(needs)  # Two loads of one table both want all of it, but may well have other keys.
                 return self._without_locks(statement, answer, mark, {})
-            if not waits and (isinstance(granted, Busy) or restarts >= _THOROUGH_RUNS):
+            if not waits and (isinstance(granted, Busy) or restarts >= _THOROUGH_RUNS or routines.has_undone):
                 raise serialization_failure(self.level)
             if isinstance(granted, Busy):
                 transaction.writes.rollback_to(savepoint)
-                if (yield from self._waits_for_tables(needs, granted)):
+                if only_tries:
+                    is_eager = True
+                elif (yield from self._waits_for_tables(needs, granted)):
                     recheck = None
                 else:
                     busy.update(granted.keys)
                 continue
-            if granted is None or self._is_valid(statement, needs, granted, restarts):
+            if granted is None or (not routines.is_outdated and self._is_valid(statement, needs, granted, restarts)):
                 break
-            if is_plain and not self.move_to(granted):
+            newest, stays = None, is_plain and not self.move_to(granted)
+            if stays and not routines.is_outdated:
                 return self._without_locks(statement, answer, mark, {} if needs.large else written)
             transaction.writes.rollback_to(savepoint)
+            if stays:  # It was cut short. COMMIT will fail.
+                is_eager = False
+                continue
             if not self._may_restart(needs, granted):
                 raise self._why_not(work, needs, granted)
             restarts, recheck = restarts + 1, None
@@ -332,9 +349,14 @@ class Coordinator:
             raise answer
         if self.keeps_view and is_first_write and written and granted is not None and not self._reads_hold(granted):
             raise serialization_failure(self.level, _DEPENDENCIES)  # Until now it had only read, and could commit.
-        if restarts and waits:  # Otherwise the work may have announced the tables of queries.
-            locks.release_surplus(mark, needs.locks)
+        if waits and (runs > 1 or routines.has_undone):  # Otherwise the work may have announced the tables of queries.
+            needed = kept.locks if self._advisory is None else self._advisory.with_asked(kept.locks)
+            locks.release_surplus(mark, needed, in_modes=routines.is_scoped)
         return answer[0]
+
+    def _needs_of_part(self, part: Transaction, written: Mapping[bytes, bytes | None]) -> Needs:
+        room = min(self._room, MAX_ROW_LOCKS - len(self.locks.held))
+        return needs_of(part, written, self._committed_catalog(part), {}, large=self._large, room=room)
 
     def has_queried(self, table_ids: Iterable[int]) -> None:
         """A query reads these tables. Whoever wants ACCESS EXCLUSIVE on them must wait for this transaction."""

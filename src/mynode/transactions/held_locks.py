@@ -2,22 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Set
+from collections.abc import Iterable, Mapping, Set
 from itertools import islice
-from typing import Final
 
 from mynode.base.ids import SessionId
 from mynode.base.invariant import unreachable
 from mynode.base.limits import LOCK_REQUEST_BYTES, LOCKS_PER_REQUEST
 from mynode.base.pausing import pause_if_due
-from mynode.mvcc.keyspace import ADVISORY, TABLE_BYTES
+from mynode.mvcc.keyspace import TABLE_BYTES
 from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, SESSION_MODES, Locks, Modes, covers
 from mynode.mvcc.view import ReadView
 from mynode.transactions.effects import Lock, Steps
 from mynode.transactions.gate import FENCE
 from mynode.transactions.lock_messages import Announce, Busy, Holder, Release
-
-_KEPT: Final = FENCE, ADVISORY
 
 
 class HeldLocks:
@@ -156,10 +153,18 @@ class HeldLocks:
             self._reduce(dict(reversed(self._undo[mark:])))
             del self._undo[mark:]
 
-    def release_surplus(self, mark: int, needed: Container[bytes]) -> None:
-        """Release the keys that were acquired after the mark, but are not needed. Fences and advisory locks stay."""
+    def release_surplus(self, mark: int, needed: Mapping[bytes, Modes], *, in_modes: bool = False) -> None:
+        """Release the keys that were acquired after the mark, but are not needed. Fences stay.
+
+        Args:
+            in_modes: also release the modes of the other keys that are not needed, unless they cover one that is.
+        """
         before = dict(reversed(self._undo[mark:]))
-        surplus = {key: modes for key, modes in before.items() if key not in needed and key[:1] not in _KEPT}
+        surplus = {key: modes for key, modes in before.items() if key not in needed and key[:1] != FENCE}
+        for key in before.keys() & needed.keys() if in_modes else ():
+            held, kept = self.held.get(key, 0), before[key] | needed[key] & ~NOWAIT
+            if held != kept and held & kept == kept:
+                surplus[key] = kept
         if surplus:
             self._reduce(surplus)
 

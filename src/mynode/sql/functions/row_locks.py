@@ -19,6 +19,7 @@ class _Context(Protocol):
 
 def _is_free(conflicts: Modes, context: _Context, key: bytes) -> bool:
     notes = context.transaction.notes
+    notes.skips_locked = True
     if key in notes.busy or (notes.claimed is not None and notes.claimed(context.transaction.view, key) & conflicts):
         notes.skipped.append(key)
         return False

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
 from random import Random
@@ -61,6 +62,15 @@ class SessionSettings(Protocol):
     def set(self, name: str, text: str | None, *, local: bool, catalog: Catalog | None) -> str:
         """Set a setting, `local` for the rest of the transaction. Returns the new value. Raises the errors of SET."""
 
+    def clause(self, name: str, text: str, catalog: Catalog) -> AbstractContextManager[None]:
+        """A block in which a routine's SET clause holds for this setting. Raises the errors of SET."""
+
+    def mark(self) -> Any:
+        """The point to which `rollback_to` returns; see `session.marks`."""
+
+    def rollback_to(self, mark: Any) -> bool:
+        """Restore the settings, locks and cursors of the mark. Returns whether `set_variables` is needed."""
+
     def text_of(self, name: str, values: tuple[str, ...] | None) -> str | None:
         """The values of a SET as one text; None for DEFAULT."""
 
@@ -86,7 +96,7 @@ class SessionSettings(Protocol):
         """The keys of the rows on which a cursor stands; None if it is on none. Raises `InvalidCursorNameError`."""
 
     def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]]) -> None:
-        """Let the client fetch these rows until its transaction ends. It replaces a cursor with the same name."""
+        """Let the client fetch these rows until its transaction ends. Raises `DuplicateCursorError`."""
 
     def begin_temporary(self, random: Random) -> None:
         """Give the session a schema for temporary objects."""

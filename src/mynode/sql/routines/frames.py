@@ -69,6 +69,24 @@ class Result(Frozen):
     completion: Completion
 
 
+def _run(
+    prepared: PreparedStatement, context: ExecutionContext, names: Sequence[str], most: int | None, into: Sink | None
+) -> tuple[list[Row], Completion]:
+    """Run a statement to its end, or until it has returned `most` rows. For the rows, see `Result`."""
+    execution, rows = prepared.run(context), list[Row]()
+    try:
+        while most is None or len(rows) < most:
+            batch = next(execution)
+            if into is not None:
+                into(batch, names, prepared.column_types)
+            elif len(rows) < 2:
+                rows += batch
+    except StopIteration as ended:
+        return rows, ended.value
+    execution.close()
+    return rows, Completion("SELECT", len(rows))
+
+
 class _Found[T](Frozen):
     """What was made for variables of certain `types`. `pick` takes these from the types of all variables."""
 
@@ -277,25 +295,11 @@ class Frame:
             self._check_may_run(sql, prepared)
             if self.context.attempt == "query" and not prepared.may_only_read:
                 self.context.must_stay_undoable()
-            if not prepared.is_read_only:
-                self.activation.effects += 1
-                transaction.notes.begin_step(len(transaction.writes.values))
             memory = Memory(self.activation.memory.held_bytes)
             context = replace(self.context, parameters=values, memory=memory, outer={}, kept={}, held=[], measures={})
-            execution = prepared.run(context)
             names, column_types = [column.name for column in prepared.columns], prepared.column_types
-            rows: list[Row] = []
-            try:
-                while most is None or len(rows) < most or not isinstance(parsed.ast, ast.Query):
-                    batch = next(execution)
-                    if into is not None:
-                        into(batch, names, column_types)
-                    elif len(rows) < 2:
-                        rows += batch
-                execution.close()
-                completion = Completion("SELECT", len(rows))
-            except StopIteration as ended:
-                completion = ended.value
+            run = partial(_run, prepared, context, names, most if isinstance(parsed.ast, ast.Query) else None, into)
+            rows, completion = run() if prepared.is_read_only else self._with_locks(run)
             for notice in completion.notices:
                 self.activation.notify(notice)
             if not is_data:
@@ -316,6 +320,21 @@ class Frame:
             raise
         finally:
             transaction.postponed = postponed
+
+    def _with_locks[T](self, run: Callable[[], T]) -> T:
+        """Run a statement that may write or lock."""
+        transaction = self.activation.transaction
+        notes = transaction.notes
+        self.activation.effects += 1
+        notes.begin_step(len(transaction.writes.values))
+        if notes.scopes is None:
+            return run()
+        notes.scopes.note_statement()
+        if not notes.scopes.is_eager:
+            return run()
+        self.context.must_stay_undoable()
+        with notes.scopes.waiting(transaction):
+            return run()
 
     def _called(self, call: ast.Execute, values: Row) -> tuple[Sql, Row, Callable[[], PreparedStatement]]:
         """The prepared statement of the session that EXECUTE runs, its arguments, and what plans it."""

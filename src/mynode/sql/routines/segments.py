@@ -19,6 +19,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.data_types import DataType
 from mynode.sql.routines.errors import RoutineError
+from mynode.sql.routines.subtransactions import Subtransaction
 from mynode.values.types import Row, SqlType, Value
 
 if TYPE_CHECKING:
@@ -68,18 +69,13 @@ def as_segment(start: Callable[[ExecutionContext], Value], context: ExecutionCon
         resumed, activation.resumed = activation.resumed, None
         return run(resumed)
     segment = None if context.settings is None or context.attempt else context.settings.segment
-    writes, deferral = context.transaction.writes, context.deferral
-    savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
-    try:
-        return run(None if segment is None else segment.start)
-    except Suspension as suspension:
-        if segment is None:
-            raise cannot_end("a transaction block") from None
-        if suspension.rolls_back:
-            writes.rollback_to(savepoint)
-            if deferral is not None and deferred is not None:
-                deferral.restore(deferred)
-        segment.end = suspension.instance, suspension.rest
-        return None
-    finally:
-        writes.release(savepoint)
+    with Subtransaction(context) as transaction:
+        try:
+            return run(None if segment is None else segment.start)
+        except Suspension as suspension:
+            if segment is None:
+                raise cannot_end("a transaction block") from None
+            if suspension.rolls_back:
+                transaction.roll_back()
+            segment.end = suspension.instance, suspension.rest
+            return None

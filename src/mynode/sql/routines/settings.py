@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Final
 
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedSettingError
@@ -89,26 +89,22 @@ def are_fixed_path(settings: Sequence[tuple[str, tuple[str, ...]]]) -> bool:
 def applied(settings: Sequence[tuple[str, tuple[str, ...]]], context: ExecutionContext) -> Iterator[None]:
     """A block in which these settings hold."""
     session, path, zone = None if context.attempt else context.settings, search_path(), session_zone()
-    before: list[tuple[str, str]] = []
     outside = identity(), path, zone
     try:
-        for name, values in settings:
+        with ExitStack() as clauses:
+            for name, values in settings:
+                if session is not None:
+                    clauses.enter_context(session.clause(name, as_text(name, values), context.unrecorded_catalog()))
+                elif name == _PATH:
+                    use_search_path(path_for(values))
+                elif name == _ZONE:
+                    use_session_zone(setting_zone(as_text(name, values)).zone)
             if session is not None:
-                old = value_of(name, context) or ""
-                session.set(name, as_text(name, values), local=True, catalog=context.unrecorded_catalog())
-                before.append((name, old))
-            elif name == _PATH:
-                use_search_path(path_for(values))
-            elif name == _ZONE:
-                use_session_zone(setting_zone(as_text(name, values)).zone)
-        if session is not None:
-            refresh(context)
-        yield
+                refresh(context)
+            yield
     finally:
         use_search_path(path)
         use_session_zone(zone)
-        while session is not None and before:
-            session.set(*before.pop(), local=True, catalog=context.unrecorded_catalog())
         if session is not None:
             refresh(context)
             if outside != (identity(), search_path(), session_zone()):  # A `set_config` has come into force.

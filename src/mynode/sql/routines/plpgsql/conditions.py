@@ -87,6 +87,11 @@ def is_sqlstate(text: str) -> bool:
     return len(text) == 5 and text.isascii() and text.isalnum() and text == text.upper()
 
 
+def ends_waits(condition: str) -> bool:
+    """Whether a handler for it takes `lock_not_available` or `deadlock_detected`."""
+    return matches(condition, "55P03") or matches(condition, "40P01")
+
+
 def matches(condition: str, sqlstate: str) -> bool:
     """Whether a handler for `OTHERS` or for a SQLSTATE takes an error. A code that ends in 000 stands for its class."""
     if condition == OTHERS:

@@ -18,6 +18,7 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
     DatatypeMismatchError,
+    DeadlockError,
     DuplicateCursorError,
     InvalidCursorNameError,
     InvalidParameterValueError,
@@ -41,6 +42,7 @@ from mynode.sql.routines.plpgsql.conditions import codes_of, is_sqlstate, matche
 from mynode.sql.routines.plpgsql.cursors import Cursor
 from mynode.sql.routines.plpgsql.variables import AS_BOOLEAN, AS_INTEGER, AS_TEXT, Layout, Variables
 from mynode.sql.routines.segments import Rest, Suspension, cannot_end
+from mynode.sql.routines.subtransactions import Subtransaction
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
 from mynode.values.arrays import dimensions
@@ -171,26 +173,20 @@ class Interpreter:
         return None if isinstance(jump, nodes.Exit) and jump.label is not None and jump.label == node.label else jump
 
     def _guarded(self, node: nodes.Block) -> _Jump:
-        """A block with EXCEPTION. What its body has read stays in the read set: the handler depends on it."""
+        """A block with EXCEPTION."""
         context = self._frame.context
-        writes, deferral = context.transaction.lasting_writes, context.deferral
-        savepoint, deferred = writes.savepoint(), deferral and deferral.snapshot()
-        try:
-            return self._without_end(node.body)
-        except SqlError as error:
-            if not error.is_due_to_data:
-                context.must_stay_undoable()  # The error may be due to what an attempt lacks.
-            handler = _handler_for(error, node.handlers)
-            if handler is None:
-                raise
-            error.context, error.position = error.context or self._frame.activation.stack(), None
-            caught = error.with_traceback(None)
-            writes.rollback_to(savepoint)
-            context.forget_results()
-            if deferral is not None and deferred is not None:
-                deferral.restore(deferred)
-        finally:
-            writes.release(savepoint)
+        with Subtransaction(context, catches_waits=node.catches_waits) as subtransaction:
+            try:
+                return self._without_end(node.body)
+            except SqlError as error:
+                if not error.is_due_to_data:
+                    context.must_stay_undoable()  # The error may be due to what an attempt lacks.
+                handler = _handler_for(error, node.handlers)
+                if handler is None:
+                    raise
+                error.context, error.position = error.context or self._frame.activation.stack(), None
+                caught = error.with_traceback(None)
+                subtransaction.roll_back()
         self._variables.define(node.error_slot, AS_TEXT, caught.sqlstate)
         self._variables.define(node.error_slot + 1, AS_TEXT, caught.message)
         outer, self._handled = self._handled, caught
@@ -582,9 +578,9 @@ class Interpreter:
 
 
 def _handler_for(error: MyNodeError, handlers: Sequence[nodes.Handler]) -> nodes.Handler | None:
-    """The handler that takes an error. Errors from other transactions are for the session, except a busy lock."""
-    is_final = error.deterministic or isinstance(error, LockNotAvailableError)
-    if isinstance(error, SerializationFailureError) or not is_final:
+    """The handler that takes an error. Errors from other transactions are for the session, unless they end a wait."""
+    is_final = error.deterministic and not isinstance(error, SerializationFailureError)
+    if not (is_final or isinstance(error, (LockNotAvailableError, DeadlockError))):
         return None
     fitting = (each for each in handlers if any(matches(condition, error.sqlstate) for condition in each.conditions))
     return next(fitting, None)

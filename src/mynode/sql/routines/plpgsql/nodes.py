@@ -67,13 +67,19 @@ class Handler(Frozen):
 
 
 class Block(Statement):
-    """`[DECLARE ...] BEGIN ... [EXCEPTION ...] END`. `error_slot` is that of SQLSTATE, which SQLERRM follows."""
+    """`[DECLARE ...] BEGIN ... [EXCEPTION ...] END`.
+
+    Attributes:
+        error_slot: that of SQLSTATE, which SQLERRM follows.
+        catches_waits: whether a handler takes an error that ends the wait for a lock.
+    """
 
     label: str | None
     declared: tuple[int, ...]
     body: Statements
     handlers: tuple[Handler, ...]
     error_slot: int
+    catches_waits: bool
 
 
 class Assign(Statement):

@@ -28,7 +28,7 @@ from mynode.sql.routines.data_types import TRIGGER, TypeOf, WrittenType
 from mynode.sql.routines.embedded_sql import Sql, find_variable
 from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.plpgsql import nodes
-from mynode.sql.routines.plpgsql.conditions import OTHERS, codes_of, is_sqlstate
+from mynode.sql.routines.plpgsql.conditions import OTHERS, codes_of, ends_waits, is_sqlstate
 from mynode.sql.routines.syntax import parse_type_text
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER, PARAMETER, STRING, Token, tokenize
@@ -359,7 +359,8 @@ class _Parser:
                     handlers.append(self._handler())
         self._expect("end")
         self._end_label(label)
-        return nodes.Block(label, tuple(declared), body, tuple(handlers), error_slot, line=line)
+        catches_waits = any(ends_waits(condition) for each in handlers for condition in each.conditions)
+        return nodes.Block(label, tuple(declared), body, tuple(handlers), error_slot, catches_waits, line=line)
 
     def _handler(self) -> nodes.Handler:
         self._expect("when")

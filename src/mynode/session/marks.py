@@ -1,0 +1,35 @@
+"""Marks: everything in a session that a rollback restores, besides the writes.
+
+| who sets the mark                    | who returns to it                | gives up locks |
+|--------------------------------------|----------------------------------|----------------|
+| SAVEPOINT                            | ROLLBACK TO                      | yes            |
+| a block with EXCEPTION               | its handler                      | yes            |
+| the transaction of a procedure       | its ROLLBACK                     | yes            |
+| a statement that writes or locks     | each run after its first         | at its end     |
+
+Notifications are writes. The role and the channels of LISTEN are settings. As in PostgreSQL, a rollback does not
+restore prepared statements, the positions of cursors, sequences, or the advisory locks of the session level.
+"""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from mynode.session.settings import Settings
+from mynode.sql.execution.deferral import Deferral
+
+
+class Mark(Struct):
+    """See `SessionData.mark`.
+
+    Attributes:
+        deferral: the transaction's deferred constraints; None outside a transaction block.
+        cursors, locks: see `Cursors.opened` and `HeldLocks.mark`.
+        advisory: the length of `AdvisoryLocks.asked`.
+    """
+
+    settings: Settings
+    deferral: Deferral | None
+    cursors: int
+    locks: int
+    advisory: int

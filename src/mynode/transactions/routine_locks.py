@@ -1,0 +1,165 @@
+"""The locks of a statement whose routines have subtransactions, or time limits of their own.
+
+A statement asks for all its locks when it has run (`coordinator`). That is not enough if it matters *which* statement
+of a routine waits: a handler may catch its `lock_timeout` or deadlock, or the routine has set another `lock_timeout`,
+or a block that fails would give up its locks before the next wait. Such a run is *scoped*:
+
+    a scoped run asks for its locks with NOWAIT
+        all are free     nobody would have waited, so the result stands
+        one is busy      run again *eagerly*: each statement of a routine waits for its locks when it ends
+
+Invariants: the notes and guarded reads of the run's transaction have nothing of subtransactions that were rolled back.
+Their locks are still acquired and their rows checked, because variables keep what was computed from them. But these
+locks are released by the end of the statement, and COMMIT validates none of these rows below SERIALIZABLE.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+
+from msgspec.structs import replace
+
+from mynode.base.pausing import in_place, with_pauses
+from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, SerializationFailureError, SqlError
+from mynode.mvcc.keyspace import INDEXES, ROWS, TABLE_BYTES, table_of
+from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, Locks
+from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.relation.catalog import Catalog
+from mynode.transactions.guards import Guard
+from mynode.transactions.held_locks import HeldLocks
+from mynode.transactions.lock_messages import Busy
+from mynode.transactions.needed_locks import Needs, shared_tables
+
+type NeedsOf = Callable[[Transaction, Mapping[bytes, bytes | None]], Needs]
+"""`needs_of` for a part of a statement, and what it has written."""
+
+
+class RoutineLocks:
+    """For one run of a statement. Routines use it as `mvcc.locks.Scopes`.
+
+    Attributes:
+        is_eager, is_scoped: see above.
+        is_timed: whether a scoped statement has a `lock_timeout`, so that its locks cannot be left to COMMIT.
+        newest: the view of the last grant of an eager run.
+        is_outdated: whether an eager run has found a row changed when it got its lock.
+        busy: the rows that an eager run has found locked, and that the next run must skip.
+    """
+
+    __slots__ = (
+        "_catalog", "_catchers", "_locks", "_needs_of", "_timeout_ms", "_undone",
+        "busy", "is_eager", "is_outdated", "is_scoped", "is_timed", "newest",
+    )  # fmt: skip
+
+    def __init__(
+        self, locks: HeldLocks, needs_of: NeedsOf, catalog: Callable[[Transaction], Catalog], *, is_eager: bool
+    ) -> None:
+        self._locks, self._needs_of, self._catalog = locks, needs_of, catalog
+        self._timeout_ms = locks.timeout_ms
+        self._catchers = 0
+        self._undone: Transaction | None = None
+        self.is_eager = self.is_scoped = self.is_timed = is_eager
+        self.is_outdated = False
+        self.newest: ReadView | None = None
+        self.busy: list[bytes] = []
+
+    # --- for routines -------------------------------------------------------------------------------------------------
+
+    def begin(self, transaction: Transaction, *, catches_waits: bool) -> Transaction:
+        """See `Scopes.begin`."""
+        self._catchers += catches_waits
+        outer = transaction.for_statement(frozenset())
+        transaction.swap_notes(outer)
+        return outer
+
+    def end(self, transaction: Transaction, begun: Transaction, *, catches_waits: bool, undoes: int | None) -> None:
+        """See `Scopes.end`."""
+        self._catchers -= catches_waits
+        transaction.swap_notes(begun)
+        if undoes is None:
+            transaction.add_notes(begun)
+        elif not self.is_eager:  # An eager run has had these locks, or has given up waiting for them.
+            for key in with_pauses(transaction.lasting_writes.written_since(undoes)):
+                if ROWS <= key < INDEXES:
+                    (begun.notes.need_whole if len(key) == TABLE_BYTES else begun.notes.need)(key, FOR_NO_KEY_UPDATE)
+            if self._undone is not None:
+                self._undone.add_notes(begun)
+            elif begun.reads or begun.notes.has_locks:
+                self._undone, self.is_scoped = begun, True
+
+    def note_statement(self) -> None:
+        """See `Scopes.note_statement`."""
+        if self._catchers or self._locks.timeout_ms != self._timeout_ms:
+            self.is_scoped = True
+            self.is_timed |= bool(self._locks.timeout_ms or self._timeout_ms)
+
+    @contextmanager
+    def waiting(self, transaction: Transaction) -> Iterator[None]:
+        """See `Scopes.waiting`."""
+        notes, writes = transaction.notes, transaction.lasting_writes
+        part, savepoint = self.begin(transaction, catches_waits=False), writes.savepoint()
+        skipped_before, notes.skips_locked = notes.skips_locked, False
+        has_result = False
+        try:
+            yield
+            has_result = True
+        except SqlError as error:  # It may be due to a row that another transaction is changing.
+            has_result = not isinstance(error, (LockNotAvailableError, SerializationFailureError))
+            raise
+        finally:
+            part.notes.skips_locked, notes.skips_locked = notes.skips_locked, skipped_before
+            transaction.swap_notes(part)
+            try:
+                transaction.add_notes(part)
+                if has_result:
+                    part.notes.is_explicit = notes.is_explicit
+                    self._acquire(part, writes.written_since(savepoint))
+            finally:
+                writes.release(savepoint)
+
+    def _acquire(self, part: Transaction, written: Mapping[bytes, bytes | None]) -> None:
+        needs = self._needs_of(part, written)
+        granted = in_place(self._locks.acquire(needs.locks))
+        if isinstance(granted, Busy) and not part.notes.skips_locked:
+            raise _not_available(next(key for key in granted.keys if key in needs.locks), self._catalog(part))
+        if isinstance(granted, Busy):
+            self.busy = granted.keys
+        elif granted is not None:
+            self.newest = granted
+            self.is_outdated |= not (needs.guard.holds(granted) and needs.definitions.holds(granted))
+        if self.busy or self.is_outdated:  # No handler catches this.
+            raise SerializationFailureError("the statement must run again")
+
+    # --- for the coordinator ------------------------------------------------------------------------------------------
+
+    def finish(self, answer: object) -> None:
+        """The run has ended with this result or error. Raises the error if it has ended a wait."""
+        self._locks.timeout_ms = self._timeout_ms
+        if self.is_eager and isinstance(answer, (DeadlockError, LockNotAvailableError)):
+            raise answer
+
+    @property
+    def has_undone(self) -> bool:
+        """Whether `with_undone` adds anything."""
+        return self._undone is not None
+
+    def with_undone(self, needs: Needs) -> Needs:
+        """The needs of the statement, with what the subtransactions that were rolled back need until it ends."""
+        if self._undone is None:
+            return needs
+        undone, reads = self._needs_of(self._undone, {}), ReadSet(is_exact=True)
+        for guard in needs.definitions, undone.definitions, undone.guard:
+            reads.add_all(guard.reads)
+        locks: Locks = needs.locks.copy()
+        for key, modes in with_pauses(undone.locks.items()):
+            locks[key] = locks.get(key, 0) | modes
+        definitions = Guard(needs.definitions.version, reads, undone.guard.predicates)
+        return replace(needs, locks=locks, definitions=definitions)
+
+
+def _not_available(key: bytes, catalog: Catalog) -> LockNotAvailableError:
+    (table,) = shared_tables(catalog)[table_of(key)]
+    what = "relation" if len(key) == TABLE_BYTES else "row in relation"
+    return LockNotAvailableError(f'could not obtain lock on {what} "{table.name}"')
