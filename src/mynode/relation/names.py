@@ -25,7 +25,7 @@ from functools import lru_cache
 from typing import Final, NewType, TypeAlias
 
 from mynode.base.sql_errors import InvalidParameterValueError
-from mynode.relation.roles import SUPERUSER
+from mynode.relation.roles import SUPERUSER, identity
 
 RelationKey = NewType("RelationKey", str)
 """The key of a relation, as described above. It is a `str`, so it can be stored and sorted."""
@@ -118,7 +118,9 @@ search_path: Final = _SEARCH_PATH.get
 
 
 def use_search_path(path: SearchPath) -> None:
-    """Set the search path for this task, until the next call."""
+    """Set the search path for this task, until the next call. A restricted operation can hide some of its schemas."""
+    if (restriction := identity().restriction) is not None and not restriction.hidden.isdisjoint(path):
+        path = tuple(name for name in path if name not in restriction.hidden)
     if _SEARCH_PATH.get() is not path:
         _SEARCH_PATH.set(path)
 

@@ -89,6 +89,11 @@ class Reference:
         return ErrorSubject(self.child.table.name, constraint=self.foreign_key.name)
 
     @property
+    def defined_on(self) -> Table:
+        """The table on which the foreign key was defined: the child, or a partitioned table above it."""
+        return self.child.table
+
+    @property
     def names(self) -> tuple[str, str]:
         """The constraint and the child table, as the error about a changed parent names them."""
         return self.foreign_key.name, self.child.table.name

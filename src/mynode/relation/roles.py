@@ -168,6 +168,18 @@ def decode_role(record: bytes) -> Role:
 # --- who runs the statement -------------------------------------------------------------------------------------------
 
 
+class Restriction(NamedTuple):
+    """The limits of an operation that runs as the owner of a table; see `sql.execution.acting`.
+
+    Attributes:
+        is_action: it is the action of a foreign key, not maintenance.
+        hidden: the schemas that are left out of every search path.
+    """
+
+    is_action: bool
+    hidden: frozenset[str]
+
+
 class Identity(NamedTuple):
     """The user on whose behalf a statement runs. All three names are the same unless the session has changed the
     others.
@@ -177,16 +189,19 @@ class Identity(NamedTuple):
         user: set by SET SESSION AUTHORIZATION.
         role: set by SET ROLE. Its privileges count.
         login_id: the id that `login` had at login, so that a new role with the same name does not count; None for any.
+        restriction: set during a restricted operation.
     """
 
     login: str
     user: str
     role: str
     login_id: int | None = None
+    restriction: Restriction | None = None
 
 
 DEFINER: Final = -1
-"""The `login_id` while a SECURITY DEFINER routine runs: `role` is its owner, of whom the user need not be a member."""
+"""The `login_id` while code runs with the rights of its owner, as in a SECURITY DEFINER routine. `role` is that owner,
+of whom the user need not be a member."""
 
 FIRST_IDENTITY: Final = Identity(SUPERUSER, SUPERUSER, SUPERUSER)
 """The superuser's identity. No other object has these values, so it can be compared with `is`."""
@@ -208,17 +223,6 @@ def use_identity(new: Identity) -> None:
     """Set the identity for this task, until the next call."""
     if _IDENTITY.get() is not new:
         _IDENTITY.set(new)
-
-
-def encode_identity(who: Identity) -> bytes | None:
-    """Encode an identity for another node. The superuser's is encoded as None."""
-    encoded: bytes | None = None if who is FIRST_IDENTITY else msgpack.packb(who)
-    return encoded
-
-
-def decode_identity(encoded: bytes | None) -> Identity:
-    """The inverse of `encode_identity`."""
-    return FIRST_IDENTITY if encoded is None else Identity(*msgpack.unpackb(encoded))
 
 
 # --- what a role may do -----------------------------------------------------------------------------------------------

@@ -73,7 +73,7 @@ from mynode.session.statistics import Statistics
 from mynode.session.system_settings import check_default, session_defaults
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
-from mynode.sql.binding.privileges import check_may_be_replica, current_role
+from mynode.sql.binding.privileges import check_may_be_replica, check_own_rights, current_role
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
@@ -291,7 +291,7 @@ class SessionData:
 
     def begin_temporary(self, random: Random) -> None:
         """Choose a unique name for the schema of the session's temporary tables."""
-        self.temporary = f"{TEMPORARY}_{self._others.node_id}_{random.getrandbits(48):012x}"
+        self.temporary = self.temporary or f"{TEMPORARY}_{self._others.node_id}_{random.getrandbits(48):012x}"
         self._variables_of = None
 
     def unlock_all(self) -> None:
@@ -489,6 +489,22 @@ class SessionData:
         if settings is not (state := self.state).settings:
             self.state = SessionState(settings, state.prepared, state.prepared_bytes, state.has_locks)
 
+    def saved_settings(self) -> Settings:
+        """See `SessionSettings.saved_settings`."""
+        return self.state.settings
+
+    def restore_settings(self, saved: Settings, *, keeps_custom: bool = False) -> None:
+        """See `SessionSettings.restore_settings`."""
+        now = self.state.settings
+
+        def merged(old: Mapping[str, str], new: Mapping[str, str]) -> dict[str, str]:
+            built_in = {name: text for name, text in old.items() if name in SETTINGS}
+            return built_in | {name: text for name, text in new.items() if name not in SETTINGS}
+
+        if keeps_custom:
+            saved = replace(saved, session=merged(saved.session, now.session), local=merged(saved.local, now.local))
+        self.use(saved)
+
     def undo_settings(self) -> None:
         """A statement outside a transaction fails or runs again: undo what it has set."""
         if self.state.settings is not self.settled:
@@ -536,6 +552,8 @@ class SessionData:
         """Like SET or SET LOCAL. Returns the value as SHOW does. Only a change of the role needs the catalog."""
         if name == DATABASE:
             raise CannotChangeSettingError(f'parameter "{DATABASE}" can only be changed by SET')
+        if name in (ROLE, AUTHORIZATION):
+            check_own_rights(name)
         settings = self.state.settings
         if name in (ISOLATION, READ_ONLY):
             value = read_value(name, text, position) or settings.get(f"default_{name}")

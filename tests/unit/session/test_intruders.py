@@ -124,3 +124,12 @@ def test_grants_on_the_sequence_of_a_column(database: SessionDatabase, eve: Loca
     for _ in range(2):
         eve.execute("SELECT setval('c_id_seq', 7)")
         assert eve.execute("INSERT INTO c DEFAULT VALUES RETURNING id") == [(8,)]
+
+
+def test_connect_counts_for_the_user_that_logged_in(database: SessionDatabase, eve: LocalSession) -> None:
+    administer(database, "CREATE ROLE anon ROLE eve; REVOKE CONNECT ON DATABASE mynode FROM PUBLIC")
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute("SELECT 1")
+    administer(database, "GRANT CONNECT ON DATABASE mynode TO eve")
+    eve.execute("SET ROLE anon")
+    assert eve.execute("SELECT current_user") == [("anon",)]

@@ -95,7 +95,12 @@ class Needs:
         if self.are_met:
             return
         role = current_role(catalog)
-        for need in (Need(catalog.here, CONNECT), *self.all):
+        login = catalog.roles.get(identity().login)
+        if login is None or not has_privilege(catalog, login, catalog.here, CONNECT):
+            raise denied(catalog.here, CONNECT)
+        for need in self.all:
+            if need.privilege == TEMPORARY and identity().restriction is not None:
+                raise InsufficientPrivilegeError("cannot create temporary table within security-restricted operation")
             reader = role if need.reader is None else role_with(catalog.roles, need.reader)
             if reader is None or not has_privilege(catalog, reader, need.object, need.privilege):
                 raise denied(need.object, need.privilege)
@@ -155,7 +160,7 @@ def current_role(catalog: Catalog, who: Identity | None = None) -> Role:
     Raises `UndefinedObjectError` if it was dropped, or `InsufficientPrivilegeError` if the user may not assume this
     role.
     """
-    login, user, name, login_id = who or identity()
+    login, user, name, login_id, _ = who or identity()
     if login_id == DEFINER:
         return find_role(catalog, name)
     # Not `find_role`: a dropped user `postgres` must not become the superuser.
@@ -187,7 +192,7 @@ def database_named(catalog: Catalog, name: str, position: int | None = None) -> 
 
 def role_named(catalog: Catalog, name: ast.Identifier) -> Role:
     """The role that a statement names, which can also be CURRENT_USER and the like. Raises `UndefinedObjectError`."""
-    _, user, role, _ = identity()
+    _, user, role, *_ = identity()
     found = role if name.name in _CURRENT else user if name.name == "session_user" else name.name
     return find_role(catalog, found, name.position)
 
@@ -201,6 +206,13 @@ def require_operator(catalog: Catalog, what: str) -> None:
     """Raises `InsufficientPrivilegeError` unless the current role is an operator of the cluster."""
     if identity() is not FIRST_IDENTITY and not is_member(catalog, current_role(catalog), catalog.roles[OPERATOR]):
         raise InsufficientPrivilegeError(f"permission denied to {what}", hint=f"This needs the role {OPERATOR}.")
+
+
+def check_own_rights(setting: str) -> None:
+    """Raises `InsufficientPrivilegeError` if the code that sets the session's role runs with another role's rights."""
+    if (who := identity()).login_id == DEFINER:
+        where = "security-definer function" if who.restriction is None else "security-restricted operation"
+        raise InsufficientPrivilegeError(f'cannot set parameter "{setting}" within {where}')
 
 
 def check_may_be_replica(catalog: Catalog) -> None:

@@ -1,6 +1,7 @@
 """Foreign keys: their actions and checks at the end of a statement that changed rows.
 
 1. Actions (CASCADE, SET NULL, SET DEFAULT) change more rows, which can cause more actions. RESTRICT is checked, too.
+   An action runs as the owner of the referring table, with its defaults, checks and triggers (`acting`).
 2. When no actions are left, NO ACTION and the references of new rows are checked in the resulting state.
 
 For example, `order` refers to `customer` with ON DELETE CASCADE, and `item` refers to `order` without an action:
@@ -35,6 +36,7 @@ from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ReferentialAction
 from mynode.sql.binding.late import partitions, routines
+from mynode.sql.execution.acting import as_owner
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.deferral import reference_of
 from mynode.sql.execution.row_checks import RowCheck
@@ -254,7 +256,8 @@ class Consequences:
             ):
                 self._delete_children(reference, moves, table.rows)
             else:
-                self._change_children(reference, action, moves, table)
+                with as_owner(reference.defined_on, self._context, is_action=True):
+                    self._change_children(reference, action, moves, table)
 
     def _delete_children(self, reference: Reference, moves: _Moves, rows: TableRows) -> None:
         children = Backlog(self._context.memory)

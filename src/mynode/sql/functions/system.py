@@ -83,6 +83,12 @@ class SessionSettings(Protocol):
     def set_variables(self) -> None:
         """Let the engine see changed settings at once, rather than from the next statement on."""
 
+    def saved_settings(self) -> Any:
+        """All settings as they are now, for `restore_settings`. It is the same object until one of them changes."""
+
+    def restore_settings(self, saved: Any, *, keeps_custom: bool = False) -> None:
+        """Undo every SET since then. With `keeps_custom`, those of applications, such as `app.tenant`, stay."""
+
     def unlock_all(self) -> None:
         """Release the advisory locks of the session level."""
 

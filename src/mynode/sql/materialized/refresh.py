@@ -1,4 +1,4 @@
-"""REFRESH MATERIALIZED VIEW. The query runs with the privileges and policies of the view's owner.
+"""REFRESH MATERIALIZED VIEW. The query runs as the view's owner, in a restricted operation (`execution.acting`).
 
 | form         | how it writes                                      | lock                          |
 |--------------|----------------------------------------------------|-------------------------------|
@@ -26,20 +26,19 @@ from mynode.mvcc.locks import EXCLUSIVE
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.catalog import current_table, discard, put_table
 from mynode.relation.keys import row_prefix
-from mynode.relation.roles import role_with
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.engine import nested, parsed_from
+from mynode.sql.execution.acting import as_owner
 from mynode.sql.execution.alter_table import emptied
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.execution.spool import Spool
 from mynode.sql.materialized.syntax import Refresh
 from mynode.sql.planning.queries import QueryPlanner
-from mynode.sql.routines.settings import as_owner
 from mynode.sql.syntax import ast
 from mynode.values.types import Row
 
@@ -94,8 +93,7 @@ def _replace(old: Table, new: Table, context: ExecutionContext) -> None:
 
 
 def _run_query(table: Table, take: Callable[[list[Row]], None], context: ExecutionContext) -> None:
-    owner = role_with(context.unrecorded_catalog().roles, table.owner) or unreachable("an owner exists")
-    with as_owner(owner.name):
+    with as_owner(table, context):
         for batch in run_nested("", ast.QueryOfMaterialized(ast.TableName(table.schema, table.name, 0), 0), context):
             take(batch)
     if current_table(context.transaction, table.key) != table:

@@ -13,7 +13,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import ForeignKey
+from mynode.relation.schema import ForeignKey, Table
 from mynode.sql.partitions.inheritance import origin
 from mynode.sql.partitions.tree import Node, read_definition
 from mynode.sql.partitions.tree import node_of as node_of
@@ -34,6 +34,11 @@ class TreeReference(Reference):
         self._child = node_of(child.table, catalog)
         self._root = node_of(catalog.tables.get(foreign_key.table, parent.table), catalog)
         self._leaves: dict[Node, Reference] = {}
+
+    @property
+    def defined_on(self) -> Table:
+        """See `Reference.defined_on`."""
+        return origin(self.foreign_key.name, self._child)[0].table
 
     @property
     def names(self) -> tuple[str, str]:

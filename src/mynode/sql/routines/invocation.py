@@ -18,6 +18,7 @@ from mynode.relation.roles import EXECUTE, FIRST_IDENTITY, identity, role_with
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.privileges import current_role, denied, has_privilege
+from mynode.sql.execution.acting import as_definer
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.spool import Spool
 from mynode.sql.routines import settings
@@ -110,7 +111,7 @@ class Instance:
                 if depth == _SHALLOW:
                     stack.enter_context(_DEEP_CALLS.allowed())
                 if routine.is_definer:
-                    stack.enter_context(settings.as_owner(_owner_of(routine, context)))
+                    stack.enter_context(as_definer(_owner_of(routine, context)))
                 if routine.settings:
                     stack.enter_context(settings.applied(routine.settings, context))
                 return self._run(frame, arguments, tables, results)

@@ -56,19 +56,6 @@ def refresh(context: ExecutionContext) -> None:
             use_search_path(for_role(search_path(), who.role))
 
 
-@contextmanager
-def as_owner(role: str) -> Iterator[None]:
-    """A block in which the owner of a routine is the current role."""
-    caller = identity()
-    use_identity(caller._replace(role=role, login_id=DEFINER))
-    use_search_path(for_role(search_path(), role))
-    try:
-        yield
-    finally:
-        use_identity(caller)
-        use_search_path(for_role(search_path(), caller.role))  # A SET in the block may outlast it.
-
-
 def need_session(settings: Sequence[tuple[str, tuple[str, ...]]]) -> bool:
     """Whether they have another effect without a session, as in an `attempt`."""
     return any(name not in WITHOUT_SESSION for name, _ in settings)

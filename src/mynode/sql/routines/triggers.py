@@ -3,7 +3,7 @@
     BEFORE statement ─► each row: BEFORE or INSTEAD OF, the write ─► foreign keys ─► AFTER rows ─► AFTER statement
 
 The WHEN of an AFTER trigger is tested when the row is written. A deferred trigger waits in the transaction's
-`Deferral`.
+`Deferral`. Each trigger runs as the role that has changed the row, even if another one is current by then.
 """
 
 from __future__ import annotations
@@ -12,14 +12,16 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Any, Final
 
-from mynode.base.sql_errors import DatatypeMismatchError, UndefinedFunctionError
+from mynode.base.sql_errors import DatatypeMismatchError, InsufficientPrivilegeError, UndefinedFunctionError
 from mynode.relation.catalog import Catalog
+from mynode.relation.roles import Identity, identity
 from mynode.relation.routines import BUILT_IN_TRIGGERS, SUPPRESS_REDUNDANT, Trigger
 from mynode.relation.schema import Table
 from mynode.sql.binding.late import text_search
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.objects import FIRST_ID, objects_of
+from mynode.sql.execution.acting import as_before
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Memory
 from mynode.sql.execution.spool import Spool
@@ -99,6 +101,22 @@ class _Ready:
             raise DatatypeMismatchError("returned row structure does not match the structure of the triggering table")
         return None if result is None else result.values
 
+    def fire_as(
+        self,
+        who: Identity,
+        event: str,
+        old: Row | None,
+        new: Row | None,
+        changed: _Changed | None,
+        context: ExecutionContext,
+    ) -> None:
+        """Run the function of an AFTER trigger that was queued by this identity."""
+        if who is identity():
+            self.fire(event, old, new, changed, context)
+            return
+        with as_before(who, context):
+            self.fire(event, old, new, changed, context)
+
 
 class _Changed:
     """The rows of the transition tables. A spool can stand in for an array, because only `unnest` reads it."""
@@ -122,11 +140,12 @@ class Firing:
         assigned: for UPDATE, the ordinals of the columns after SET.
     """
 
-    __slots__ = ("_after", "_before", "_changed", "_context", "_event", "_names")
+    __slots__ = ("_after", "_before", "_changed", "_context", "_event", "_names", "_who")
 
     def __init__(self, table: Table, event: str, assigned: Collection[int], context: ExecutionContext) -> None:
         self._event = event
         self._context = context
+        self._who = identity()
         running = running_in(context)
         ready = _triggers(table, event, assigned, context)
         self._before = [each for each in ready if each.trigger.for_each_row and each.trigger.timing != "AFTER"]
@@ -144,7 +163,7 @@ class Firing:
                 if each.trigger.timing == "BEFORE":
                     each.fire(event, None, None, None, context)
                 else:
-                    last.append(partial(each.fire, event, None, None, self._changed, context))
+                    last.append(partial(each.fire_as, self._who, event, None, None, self._changed, context))
         running.after_statement.extendleft(reversed(last))
 
     def before(self, old: Row | None, new: Row | None) -> Row | None:
@@ -171,15 +190,19 @@ class Firing:
             if not each.applies(old, new, context):
                 continue
             if deferral is not None and deferral.is_deferred(each.trigger):
+                if self._who.restriction is not None and not self._who.restriction.is_action:
+                    raise InsufficientPrivilegeError(
+                        "cannot fire deferred trigger within security-restricted operation"
+                    )
                 context.must_stay_undoable()
                 context.memory.keep([row for row in (old, new) if row is not None])
-                deferral.postpone((each.trigger, partial(each.fire, self._event, old, new, changed)))
+                deferral.postpone((each.trigger, partial(each.fire_as, self._who, self._event, old, new, changed)))
             else:
                 queue(old or (), new or ())
 
     def _fire_after(self, ready: _Ready, old: Row, new: Row) -> None:
         rows = None if self._event == "INSERT" else old, None if self._event == "DELETE" else new
-        ready.fire(self._event, *rows, self._changed, self._context)
+        ready.fire_as(self._who, self._event, *rows, self._changed, self._context)
 
 
 def _triggers(table: Table, event: str, assigned: Collection[int], context: ExecutionContext) -> list[_Ready]:

@@ -191,7 +191,7 @@ class _Alteration:
                 tuple(self._dropped_views.values()),
                 () if self._rewrites else tuple(self._missing.items()),
                 self._maybe_null(),
-                replace(rules, checks=tuple(check for check in rules.checks if check.name in self._checks)),
+                self._to_run(rules),
                 tuple(key for key in table.foreign_keys if key.name in self._foreign_keys),
                 tuple(self._indexes),
                 tuple(self._changed_sequences()),
@@ -213,6 +213,15 @@ class _Alteration:
         known = never_null(self._before) if self._not_null else ()
         slots = self._not_null - {column.slot for column in known if column.slot not in self._values}
         return tuple(at for at, column in enumerate(self._table.columns) if column.not_null and column.slot in slots)
+
+    def _to_run(self, rules: plan.RowRules) -> plan.RowRules:
+        """The rules that the change concerns. The others may be another role's code, and must not run as this one."""
+        columns, same = self._table.columns, {column.slot for column in self._before.columns} - self._values.keys()
+        return replace(
+            rules,
+            generated=tuple(each for each in rules.generated if columns[each[0]].slot not in same),
+            checks=tuple(check for check in rules.checks if check.name in self._checks),
+        )
 
     def _rewrite(self) -> plan.Rewrite:
         slots = [column.slot for column in self._before.columns]

@@ -6,7 +6,7 @@ all copies change in the same transaction, and concurrent writers conflict with 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Container, Hashable, Iterable, Iterator
+from collections.abc import Callable, Collection, Container, Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -40,7 +40,7 @@ from mynode.sql.binding.names import TableNames, domain_named, resolve_column_ty
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_default, domain_rules
 from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn
 from mynode.sql.schema.alter_table import plan_alter_table
 from mynode.sql.schema.composites import attribute, changed_attributes, reshaped, with_attributes
 from mynode.sql.schema.defining import for_storing
@@ -391,9 +391,19 @@ def _alteration(before: Table, table: Table, altered_oid: int, action: ast.TypeA
     elif isinstance(action, ast.ChangeAttributes):
         pairs = zip(map(ColumnValue, row), table.columns, strict=True)
         rewrite = plan.Rewrite(row, tuple(reshaped(value, column.type, altered_oid, action) for value, column in pairs))
-    rules = plan.RowRules(table, row, (), tuple(domain_rules(table, row, ids)) if _is_stricter(action) else ())
+    checks = tuple(_rules_of(altered_oid, table, row, ids)) if _is_stricter(action) else ()
+    rules = plan.RowRules(table, row, (), checks)
     altered = plan.Alteration(table, (), (), (), (), rules, (), (), (), (), rewrite, is_alone=False)
     return plan.AlterTable(before, before.key, altered)
+
+
+def _rules_of(oid: int, table: Table, row: Sequence[PlanColumn], ids: ColumnIds) -> Iterator[plan.CheckRule]:
+    """The rules of only this domain. Those of the table's other domains are not the current role's code."""
+    for column, value in zip(table.columns, row, strict=True):
+        for each in () if column.domain is None else column.domain.lineage():
+            if column.domain is not None and each.oid == oid:
+                alone = replace(column, domain=replace(each, is_array=column.domain.is_array))
+                yield from domain_rules(replace(table, columns=(alone,)), (value,), ids)
 
 
 def _renamed(action: ast.RenameLabel, value: Value) -> Value:
