@@ -82,6 +82,7 @@ from mynode.relation.roles import (
     with_grant,
 )
 from mynode.relation.routines import Routine, decode_routine, encode_routine
+from mynode.relation.schema import FIRST_OID as FIRST_OID
 from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Schema, Sequence, Table, View
 from mynode.values.types import is_comparable
 
@@ -91,8 +92,6 @@ CatalogVersion: TypeAlias = int
 Feature: TypeAlias = Literal["triggers", "partitions", "relatives", "queries", "row security", "routines in indexes"]
 """What only some tables have. `relatives` are a parent or partitions; `queries` are `Table.held_queries`."""
 
-FIRST_OID: Final = 16_384
-"""An object's oid is its id plus this number. PostgreSQL's built-in objects have smaller oids."""
 FIRST_NAME: Final = "mynode"
 """The name of the first database."""
 _FIRST_ROLE_ID: Final = 16_384
@@ -252,6 +251,11 @@ class Catalog:
         """The table, view or sequence with this key."""
         return self.tables.get(key) or self.views.get(key) or self.sequences.get(key)
 
+    def oid_of_rows(self, table_id: int) -> int:
+        """The oid of the table whose rows have this id in their keys."""
+        found = self.having(self.tables, _later_id, table_id)
+        return found[0].oid if found else FIRST_OID + table_id
+
     def having[Term: Hashable, T: (Table, View, Sequence)](
         self, relations: Mapping[Any, T], terms_of: Callable[[T], Iterable[Term]], *terms: Term
     ) -> list[T]:
@@ -336,6 +340,10 @@ def _features(table: Table) -> Iterable[Feature]:
         "routines in indexes": any(index.routine_copies for index in table.indexes),
     }
     return filter(has.get, has)
+
+
+def _later_id(table: Table) -> Iterable[int]:
+    return [table.id] if table.first_id else []
 
 
 def _call_names(routine: Routine) -> Iterable[tuple[str, str]]:
@@ -565,11 +573,10 @@ def put_view(transaction: Transaction, view: View, replaced: View | None) -> Non
         raise DuplicateTableError(f'relation "{view.name}" already exists')
     if replaced is None:
         _need_temporary(transaction, view.schema)
-        change_view(transaction, with_owner(transaction, view))
+        change_view(transaction, with_owner(transaction, replace(view, id=new_id(transaction))))
     else:
-        change_view(
-            transaction, replace(view, owner=replaced.owner, grants=replaced.grants, triggers=replaced.triggers)
-        )
+        kept = replace(view, id=replaced.id, owner=replaced.owner, grants=replaced.grants, triggers=replaced.triggers)
+        change_view(transaction, kept)
 
 
 def change_view(transaction: Transaction, view: View) -> None:

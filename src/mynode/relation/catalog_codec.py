@@ -37,6 +37,8 @@ Tables can have partitioning (strategy, keys, revision) and partition (parent, k
 Tables can have materialized (the fields of a view), unpopulated, row_security, forces_row_security and policies (id,
 name, command, permissive, roles, the fields of two views or nil, comment). Views can have defaults (one per column).
 Views and composite types can have column_comments (one per column).
+Views can have an id, tables and indexes a first_id, and composite types dropped (a count). Enumerated and composite
+types have slots, unless these are the ordinals.
 These fields are written only once all nodes know them (`base.versions`).
 """
 
@@ -60,6 +62,7 @@ from mynode.relation.roles import SUPERUSER_ID, DefaultGrants, Grant
 from mynode.relation.routines import decode_triggers, encode_triggers
 from mynode.relation.schema import (
     FIRST_SCHEMA,
+    NO_ID,
     Check,
     Column,
     Database,
@@ -149,6 +152,7 @@ def encode_table(table: Table) -> bytes:
                 "unpopulated": not table.is_populated,
                 "row_security": table.has_row_security,
                 "forces_row_security": table.forces_row_security,
+                "first_id": table.first_id,
                 "policies": [_encode_policy(policy) for policy in table.policies],
                 **_access(table),
             },
@@ -172,6 +176,8 @@ def _view_fields(view: View) -> _Fields:
         "query": view.query,
         "uses": [(use.written, use.table, use.columns) for use in view.uses],
     }
+    if view.id:
+        fields["id"] = view.id
     if view.options:
         fields["options"] = view.options
     if view.schema != PUBLIC:
@@ -210,6 +216,7 @@ def _decode_view(fields: _Fields) -> View:
         fields.get("schema", PUBLIC),
         **_decode_access(fields),
         options=fields.get("options", ()),
+        id=fields.get("id", NO_ID),
         triggers=decode_triggers(fields.get("triggers")),
     )
 
@@ -263,6 +270,7 @@ def _decode_table(fields: _Fields) -> Table:
         partitioning=Partitioning(*fields["partitioning"]) if "partitioning" in fields else None,
         partition=Partition(*fields["partition"]) if "partition" in fields else None,
         query=_decode_view(fields["materialized"]) if "materialized" in fields else None,
+        first_id=fields.get("first_id", NO_ID),
         is_populated="unpopulated" not in fields,
         has_row_security="row_security" in fields,
         forces_row_security="forces_row_security" in fields,
@@ -307,7 +315,7 @@ def _encode_user_type(type_: UserType) -> _Fields:
         for check in type_.checks
     ]
     more = {"id": type_.id, "base": type_.base and _encode_user_type(type_.base), "comment": type_.comment}
-    fields["is_array"] = type_.is_array
+    fields |= {"is_array": type_.is_array, "dropped": type_.dropped}
     return _without_defaults({**fields, "default": type_.default, "checks": checks, **more}, required=("name",))
 
 
@@ -459,15 +467,17 @@ def _encode_type(type_: SqlType) -> str | _Fields:
     single = type_.element or type_
     if type_.collation is not None:
         return {"collation": tuple(type_.collation), "of": _encode_type(uncollated(type_))}
+    slots = {} if single.slots == tuple(range(len(single.slots))) else {"slots": single.slots}
     if single.category is Category.ENUM:
         fields = {field: getattr(single, field) for field in ("name", "oid", "array_oid", "labels")}
-        return {"enum": fields, "array": type_.element is not None}
+        return {"enum": fields | slots, "array": type_.element is not None}
     if is_composite(single):
         entries = [(name, _encode_type(entry)) for name, entry in single.fields]
-        return {"composite": (single.name, single.oid, single.array_oid, entries), "array": type_.element is not None}
+        parts = single.name, single.oid, single.array_oid, entries
+        return {"composite": parts, "array": type_.element is not None, **slots}
     if (own := range_within(type_)) is not None and own.subtype is not None and type_of_oid(own.oid) is None:
-        parts = own.name, own.oid, own.array_oid, _encode_type(own.subtype), own.multirange
-        return {"range": parts, "multirange": own is not single, "array": type_.element is not None}
+        bounds = own.name, own.oid, own.array_oid, _encode_type(own.subtype), own.multirange
+        return {"range": bounds, "multirange": own is not single, "array": type_.element is not None}
     if type_.element is not None:
         return f"{_encode_type(type_.element)}[]"
     if type_.base is INTERVAL:
@@ -485,7 +495,8 @@ def _decode_type(text: str | _Fields) -> SqlType:
             return collated(_decode_type(text["of"]), Collating(*text["collation"]))
         if "composite" in text:
             name, oid, array_oid, entries = text["composite"]
-            own = composite_type(name, oid, array_oid, tuple((field, _decode_type(each)) for field, each in entries))
+            fields = tuple((field, _decode_type(each)) for field, each in entries)
+            own = composite_type(name, oid, array_oid, fields, text.get("slots", ()))
         elif "range" in text:
             name, oid, array_oid, subtype, multirange = text["range"]
             own = range_type(name, oid, array_oid, _decode_type(subtype), multirange)
@@ -573,6 +584,7 @@ def _encode_index(index: Index) -> _Fields:
             "inverted": index.is_inverted,
             "operators": index.operators,
             "may_defer": index.may_defer,
+            "first_id": index.first_id,
             "routine_copies": index.routine_copies,
             "reads_escapes": index.reads_escapes,
             "searched_with": encode_additions(index.searched_with),
@@ -600,6 +612,7 @@ def _decode_index(fields: _Fields) -> Index:
         method=fields.get("method", "btree"),
         is_inverted=fields.get("inverted", False),
         operators=fields.get("operators", ()),
+        first_id=fields.get("first_id", NO_ID),
         may_defer=fields.get("may_defer", False),
         routine_copies=fields.get("routine_copies", b""),
         reads_escapes=fields.get("reads_escapes", False),

@@ -17,7 +17,12 @@ from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.relation.names import PUBLIC, RelationKey, relation_key
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, DefaultGrants, Grant
 from mynode.relation.routines import Trigger
-from mynode.values.types import SqlType, Value
+from mynode.values.types import SqlType, Value, record_of
+
+NO_ID = 0
+"""The id of a table, index or sequence that is not in the catalog yet."""
+FIRST_OID: Final = 16_384
+"""An object's oid is its id plus this number. PostgreSQL's built-in objects have smaller oids."""
 
 
 class Identity(Enum):
@@ -186,6 +191,7 @@ class Index(Frozen):
         routine_copies: like `searched_with`, for user-defined functions (`mynode.sql.routines.indexed`).
         reads_escapes: it `may_have_escapes` or turns a REAL into a text, and follows PostgreSQL in both
             (`sql.binding.older_patterns`).
+        first_id: the id that it had before it was first rebuilt, if it was.
     """
 
     id: int
@@ -209,6 +215,16 @@ class Index(Frozen):
     may_defer: bool = False
     routine_copies: bytes = b""
     reads_escapes: bool = False
+    first_id: int = NO_ID
+
+    @property
+    def oid(self) -> int:
+        """Its number in `pg_class`, which never changes."""
+        return FIRST_OID + (self.first_id or self.id)
+
+    def with_id(self, new: int) -> Index:
+        """The same index with another id, under which it has no entries yet. It keeps its oid."""
+        return replace(self, id=new, first_id=self.first_id or self.id)
 
     @property
     def may_have_escapes(self) -> bool:
@@ -351,6 +367,7 @@ class Table(Frozen):
         is_populated: false for a materialized view WITH NO DATA.
         has_row_security, forces_row_security: whether `policies` apply, and whether they also apply to the owner.
         policies: in the order of their names.
+        first_id: the id that it had before TRUNCATE or a rewrite first gave it a new one, if they did.
 
     Invariants: columns have different names, and different slots below `slots`.
     """
@@ -379,6 +396,18 @@ class Table(Frozen):
     has_row_security: bool = False
     forces_row_security: bool = False
     policies: tuple[Policy, ...] = ()
+    first_id: int = NO_ID
+
+    @property
+    def oid(self) -> int:
+        """Its number in `pg_class`, which never changes; 0 for a draft."""
+        return (number := self.first_id or self.id) and FIRST_OID + number
+
+    @property
+    def row_type(self) -> SqlType:
+        """The type of its whole rows."""
+        fields = tuple((column.name, column.type.base) for column in self.columns)
+        return record_of(fields, self.oid, tuple(column.slot for column in self.columns))
 
     @property
     def kind(self) -> str:
@@ -391,7 +420,8 @@ class Table(Frozen):
         if self.query is None:
             return None
         columns = tuple(ViewColumn(column.name, column.type) for column in self.columns)
-        return replace(self.query, name=self.name, columns=columns, schema=self.schema, owner=self.owner)
+        named = replace(self.query, name=self.name, columns=columns, schema=self.schema, owner=self.owner)
+        return replace(named, id=self.first_id or self.id)
 
     def held_queries(self) -> Iterator[tuple[Policy | None, View]]:
         """The query of a materialized view, and the conditions of policies, each with its policy."""
@@ -480,6 +510,7 @@ class View(Frozen):
         query: SQL text; `uses` tells what its names of tables and columns refer to.
         uses: the tables and views that the query itself uses, by `written` in code-point order.
         options: as `pg_class.reloptions` shows them, such as `security_barrier=true`.
+        id: never used again after the view is dropped. Views that f7b6e3a stored have `NO_ID` until the migration.
     """
 
     name: str
@@ -492,6 +523,18 @@ class View(Frozen):
     grants: tuple[Grant, ...] = ()
     triggers: tuple[Trigger, ...] = ()
     options: tuple[str, ...] = ()
+    id: int = NO_ID
+
+    @property
+    def oid(self) -> int:
+        """Its number in `pg_class`, which never changes; 0 if it has no id."""
+        return self.id and FIRST_OID + self.id
+
+    @property
+    def row_type(self) -> SqlType:
+        """The type of its whole rows. Columns are only ever appended, so their ordinals are their slots."""
+        fields = tuple((column.name, column.type.base) for column in self.columns)
+        return record_of(fields, self.oid, tuple(range(len(fields))))
 
     @property
     def is_barrier(self) -> bool:
@@ -510,13 +553,13 @@ class View(Frozen):
 
     @property
     def as_table(self) -> Table:
-        """A table without an id that has the view's columns, privileges and triggers."""
+        """A table without an id that has the view's oid, columns, privileges and triggers."""
         columns = tuple(
             Column(each.name, each.type, False, slot, each.default, domain=each.domain)
             for slot, each in enumerate(self.columns)
         )
         table = new_table(self.name, columns, None, self.schema)
-        return replace(table, owner=self.owner, grants=self.grants, triggers=self.triggers)
+        return replace(table, owner=self.owner, grants=self.grants, triggers=self.triggers, first_id=self.id)
 
     def has_instead_of(self, event: str) -> bool:
         """Whether a trigger carries out `INSERT`, `UPDATE` or `DELETE`."""
@@ -542,6 +585,7 @@ class UserType(Frozen):
         base: a copy of the domain on which this one is based, if there is one.
         attributes: those of a composite type, with their modifiers.
         is_array: in the copy of a domain: its rules apply to the elements of an array.
+        dropped: how many attributes it has lost. Their slots are never used again.
     """
 
     name: str
@@ -555,6 +599,7 @@ class UserType(Frozen):
     comment: str | None = None
     attributes: tuple[ViewColumn, ...] = ()
     is_array: bool = False
+    dropped: int = 0
 
     @property
     def is_domain(self) -> bool:
@@ -603,8 +648,6 @@ class Database(Frozen):
     default_grants: tuple[DefaultGrants, ...] = ()
 
 
-NO_ID = 0
-"""The id of a table, index or sequence that is not in the catalog yet."""
 FIRST_SCHEMA = Schema(NO_ID, PUBLIC, grants=(Grant(EVERYBODY, USAGE),))
 """The schema `public` as it is while no record overrides it."""
 

@@ -380,7 +380,7 @@ def widened_row(first: SqlType, second: SqlType) -> SqlType:
 
     pairs = zip(first.fields, second.fields, strict=True)
     fields = tuple((name, wider(ours, theirs)) for (name, ours), (_, theirs) in pairs)
-    return first if fields == first.fields else record_of(fields)
+    return first if fields == first.fields else record_of(fields, first.origin, first.slots)
 
 
 def find_cast(source: SqlType, target: SqlType, level: CastLevel) -> Cast | None:

@@ -185,6 +185,9 @@ class SqlType:
         subtype: the type of the bounds of a range type, or of the ranges of a multirange type.
         multirange: for a range type, the name and both oids of its multirange type.
         collation: for texts and arrays of them that are not in the order of code points; see `collated`.
+        slots: a number for each label or field, which it keeps when others are added, dropped or renamed. Anonymous
+            rows have none.
+        origin: for a row type with slots, the oid of its composite type, table or view.
     """
 
     name: str
@@ -201,6 +204,8 @@ class SqlType:
     subtype: SqlType | None = None
     multirange: tuple[str, int, int] | None = None
     collation: Collating | None = None
+    slots: tuple[int, ...] = ()
+    origin: int = 0
     _hash: int = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -343,7 +348,7 @@ COMPARABLE_TYPES: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in 
 
 
 @lru_cache(_KEPT_RECORDS)
-def record_of(fields: tuple[tuple[str, SqlType], ...]) -> SqlType:
+def record_of(fields: tuple[tuple[str, SqlType], ...], origin: int = 0, slots: tuple[int, ...] = ()) -> SqlType:
     """The type of row values (see `records`) whose entries have these names and types.
 
     Raises `ProgramLimitExceededError`: with `ROW(r, r)`, a short statement could double a type's size again and again.
@@ -353,7 +358,7 @@ def record_of(fields: tuple[tuple[str, SqlType], ...]) -> SqlType:
         entries += [type_ for _, type_ in (entry.element or entry).fields]
         if len(entries) > _MOST_ENTRIES:
             raise ProgramLimitExceededError(f"a row value has at most {_MOST_ENTRIES:,} entries, including nested ones")
-    return replace(RECORD, fields=fields)
+    return replace(RECORD, fields=fields, origin=origin, slots=slots)
 
 
 def is_composite(type_: SqlType) -> bool:
@@ -583,17 +588,21 @@ _ENUMS: Final[WeakValueDictionary[object, SqlType]] = WeakValueDictionary()
 
 def _only_one(enum: SqlType) -> SqlType:
     single = enum.element or enum
-    return _ENUMS.setdefault((enum.name, enum.oid, single.labels, single.fields, single.subtype), enum)
+    return _ENUMS.setdefault((enum.name, enum.oid, single.labels, single.fields, single.slots, single.subtype), enum)
 
 
-def enum_type(name: str, oid: int, array_oid: int, labels: tuple[str, ...]) -> SqlType:
-    """An enumerated type. The same arguments return the same object."""
-    return _only_one(SqlType(name, oid, array_oid, 4, Category.ENUM, labels=labels))
+def enum_type(name: str, oid: int, array_oid: int, labels: tuple[str, ...], slots: tuple[int, ...] = ()) -> SqlType:
+    """An enumerated type. The same arguments return the same object. By default, the slots are the ordinals."""
+    slots = slots or tuple(range(len(labels)))
+    return _only_one(SqlType(name, oid, array_oid, 4, Category.ENUM, labels=labels, slots=slots))
 
 
-def composite_type(name: str, oid: int, array_oid: int, fields: tuple[tuple[str, SqlType], ...]) -> SqlType:
-    """A composite type. The same arguments return the same object. Raises as `record_of` does."""
-    return _only_one(replace(record_of(fields), name=name, oid=oid, array_oid=array_oid))
+def composite_type(
+    name: str, oid: int, array_oid: int, fields: tuple[tuple[str, SqlType], ...], slots: tuple[int, ...] = ()
+) -> SqlType:
+    """Like `enum_type`, for a composite type. Raises as `record_of` does."""
+    row = record_of(fields, oid, slots or tuple(range(len(fields))))
+    return _only_one(replace(row, name=name, oid=oid, array_oid=array_oid))
 
 
 def type_of_oid(oid: int) -> SqlType | None:

@@ -66,7 +66,7 @@ from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.functions.aggregates import ORDERED_SETS
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.partitions import TABLE_OF_KEY
+from mynode.sql.functions.partitions import table_of_key
 from mynode.sql.functions.records import ROW_ADDRESS, ROW_VERSION, entry_of
 from mynode.sql.functions.registry import is_function
 from mynode.sql.functions.series import as_records
@@ -347,7 +347,9 @@ class Binder:
                 if source.oid == oid and node.table in (None, source.name, source.qualified)
             )
             self._use(() if marker is None else (marker,), node.position)
-            return Constant(oid, OID) if marker is None else Call(TABLE_OF_KEY, (ColumnValue(marker),))
+            return (
+                Constant(oid, OID) if marker is None else Call(table_of_key(current_catalog()), (ColumnValue(marker),))
+            )
         if found is None and node.column == "ctid" and (key := self._row_key(node)):
             return Call(ROW_ADDRESS, (key,))
         if found is None and node.column in ("xmin", "xmax"):

@@ -62,7 +62,6 @@ from mynode.values.types import (
     is_later_name,
     is_stored,
     is_user_defined,
-    record_of,
     type_named,
 )
 
@@ -553,7 +552,7 @@ def extension_type(name: ast.TypeName) -> SqlType | None:
 def _row_type(name: ast.TypeName) -> SqlType | None:
     """The type of the rows of the table with this name, as in `NULL::city`."""
     table = _table_named(name)
-    return None if table is None else record_of(tuple((column.name, column.type.base) for column in table.columns))
+    return None if table is None else table.row_type
 
 
 def _table_named(name: ast.TypeName) -> Table | None:

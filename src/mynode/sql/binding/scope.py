@@ -14,7 +14,6 @@ from itertools import count
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import AmbiguousAliasError, AmbiguousColumnError, UndefinedColumnError, UndefinedTableError
-from mynode.relation.catalog import FIRST_OID
 from mynode.relation.names import RelationKey, name_of
 from mynode.relation.schema import NO_ID, Table
 from mynode.sql.binding.repetitions import Repetitions
@@ -67,7 +66,7 @@ class ColumnIds:
                 nullable=not column.not_null,
                 source=alias,
                 declared=column.type,
-                origin=(FIRST_OID + table.id, number) if is_stored else NO_ORIGIN,
+                origin=(table.oid, number) if is_stored else NO_ORIGIN,
             )
             for number, column in enumerate(table.columns, 1)
         )

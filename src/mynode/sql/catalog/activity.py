@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from mynode.relation.catalog import FIRST_NAME, Catalog
-from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID
+from mynode.sql.catalog.objects import FIRST_DATABASE_OID
 from mynode.sql.functions.backends import BackendContext, address_of, may_inspect
 from mynode.sql.functions.lock_questions import ListLocks, ListWaits, LockList, LockType
 from mynode.values.types import Row
@@ -55,7 +55,7 @@ def _locks(context: BackendContext) -> Iterator[Row]:
         if lock.advisory is not None:
             subject = FIRST_DATABASE_OID + lock.advisory[0], None, *lock.advisory[1:]
         elif lock.table is not None:
-            subject = database, FIRST_ID + lock.table, None, None, None
+            subject = database, catalog.oid_of_rows(lock.table), None, None, None
         else:
             subject = database, None, _PG_DATABASE, database, 0
         yield lock.type, *subject, f"{lock.pid}/0", lock.pid, lock.mode, lock.is_granted, False

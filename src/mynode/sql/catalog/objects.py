@@ -1,12 +1,12 @@
 """The objects of a catalog by their oids, the numbers by which the tables of `pg_catalog` refer to each other.
 
-An oid is the same on every node, and stays the same as long as the object has its name:
+An oid is the same on every node. It stays when the object is renamed, except for a constraint.
 
 | oid                     | object |
 |-------------------------|--------|
 | below 16,384            | built-in objects, with PostgreSQL's oids |
-| from 16,384             | tables, indexes, sequences and schemas: their ids, which are never used again |
-| from 2 ** 30 to 2 ** 31 | views, row types, primary keys, constraints and defaults, which have no id: a checksum |
+| from 16,384             | tables, views, indexes, sequences and schemas: from their ids, which are never used again |
+| from 2 ** 30 to 2 ** 31 | row types, primary keys, constraints and defaults, which have no id: a checksum |
 
 If two checksums collide, the object that sorts first keeps the number, and the other takes the next.
 """
@@ -35,7 +35,7 @@ from mynode.relation.schema import (
     Table,
     View,
 )
-from mynode.sql.catalog.owners import Owner, Owners, checksum_oids, has_default, keys_in, with_defaults
+from mynode.sql.catalog.owners import Owner, Owners, checksum_oids, has_default, identity_of, keys_in, with_defaults
 from mynode.sql.catalog.system_tables import INFORMATION_SCHEMA, PG_CATALOG, SystemTable, system_tables
 
 FIRST_ID: Final = FIRST_OID
@@ -135,7 +135,7 @@ class CatalogObjects:
         for table in filter(None, map(with_defaults, self._listed)):
             for ordinal, column in enumerate(table.columns):
                 if has_default(column):
-                    yield self._checksum("default", table.key, column.name), table, ordinal
+                    yield self._checksum("default", identity_of(table), str(column.slot)), table, ordinal
 
     def _checksum(self, *key: str) -> int:
         return self.kept(checksum_oids, lambda: checksum_oids(chain.from_iterable(map(keys_in, self._listed))))[key]
@@ -190,22 +190,22 @@ class CatalogObjects:
 
     def rule_oid(self, view: View) -> int:
         """The oid of the rule that holds a view's query in PostgreSQL."""
-        return self._checksum("rule", view.key)
+        return self._checksum("rule", identity_of(view))
 
     def _found_relations(self) -> Iterator[Relation]:
         yield from (Relation(each.oid, each.kind, each.schema, each.name, each) for each in self.listed(SystemTable))
         for table in self.listed(Table):
             pause_if_due()
             schema = table.schema
-            yield Relation(FIRST_ID + table.id, "r" if table.query is None else "m", schema, table.name, table)
+            yield Relation(table.oid, "r" if table.query is None else "m", schema, table.name, table)
             if table.primary_key is not None:
                 name = table.primary_key.name
-                oid = self._checksum("key", relation_key(schema, name))
+                oid = self._checksum("key", identity_of(table))
                 yield Relation(oid, "i", schema, name, table, table.primary_key)
             for index in table.indexes:
-                yield Relation(FIRST_ID + index.id, "i", schema, index.name, table, index)
+                yield Relation(index.oid, "i", schema, index.name, table, index)
         for view in self.listed(View):
-            yield Relation(self._checksum("view", view.key), "v", view.schema, view.name, view)
+            yield Relation(view.oid or self._checksum("view", view.key), "v", view.schema, view.name, view)
         composites = [(own.name, type_) for own in self.listed(Schema) for type_ in own.types if type_.attributes]
         for home, type_ in composites:  # Its relation is described like a view.
             attributes = View(type_.name, type_.attributes, "", (), schema=home, owner=type_.owner)
@@ -232,7 +232,7 @@ class CatalogObjects:
                         oid,
                         "p" if index.is_primary else "x" if index.operators else "u",
                         table,
-                        FIRST_ID + index.id,
+                        index.oid,
                         index,
                     )
             for foreign in table.foreign_keys:
@@ -243,7 +243,7 @@ class CatalogObjects:
 
     def constraint_oid(self, table: Table, name: str) -> int:
         """The oid of a table's constraint."""
-        return self._checksum("constraint", table.key, name)
+        return self._checksum("constraint", identity_of(table), name)
 
     def _unique_index(self, foreign: ForeignKey) -> int:
         """The oid of the index that makes the referenced columns unique."""
@@ -253,7 +253,7 @@ class CatalogObjects:
             return self.oid_of(relation_key(table.schema, table.primary_key.name))
         for index in table.indexes:
             if index.is_unique and {column.ordinal for column in index.columns} == wanted:
-                return FIRST_ID + index.id
+                return index.oid
         return 0
 
 

@@ -13,7 +13,6 @@ from zlib import crc32
 
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import FIRST_OID, Catalog
-from mynode.relation.names import relation_key
 from mynode.relation.schema import Column, Identity, Schema, Sequence, Table, View
 from mynode.sql.catalog.system_tables import SystemTable, system_tables
 
@@ -79,10 +78,11 @@ def _system() -> Mapping[int | str, list[SystemTable]]:
 def _oids(owner: Table | View | Schema | Sequence) -> Iterator[int]:
     """As if no checksums collided. Those of row types are negative, because they collide only with each other."""
     yield from map(_checksum, keys_in(owner))
-    if isinstance(owner, (Table, Sequence)):
-        yield from [FIRST_OID + each.id for each in (owner, *getattr(owner, "indexes", ()))]
+    if isinstance(owner, Sequence):
+        yield FIRST_OID + owner.id
     if isinstance(owner, (Table, View)):
-        oid = FIRST_OID + owner.id if isinstance(owner, Table) else _checksum(("view", owner.key))
+        yield from [each.oid for each in (owner, *getattr(owner, "indexes", ()))]
+        oid = owner.oid or _checksum(("view", owner.key))
         yield from [_checksum((kind, str(oid))) - 4 * FIRST_CHECKSUM for kind in ROW_TYPES]
 
 
@@ -98,14 +98,21 @@ def keys_in(owner: Owner) -> Iterator[Key]:
     pause_if_due()
     if isinstance(owner, Schema):
         yield from (("type", str(each.oid)) for each in owner.types if each.attributes)
+    if isinstance(owner, View) and not owner.oid:
+        yield "view", owner.key
     if isinstance(owner, View) or (isinstance(owner, Table) and owner.query):
-        yield from (("view", owner.key), ("rule", owner.key))
+        yield "rule", identity_of(owner)
     if isinstance(owner, Table):
         if owner.primary_key is not None:
-            yield "key", relation_key(owner.schema, owner.primary_key.name)
-        yield from (("constraint", owner.key, name) for name in owner.constraint_names())
+            yield "key", identity_of(owner)
+        yield from (("constraint", identity_of(owner), name) for name in owner.constraint_names())
     if (table := with_defaults(owner)) is not None:
-        yield from (("default", table.key, column.name) for column in table.columns if has_default(column))
+        yield from (("default", identity_of(table), str(each.slot)) for each in table.columns if has_default(each))
+
+
+def identity_of(relation: Table | View) -> str:
+    """What stands for the relation in the keys of its parts."""
+    return str(relation.oid or f"\0{relation.key}")
 
 
 def with_defaults(owner: Owner) -> Table | None:

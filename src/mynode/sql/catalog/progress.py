@@ -34,7 +34,7 @@ def _copy(row: BackendRow, catalog: Catalog) -> Row | None:
         return None
     schemas = copy.schemas if database_oid(catalog, row.datname) == FIRST_DATABASE_OID + catalog.database else ()
     tables = (catalog.tables.get(relation_key(schema, copy.table)) for schema in schemas)
-    oid = next((FIRST_ID + table.id for table in tables if table is not None), 0)
+    oid = next((table.oid for table in tables if table is not None), 0)
     return (
         oid,
         "COPY FROM" if copy.is_from else "COPY TO",
@@ -46,13 +46,13 @@ def _copy(row: BackendRow, catalog: Catalog) -> Row | None:
     )
 
 
-def _index(row: BackendRow, _: Catalog) -> Row | None:
+def _index(row: BackendRow, catalog: Catalog) -> Row | None:
     if (progress := row.progress) is None or not progress.index:
         return None
     command = "REINDEX" if row.query.lstrip().upper().startswith("REINDEX") else "CREATE INDEX"
     counts = progress.total, progress.done
     return (
-        FIRST_ID + progress.table,
+        catalog.oid_of_rows(progress.table),
         FIRST_ID + progress.index,
         command,
         progress.phase,

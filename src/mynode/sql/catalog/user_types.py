@@ -68,10 +68,10 @@ def user_type_rows(objects: CatalogObjects) -> Iterator[Row]:
 def label_rows(objects: CatalogObjects) -> Iterator[Row]:
     """The rows of `pg_enum`."""
     enums = [type_.type for _, type_ in user_types(objects.catalog) if not type_.is_domain]
-    oids = checksum_oids((str(enum.oid), label) for enum in enums for label in enum.labels)
+    oids = checksum_oids((str(enum.oid), str(slot)) for enum in enums for slot in enum.slots)
     for enum in enums:
-        for ordinal, label in enumerate(enum.labels, 1):
-            yield oids[str(enum.oid), label], enum.oid, float(ordinal), label
+        for ordinal, (label, slot) in enumerate(zip(enum.labels, enum.slots, strict=False), 1):
+            yield oids[str(enum.oid), str(slot)], enum.oid, float(ordinal), label
 
 
 def domain_checks(objects: CatalogObjects) -> dict[int, tuple[Schema, UserType, Check]]:

@@ -130,7 +130,8 @@ def _current(transaction: Transaction, key: RelationKey) -> Table:
 def emptied(transaction: Transaction, table: Table) -> Table:
     """The table with a new id, under which it has no rows. The old rows are deleted in the background."""
     columns = tuple(replace(column, missing=None) for column in table.columns)
-    return replace(table, id=new_id(transaction), columns=columns, shortest_record=table.slots)
+    first_id = table.first_id or table.id
+    return replace(table, id=new_id(transaction), first_id=first_id, columns=columns, shortest_record=table.slots)
 
 
 def _rewriting(

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cache
 from typing import Final
 
 from mynode.base.sql_errors import InvalidParameterValueError
-from mynode.relation.catalog import FIRST_OID
+from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ROW_PREFIX_BYTES
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function, Implementation
@@ -65,7 +66,10 @@ PARTITIONS: Final = (
     ),
 )
 
-TABLE_OF_KEY: Final = Function(
-    "tableoid", (BYTEA,), OID, lambda key: FIRST_OID + int.from_bytes(key[1:ROW_PREFIX_BYTES])
-)
-"""The oid of the table that has the row with this key. SQL cannot call it by name."""
+
+def table_of_key(catalog: Catalog) -> Function:
+    """The function for the oid of the table that has the row with a key. SQL cannot call it by name."""
+    oid_of = cache(catalog.oid_of_rows)
+    new = Function("tableoid", (BYTEA,), OID, lambda key: oid_of(int.from_bytes(key[1:ROW_PREFIX_BYTES])))
+    found: Function = catalog.derived.setdefault(table_of_key, new)
+    return found

@@ -102,7 +102,7 @@ def _lost_parts(
             raise FeatureNotSupportedError(
                 f"cannot alter type of a column used {user}", detail=f'{definition} depends on column "{column.name}"'
             )
-    if lost_key is not None and FIRST_OID + old.id in bound.notes.keys:
+    if lost_key is not None and old.oid in bound.notes.keys:
         yield (old.key, lost_key.name), f"constraint {lost_key.name} on table {shown(old.key)}"
 
 

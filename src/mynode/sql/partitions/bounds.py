@@ -19,7 +19,6 @@ from mynode.sql.binding.index_expressions import shown_expression
 from mynode.sql.binding.names import built_in_prefix
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope
-from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.partitions.tree import Node
@@ -163,7 +162,7 @@ def _conditions(node: Node) -> list[str]:
 
     if parent.partitioning.strategy == "hash":
         numbers = ", ".join(map(str, node.hashed))
-        return [f"satisfies_hash_partition('{FIRST_ID + parent.table.id}'::oid, {numbers}, {', '.join(keys)})"]
+        return [f"satisfies_hash_partition('{parent.table.oid}'::oid, {numbers}, {', '.join(keys)})"]
     if parent.partitioning.strategy == "list":
         values = [constant(value, 0) for value in node.bound if value is not None]
         one_of = values[0] if len(values) == 1 else f"ANY (ARRAY[{', '.join(values)}])"

@@ -60,7 +60,7 @@ def _definition(part: Index | ForeignKey, table: Table) -> object:
         return names, replace(part, name="", columns=(), comment=None)
     texts = shown_keys(table, [*part.columns, *map(KeyColumn, part.included)], pretty=False)
     columns = tuple(replace(column, ordinal=0, expression=None) for column in part.columns)
-    plain = replace(part, id=NO_ID, name="", comment=None, constraint_comment=None, is_primary=False)
+    plain = replace(part, id=NO_ID, first_id=NO_ID, name="", comment=None, constraint_comment=None, is_primary=False)
     condition = part.condition and shown_expression(table, part.condition)
     return (
         texts,
@@ -205,6 +205,7 @@ def _add_index(node: Node, index: Index, parent: Table, context: ExecutionContex
     draft = replace(
         index,
         id=NO_ID,
+        first_id=NO_ID,
         columns=tuple(key if key.expression else replace(key, ordinal=ordinals[key.ordinal]) for key in index.columns),
         included=tuple(ordinals[ordinal] for ordinal in index.included),
         comment=None,

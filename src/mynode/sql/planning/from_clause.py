@@ -269,7 +269,7 @@ class FromPlanner:
         if bound is not None and full_name is not None and reference.table.schema is not None:
             full_name = qualified(reference.table.schema, reference.table.name)  # The table may have been renamed.
         row = () if bound is None else self._row_in_view(scan.table_columns, columns, reference)
-        source = Source(name, columns, key, FIRST_ID + table.id, row_key, full_name, marker=marker, row=row)
+        source = Source(name, columns, key, table.oid, row_key, full_name, marker=marker, row=row)
         node = named_rows(scan, reference.table)
         if self._tables.may_have_policies:
             node = policies.visible(

@@ -31,7 +31,6 @@ from mynode.sql import plan
 from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import Scope, Source
-from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.functions.records import ROW_KEYS
 from mynode.sql.functions.row_locks import IS_FREE, LOCK_FOR_OUTER, LOCK_PAGE, LOCK_ROW
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, PlanColumn, columns_of
@@ -121,7 +120,7 @@ def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[Lock
     for name_in_from, source in ((each.name, source) for each in scope.sources for source in _always_there(each)):
         clauses = clauses_for(query.locking, name_in_from)
         if clauses and source.row_key is not None:
-            table = next(table for table in tables.used.values() if FIRST_ID + table.id == source.oid)
+            table = next(table for table in tables.used.values() if table.oid == source.oid)
             if table.query is not None:
                 raise WrongObjectTypeError(f'cannot lock rows in materialized view "{table.name}"')
             tables.intend(ROW_SHARE, table)

@@ -15,7 +15,6 @@ from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
-from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.syntax import ast
@@ -41,7 +40,7 @@ def binding(
     pairs = zip(names, use.columns, strict=True)
     columns = tuple(replace(by_slot[slot], name=name) for name, (_, slot) in pairs if slot in by_slot)
     full_name = None if named.alias else qualified(named.table.schema or table.schema, named.table.name)
-    oid = table.id and FIRST_ID + table.id
+    oid = table.id and table.oid
     source = Source(named.alias or named.table.name, columns, oid=oid, qualified=full_name, row=tuple(row))
     try:
         with as_stored():

@@ -10,7 +10,6 @@ from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import Source
 from mynode.sql.binding.subqueries import Pending
-from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.syntax import ast
@@ -44,7 +43,7 @@ class Target:
 
     def source(self, row: tuple[PlanColumn, ...], key: PlanColumn | None = None) -> tuple[Source, list[Pending]]:
         """What expressions see of a row of the table, and the sub-queries that compute some of these columns."""
-        oid, marker = self.table.id and FIRST_ID + self.table.id, key if self.table.partitioning else None
+        oid, marker = self.table.id and self.table.oid, key if self.table.partitioning else None
         return Source(self.name, row, oid=oid, qualified=self._qualified, marker=marker), []
 
     def rows(self, node: plan.QueryNode, scan: plan.Scan) -> tuple[plan.QueryNode, Source]:

@@ -43,7 +43,7 @@ def _policy_rows(objects: CatalogObjects) -> Iterator[Row]:
         yield (
             oid,
             policy.name,
-            FIRST_OID + table.id,
+            table.oid,
             _LETTERS[policy.command],
             policy.is_permissive,
             policy.roles,
@@ -63,7 +63,7 @@ def _readable_rows(objects: CatalogObjects) -> Iterator[Row]:
 
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
     for oid, table, policy in _all(objects):
-        yield _POLICY_OID, oid, 0, CLASS_OID, FIRST_OID + table.id, 0, "a"
+        yield _POLICY_OID, oid, 0, CLASS_OID, table.oid, 0, "a"
         for condition in policy.conditions:
             yield from ((_POLICY_OID, oid, 0, *needed) for needed in needed_by_query(condition, objects))
 

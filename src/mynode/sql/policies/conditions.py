@@ -36,7 +36,7 @@ class _Policies:
         if table.id != NO_ID:
             yield from self._of(table, self._tables.catalog, command, of_new=of_new)
         if present is not None:
-            today = next((each for each in present.tables.values() if each.id == table.id), None)
+            today = next((each for each in present.tables.values() if each.oid == table.oid), None)
             if (today := today or present.tables.get(table.key)) is not None:
                 yield from self._of(today, present, command, of_new=of_new)
 

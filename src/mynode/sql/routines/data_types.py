@@ -265,7 +265,7 @@ def row_of(names: Sequence[str], fields: Sequence[DataType]) -> DataType:
 
 def rows_of(relation: Table | View) -> DataType:
     """The type of the rows of a table or view."""
-    return row_of([column.name for column in relation.columns], list(map(_of_column, relation.columns)))
+    return DataType(relation.row_type, None, list(map(_of_column, relation.columns)))
 
 
 def _of_column(column: Column | ViewColumn) -> DataType:

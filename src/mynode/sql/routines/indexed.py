@@ -261,7 +261,7 @@ def with_rebuilt_indexes(execute: Execute, before: Catalog) -> Execute:
         for table, index in _indexes(catalog) if catalog.version != before.version else ():
             copies = _renewed(index, catalog)
             if index.is_ready and copies is not None and copies != index.routine_copies:
-                _rebuild(table, index, replace(index, id=NO_ID, routine_copies=copies), context)
+                _rebuild(table, index, replace(index.with_id(NO_ID), routine_copies=copies), context)
         return completion
 
     return run

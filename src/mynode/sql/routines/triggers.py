@@ -20,7 +20,7 @@ from mynode.relation.schema import Table
 from mynode.sql.binding.late import text_search
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.session_context import session_context
-from mynode.sql.catalog.objects import FIRST_ID, objects_of
+from mynode.sql.catalog.objects import objects_of
 from mynode.sql.execution.acting import as_before
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Memory
@@ -65,7 +65,7 @@ class _Ready:
             self._function = text_search.vector_updater(trigger, table, catalog.additions)
         elif (trigger.timing, trigger.events, trigger.for_each_row) != ("BEFORE", ("UPDATE",), True):
             raise RoutineError("39P01", "suppress_redundant_updates_trigger must be fired BEFORE UPDATE, FOR EACH ROW")
-        oid = FIRST_ID + table.id if table.id else objects_of(catalog).oid_of(table.key)
+        oid = table.oid if table.id else objects_of(catalog).oid_of(table.key)
         arguments = Vector(trigger.arguments) if trigger.arguments else None
         self._facts = oid, table.name, table.name, table.schema, len(trigger.arguments), arguments
 

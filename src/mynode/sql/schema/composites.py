@@ -29,8 +29,8 @@ def attribute(name: str, written: ast.TypeName) -> ViewColumn:
     return ViewColumn(name, resolve_column_type(written), domain_named(written))
 
 
-def with_attributes(old: UserType, attributes: Sequence[ViewColumn]) -> UserType:
-    """The composite type with these attributes. Raises `SqlError`."""
+def with_attributes(old: UserType, attributes: Sequence[ViewColumn], slots: tuple[int, ...] = ()) -> UserType:
+    """The composite type with these attributes, which have these `SqlType.slots`. Raises `SqlError`."""
     names = Counter(each.name for each in attributes)
     if not names:
         raise FeatureNotSupportedError("composite types without attributes are not supported")
@@ -40,7 +40,7 @@ def with_attributes(old: UserType, attributes: Sequence[ViewColumn]) -> UserType
         if any(part.oid == old.type.oid for part in each.type.parts()):
             raise InvalidTableDefinitionError(f"composite type {old.name} cannot be made a member of itself")
     fields = tuple((each.name, each.type.base) for each in attributes)
-    type_ = composite_type(old.name, old.type.oid, old.type.array_oid, fields)
+    type_ = composite_type(old.name, old.type.oid, old.type.array_oid, fields, slots)
     return replace(old, type=type_, attributes=tuple(attributes))
 
 
@@ -50,10 +50,11 @@ def changed_attributes(old: UserType, change: ast.ChangeAttributes, tables: Tabl
         raise WrongObjectTypeError(f'"{old.name}" is not a composite type')
     if len(change.actions) > 1 and any(isinstance(each, ast.RenameColumn) for each in change.actions):
         raise FeatureNotSupportedError("RENAME ATTRIBUTE cannot be combined with other actions")
-    attributes = list(old.attributes)
+    attributes, slots, dropped = list(old.attributes), list(old.type.slots), old.dropped
     for action in change.actions:
         if isinstance(action, ast.AddColumn):
             attributes.append(attribute(action.column.name, action.column.type))
+            slots.append(len(slots) + dropped)
             continue
         name = action.column.name
         ordinal = next((ordinal for ordinal, each in enumerate(attributes) if each.name == name), None)
@@ -63,12 +64,13 @@ def changed_attributes(old: UserType, change: ast.ChangeAttributes, tables: Tabl
                 raise UndefinedColumnError(message, position=action.column.position)
             tables.skip(message)
         elif isinstance(action, ast.DropColumn):
-            del attributes[ordinal]
+            del attributes[ordinal], slots[ordinal]
+            dropped += 1
         elif isinstance(action, ast.SetType):
             attributes[ordinal] = replace(attribute(name, action.type), comment=attributes[ordinal].comment)
         else:
             attributes[ordinal] = replace(attributes[ordinal], name=action.new_name.name)
-    return with_attributes(old, attributes)
+    return with_attributes(replace(old, dropped=dropped), attributes, tuple(slots))
 
 
 def reshaped(value: Expression, new: SqlType, altered: int, change: ast.ChangeAttributes) -> Expression:

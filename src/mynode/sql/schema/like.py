@@ -128,6 +128,7 @@ def _copied(index: Index, source: Table, table: Table, tables: TableNames) -> In
     return replace(
         index,
         id=NO_ID,
+        first_id=NO_ID,
         name=next(name for name in names if table.index(name) is None and not tables.is_taken(table.schema, name)),
         columns=tuple(key if key.expression else replace(key, ordinal=moved(key.ordinal)) for key in index.columns),
         included=tuple(map(moved, index.included)),

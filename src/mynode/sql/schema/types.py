@@ -103,7 +103,7 @@ def _check_free(name: str, schema: Schema, position: int) -> None:
         raise DuplicateObjectError(f'type "{name}" already exists', position=position)
 
 
-def _with_labels(enum: UserType, labels: tuple[str, ...]) -> UserType:
+def _with_labels(enum: UserType, labels: tuple[str, ...], slots: tuple[int, ...] = ()) -> UserType:
     seen: set[str] = set()
     for label in labels:
         if label in seen:
@@ -116,8 +116,11 @@ def _with_labels(enum: UserType, labels: tuple[str, ...]) -> UserType:
         new = own.multirange and range_type(enum.name, own.oid, own.array_oid, subtype, own.multirange)
         return replace(enum, type=new or replace(own, name=enum.name))
     if enum.attributes:
-        return replace(enum, type=composite_type(enum.name, enum.type.oid, enum.type.array_oid, enum.type.fields))
-    return replace(enum, type=enum_type(enum.name, enum.type.oid, enum.type.array_oid, labels))
+        own = enum.type
+        return replace(enum, type=composite_type(enum.name, own.oid, own.array_oid, own.fields, own.slots))
+    return replace(
+        enum, type=enum_type(enum.name, enum.type.oid, enum.type.array_oid, labels, slots or enum.type.slots)
+    )
 
 
 def _with_default(domain: UserType, default: ast.StoredExpression | None) -> UserType:
@@ -243,7 +246,7 @@ def _altered(old: UserType, action: ast.TypeAlteration, tables: TableNames) -> U
             return replace(old, checks=checks)
     if old.is_domain or old.type.category is not Category.ENUM:
         raise WrongObjectTypeError(f"{old.name} is not an enum")
-    labels = list(old.type.labels)
+    labels, slots = list(old.type.labels), list(old.type.slots)
     named = action.old if isinstance(action, ast.RenameLabel) else action.neighbour
     if named is not None and named not in labels:
         raise InvalidParameterValueError(f'"{named}" is not an existing enum label')
@@ -252,8 +255,10 @@ def _altered(old: UserType, action: ast.TypeAlteration, tables: TableNames) -> U
     elif action.if_not_exists and action.label in labels:
         tables.skip(f'enum label "{action.label}" already exists', DuplicateObjectError.sqlstate)
     else:
-        labels.insert(len(labels) if named is None else labels.index(named) + (not action.is_before), action.label)
-    return _with_labels(old, tuple(labels))
+        at = len(labels) if named is None else labels.index(named) + (not action.is_before)
+        labels.insert(at, action.label)
+        slots.insert(at, len(slots))
+    return _with_labels(old, tuple(labels), tuple(slots))
 
 
 def _with_changed_check(domain: UserType, action: ast.RenameConstraint | ast.ValidateConstraint) -> UserType:
@@ -324,7 +329,7 @@ class _Change:
         single = type_.element or type_
         if single is not old and is_composite(single):
             fields = tuple((name, self.type(entry)) for name, entry in single.fields)
-            old, new = single, composite_type(single.name, single.oid, single.array_oid, fields)
+            old, new = single, composite_type(single.name, single.oid, single.array_oid, fields, single.slots)
         if single.subtype is old and old.multirange:
             old, new = single, multirange_of(new)
         return new if type_ is old else (array_of(new) or new) if type_.element is old else type_

@@ -38,7 +38,6 @@ from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.catalog.tables import system_table
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import Notice
@@ -182,7 +181,7 @@ def uses_column(view: View, table: Table, column: Column, catalog: Catalog) -> b
 
 def needs_key(view: View, table: Table, catalog: Catalog) -> bool:
     """Whether the view selects columns that are not in GROUP BY, which only the table's primary key allows."""
-    return FIRST_ID + table.id in bind_view(view, catalog).notes.keys
+    return table.oid in bind_view(view, catalog).notes.keys
 
 
 def _reached(view: View, catalog: Catalog) -> set[RelationKey]:
