@@ -15,7 +15,7 @@ from mynode.testing.database import running_node
 FAIL_ONCE = """
 import errno, sys
 
-failing = {"re2._re2", "prometheus_client.exposition", "grpclib.reflection.v1.reflection_pb2"}
+failing = {"mynode.values.regex.automata", "prometheus_client.exposition", "grpclib.reflection.v1.reflection_pb2"}
 
 class Finder:
     def find_spec(name, *_):

@@ -25,6 +25,8 @@ from mynode.base.sql_errors import (
 )
 from mynode.values.json_texts import quoted
 from mynode.values.numeric import format_numeric, parse_numeric
+from mynode.values.regex.matching import Pattern
+from mynode.values.regex.tokens import Options
 
 LAST: Final = -1
 """The level `last` in `**{2 to last}`."""
@@ -276,6 +278,8 @@ class _Parser:
                 )
             if "x" in flags and "q" not in flags:
                 raise FeatureNotSupportedError('XQuery "x" flag (expanded regular expressions) is not implemented')
+            if "q" not in flags:
+                Pattern(pattern, Options())  # A malformed one is an error even if no document reaches it.
             return Node(operator, (left,), pattern, "".join(flag for flag in "ismxq" if flag in flags))
         if operator == "starts":
             if not self._word("with") or self._token.kind not in ("quoted", "variable"):

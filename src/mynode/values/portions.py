@@ -10,9 +10,10 @@ be twice as long.) The length is checked before the memory is allocated.
 from __future__ import annotations
 
 import re
+from array import array
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import lru_cache
-from itertools import dropwhile
+from functools import cache, lru_cache
+from itertools import dropwhile, pairwise
 from re import Pattern
 from typing import Final, NoReturn
 
@@ -141,10 +142,43 @@ def unescape[AnyStr: (bytes, str)](value: AnyStr, escape: AnyStr, decode: Callab
     return None if is_plain else joined(output, value[:0])
 
 
-NEWLY_CASED: Final = re.compile(
-    "[\u019b\u0264\u1c89\u1c8a\ua7cb-\ua7cf\ua7d2-\ua7d5\ua7da-\ua7dc\U00010d50-\U00010d85\U00016ea0-\U00016ed3]"
-)
-"""The letters that got another case after Unicode 15. They stay as they are, because indexes store changed texts."""
+def code_ranges(text: str) -> tuple[range, ...]:
+    """Ranges of code points from a text such as `41-5A B5`."""
+    ends = (each.split("-") for each in text.split())
+    return tuple(range(int(each[0], 16), int(each[-1], 16) + 1) for each in ends)
+
+
+CASED: Final = code_ranges("""
+    41-5A 61-7A B5 C0-D6 D8-DE E0-F6 F8-137 139-148 14A-18C 18E-19A 19C-1A9 1AC-1B9 1BC-1BD 1BF 1C4-1EF 1F1-220 222-233
+    23A-254 256-257 259 25B-25C 260-261 263 265-266 268-26C 26F 271-272 275 27D 280 282-283 287-28C 292 29D-29E 345
+    370-373 376-377 37B-37D 37F 386 388-38A 38C 38E-38F 391-3A1 3A3-3AF 3B1-3D1 3D5-3F5 3F7-3FB 3FD-481 48A-52F 531-556
+    561-586 10A0-10C5 10C7 10CD 10D0-10FA 10FD-10FF 13A0-13F5 13F8-13FD 1C80-1C88 1C90-1CBA 1CBD-1CBF 1D79 1D7D 1D8E
+    1E00-1E95 1E9B 1E9E 1EA0-1F15 1F18-1F1D 1F20-1F45 1F48-1F4D 1F51 1F53 1F55 1F57 1F59 1F5B 1F5D 1F5F-1F7D 1F80-1FB1
+    1FB3 1FB8-1FBC 1FBE 1FC3 1FC8-1FCC 1FD0-1FD1 1FD8-1FDB 1FE0-1FE1 1FE5 1FE8-1FEC 1FF3 1FF8-1FFC 2126 212A-212B 2132
+    214E 2160-217F 2183-2184 24B6-24E9 2C00-2C70 2C72-2C73 2C75-2C76 2C7E-2CE3 2CEB-2CEE 2CF2-2CF3 2D00-2D25 2D27 2D2D
+    A640-A66D A680-A69B A722-A72F A732-A76F A779-A787 A78B-A78D A790-A794 A796-A7AE A7B0-A7CA A7D0-A7D1 A7D6-A7D9
+    A7F5-A7F6 AB53 AB70-ABBF FF21-FF3A FF41-FF5A 10400-1044F 104B0-104D3 104D8-104FB 10570-1057A 1057C-1058A
+    1058C-10592 10594-10595 10597-105A1 105A3-105B1 105B3-105B9 105BB-105BC 10C80-10CB2 10CC0-10CF2 118A0-118DF
+    16E40-16E7F 1E900-1E943""")
+"""The letters that have another case in Unicode 15. Keys store changed texts, so no other letter ever changes."""
+
+
+@cache
+def newly_cased() -> Pattern[str]:
+    """Finds the letters to which Python's version of Unicode gives another case, although they are not in `CASED`."""
+    found: list[str] = []
+    for before, after in pairwise((*CASED, range(_CASES_END, _CASES_END))):
+        for start in range(before.stop, after.start, _CASES_AT_ONCE):
+            codes = array("I", range(start, min(start + _CASES_AT_ONCE, after.start)))
+            letters = codes.tobytes().decode("utf-32", "ignore")
+            if letters.swapcase() != letters:
+                found += (each for each in letters if len(other := each.swapcase()) == 1 and other != each)
+    return re.compile(f"[{''.join(found)}]")
+
+
+_CASES_END: Final = 0x20000
+"""The later planes of Unicode are for ideographs and private use."""
+_CASES_AT_ONCE: Final = 512
 
 
 def lower(text: str) -> str:
@@ -154,8 +188,8 @@ def lower(text: str) -> str:
 
 def _lower(text: str) -> str:
     plain = text.replace("Σ", "σ").replace("İ", "i")
-    if NEWLY_CASED.search(plain):
-        return "".join(each if NEWLY_CASED.match(each) else each.lower() for each in plain)
+    if newly_cased().search(plain):
+        return "".join(each if newly_cased().match(each) else each.lower() for each in plain)
     return plain.lower()
 
 
@@ -168,14 +202,14 @@ def upper(text: str) -> str:
 
 def _upper(text: str) -> str:
     changed = text.upper()
-    is_simple = len(changed) == len(text) and not NEWLY_CASED.search(text)
+    is_simple = len(changed) == len(text) and not newly_cased().search(text)
     return changed if is_simple else "".join(map(upper_character, text))
 
 
 @lru_cache(4_096)
 def upper_character(character: str) -> str:
     """The capital letter, if it is one character; otherwise the character itself."""
-    if NEWLY_CASED.match(character):
+    if newly_cased().match(character):
         return character
     return next((capital for capital in (character.upper(), character.title()) if len(capital) == 1), character)
 

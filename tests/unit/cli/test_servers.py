@@ -16,7 +16,7 @@ from mynode.sql.functions.late import MEMBERS
 from mynode.testing.cluster import free_addresses
 
 UNWANTED = {
-    "typer", "pydantic", "rich", "prometheus_client", "re2", "google.protobuf", "cryptography", "starlette",
+    "typer", "pydantic", "rich", "prometheus_client", "google.protobuf", "cryptography", "starlette",
     "http.client", "xml", "lzma", "mynode.console", "mynode.shell", "mynode.testing", "email", "zipfile",
     "pickle", "argparse", "importlib.metadata", "importlib.resources", "mynode.postgres.copy_data", *POSTPONED,
     *(f"mynode.sql.{module}" for module in MEMBERS),

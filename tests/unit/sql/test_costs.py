@@ -17,7 +17,6 @@ from mynode.relation.records import ROW_CACHE
 from mynode.sql import planned
 from mynode.sql.execution import context
 from mynode.sql.functions import json_reading
-from mynode.sql.functions.backtracking import Backtracking
 from mynode.sql.routines.invocation import Instance
 from mynode.values import arrays, json_texts
 from mynode.values.packing import unpack_stored
@@ -257,13 +256,6 @@ def test_a_plan_for_rare_values_follows_the_first_statistics(database: SqlDataba
         ranges.append(list(transaction.reads.ranges))
         database.execute("ANALYZE t")
     assert ranges[0] != ranges[1]
-
-
-def test_a_lazy_pattern_is_not_tried_for_each_end(database: SqlDatabase) -> None:
-    with patch.object(Backtracking, "_in_time", autospec=True, side_effect=Backtracking._in_time) as search:
-        assert database.rows("SELECT regexp_replace('<' || repeat('a', 999) || '>>', '<(.|b)*?>', '')") == [(">",)]
-        assert database.rows("SELECT substring(repeat('a', 999) FROM 'a??a{7,}')") == [("a" * 7,)]
-    assert search.call_count < 20
 
 
 @pytest.fixture(scope="module")

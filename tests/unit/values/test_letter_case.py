@@ -7,7 +7,7 @@ from mynode.values.portions import lower, upper
 
 
 def test_every_letter_has_the_cases_of_the_last_release():
-    """The digest is that of d7b95e6 on Python 3.11. If Unicode has given further letters a case, extend NEWLY_CASED."""
+    """The digest is that of d7b95e6 on Python 3.11."""
     letters = [each for each in map(chr, range(0x20000)) if each.lower() != each or each.upper() != each]
     forms = [(each, lower(each), upper(each), capitalize(each)) for each in letters]
     changed = " ".join("".join(each) for each in forms if len(set(each)) > 1)

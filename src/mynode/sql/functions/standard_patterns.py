@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import lru_cache
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
@@ -12,11 +11,9 @@ from mynode.sql.functions.patterns import check_escape
 
 SYMBOLS: Final = {"%": ".*", "_": ".", "(": "(?:"}
 """The characters that a regular expression writes differently, outside brackets."""
-_KEPT: Final = 128
 
 
-@lru_cache(_KEPT)
-def standard_parts(pattern: str, escape: str, has_separators: bool) -> tuple[str, ...]:
+def standard_parts(pattern: str, escape: str) -> tuple[str, ...]:
     """A pattern of SIMILAR TO as regular expressions: `a%_` becomes `a.*.`.
 
     `|*+?{}()[]` mean the same in both, and so do escapes. Up to two escaped double quotes separate parts.
@@ -25,7 +22,7 @@ def standard_parts(pattern: str, escape: str, has_separators: bool) -> tuple[str
     check_escape(escape)
     parts: list[list[str]] = [[]]
     for character, is_escaped, in_brackets in standard_characters(pattern, escape):
-        if is_escaped and character == '"' and has_separators and not in_brackets:
+        if is_escaped and character == '"' and not in_brackets:
             parts.append([])
         elif is_escaped or character in ("\\" if in_brackets else "\\.^$"):
             parts[-1].append(f"\\{character}" if character.isascii() else character)

@@ -14,12 +14,12 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.functions.function import Function, Implementation
 from mynode.values.portions import (
-    NEWLY_CASED,
     change,
     find,
     join,
     joined,
     lower,
+    newly_cased,
     portions,
     split,
     strip,
@@ -133,7 +133,7 @@ def capitalize(text: str) -> str:
 
 def _capitalized(text: str) -> str:
     changed = "".join(map(str.capitalize, _WORD_START.split(text.replace("Σ", "σ"))))
-    if len(changed) == len(text) and (text.isascii() or not NEWLY_CASED.search(text)):
+    if len(changed) == len(text) and (text.isascii() or not newly_cased().search(text)):
         return changed
     return _WORD.sub(lambda word: upper_character(word[0][0]) + lower(word[0][1:]), text)
 
