@@ -4,15 +4,10 @@ This package has `connect` and the other names of PEP 249 (DB-API 2.0), which ar
 is quick. `mynode.trio` has the Trio client.
 """
 
-import sys
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from mynode._moved import MovedModules
-
-__version__ = "0.1.0"
-
-sys.meta_path.append(MovedModules())
+__version__ = "0.4.0"
 
 if TYPE_CHECKING:
     from mynode.dbapi import (

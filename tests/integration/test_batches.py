@@ -10,7 +10,6 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.auxiliary.formats import FormatsActor
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_STORED_RESULT_BYTES
 from mynode.base.sql_errors import NumericOutOfRangeError
@@ -238,15 +237,6 @@ async def test_a_write_returns_a_row_as_text_only_if_nothing_is_lost(short, sett
         await crowd.script(0, f"CREATE FUNCTION pair() RETURNS record LANGUAGE sql AS 'SELECT 1, 2'; SET {setting}")
         assert len((await crowd.script(0, sql := f"INSERT INTO t VALUES (1) RETURNING {value}"))[0]) == 1
         assert (sql in short) == is_short
-
-
-async def test_a_batch_stores_no_infinite_time_while_old_nodes_run(monkeypatch, autojump_clock) -> None:
-    monkeypatch.setattr(FormatsActor, "all_upgraded", lambda _: False)
-    async with crowd_on(1) as crowd:
-        await crowd.other.execute("CREATE TABLE days (day date)")
-        days = enumerate(["2026-01-01", "infinity"])
-        requests = [crowd.request(session, "INSERT INTO days VALUES (?)", day) for session, day in days]
-        assert await crowd.run(requests) == [[], "0A000"]
 
 
 async def test_a_result_that_cannot_be_encoded_does_not_stop_the_node(

@@ -30,4 +30,4 @@ def test_the_plugin_costs_nothing_until_it_is_used() -> None:
         f"import pytest, sys; before = set(sys.modules); import {PLUGIN}; print(*sorted(set(sys.modules) - before))"
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert done.stdout.split() == ["mynode", "mynode._moved", "mynode.testing", PLUGIN]
+    assert done.stdout.split() == ["mynode", "mynode.testing", PLUGIN]

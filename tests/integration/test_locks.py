@@ -512,13 +512,3 @@ async def test_a_serializable_write_of_a_row_that_was_read_waits_at_commit(nurse
         assert await b("BEGIN", "SELECT n FROM t WHERE id = 1", "UPDATE t SET n = 12 WHERE id = 1") == []
         waiting = await b.waits("COMMIT")
         assert (await a("COMMIT"), await waiting.result()) == ([], "40001")
-
-
-async def test_without_levels_plain_writers_meet_only_at_commit(nursery, autojump_clock):
-    async with users(nursery, *TABLE, "ALTER SYSTEM SET isolation_levels = off") as (_, (a, b, c)):
-        for user in (b, c):
-            assert await user("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1") == []
-        await a("BEGIN", "SELECT FROM t WHERE id = 1 FOR UPDATE")
-        waiting = await b.waits("COMMIT")
-        await a("COMMIT")
-        assert (await waiting.result(), await c("COMMIT")) == ([], "40001")

@@ -8,7 +8,7 @@ import pytest
 import trio
 
 import mynode
-from mynode.base.errors import ConnectionFailedError, OperationRefusedError, QueryCanceledError
+from mynode.base.errors import ConnectionFailedError, QueryCanceledError
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidParameterValueError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
@@ -195,14 +195,6 @@ async def test_a_listener_ends_with_its_database(nursery, autojump_clock):
             await listener.notifications()
         await run(sender, "SET database = kept", "NOTIFY a, 'kept'")
         assert await heard(bystander) == ["a kept"]
-
-
-async def test_notify_waits_for_the_upgrade_of_all_nodes(nursery, autojump_clock):
-    async with sessions(nursery) as (cluster, (session, _, _)):
-        for node in cluster.nodes.values():
-            node.registry.backends.all_upgraded = lambda: False
-        with pytest.raises(OperationRefusedError):
-            await run(session, "NOTIFY a")
 
 
 async def test_sessions_see_and_stop_each_other_across_nodes(nursery, autojump_clock):

@@ -17,14 +17,12 @@ INSERT = "INSERT INTO t DEFAULT VALUES RETURNING id"
 NEXTVAL = "SELECT nextval('t_id_seq')"
 
 
-async def started(nursery, *, is_upgraded=True):
+async def started(nursery):
     """A cluster, and a client for each node, beginning with the leader's."""
     cluster = InProcessCluster(3, seed=1, nursery=nursery)
     await cluster.start_all()
     leader = await cluster.leader()
     clients = [SqlClient(cluster.nodes[node]) for node in sorted(cluster.nodes, key=lambda node: node != leader)]
-    for node in () if is_upgraded else cluster.nodes.values():
-        node.errands.is_available = lambda: False
     await clients[0].execute("CREATE TABLE t (id SERIAL PRIMARY KEY, a INTEGER)")
     return cluster, leader, clients
 
@@ -140,16 +138,6 @@ async def test_without_a_quorum_the_statement_is_not_executed(nursery, autojump_
     cluster.network.partition([1], [2], [3])
     with pytest.raises(NoQuorumError):
         await clients[1].execute(INSERT, timeout_s=20)
-
-
-async def test_nodes_draw_their_own_blocks_until_all_are_upgraded(nursery, autojump_clock):
-    cluster, _, clients = await started(nursery, is_upgraded=False)
-    assert [await value(client, NEXTVAL) for client in clients * 2] == [1, 33, 65, 2, 34, 66]
-    await clients[1].execute("SELECT setval('t_id_seq', 200)")
-    assert [await value(client, NEXTVAL) for client in clients] == [201, 233, 265]
-    for node in cluster.nodes.values():
-        node.errands.is_available = lambda: True
-    assert [await value(client, NEXTVAL) for client in clients] == [297, 298, 299]
 
 
 def test_errands_between_nodes_are_checked():

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from importlib import import_module
 from pathlib import Path
 
-from mynode._moved import _MOVED
 from tests.support.interface import REQUIRES, interface
 
 
@@ -21,8 +19,3 @@ def test_the_interface_of_every_release_is_kept(tmp_path: Path) -> None:
         return bool(found) and what in required_now and set(required_now[what].split()) <= set(names.split())
 
     assert sorted(fact for fact in promised - now if not requires_less(fact)) == []
-
-
-def test_old_import_paths_give_the_modules_that_have_moved():
-    for old, new in _MOVED.items():
-        assert import_module(f"mynode.{old}") is import_module(f"mynode.{new}")

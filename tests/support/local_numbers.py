@@ -9,9 +9,6 @@ class LocalNumbers:
         self._commit = commit
         self.keeper = NumberKeeper(lambda _: None)
 
-    def is_available(self):
-        return True
-
     def is_here(self):
         return True
 

@@ -6,7 +6,7 @@ comment. `run_script` gives the script with its outputs as they are now.
 | command | does |
 |---|---|
 | `cluster SIZE [joining=N] [seed=N] [tail=ENTRIES] [election_ticks=N] ...` | voters 1 to SIZE, then nodes that wait to
-  be added; any setting of `RaftConfig` by name; `older=NODE` knows no witnesses |
+  be added; any setting of `RaftConfig` by name |
 | `log NODE TERM... [vote=NODE] [term=N]` | restart the node with this log on its disk, one term an entry; the first
   entry is the configuration |
 | `tick NODE... [xCOUNT]` | ticks pass on each node in turn |
@@ -187,7 +187,6 @@ class RaftScript:
         seed = int(options.pop("seed", "0"))
         tail = options.pop("tail", None)
         joining = int(options.pop("joining", "0"))
-        older = int(options.pop("older", "0"))
         names = {field.name for field in fields(RaftConfig)}
         if not options.keys() <= names:
             raise ScriptError(f"unknown settings: {sorted(options.keys() - names)}")
@@ -195,7 +194,6 @@ class RaftScript:
             "election_ticks": 10,
             "heartbeat_ticks": 2,
             "unhurried_sends": 1_000,  # Time stands still in most scripts.
-            "counts_witnesses": lambda node: node != older,
             **{name: int(value) for name, value in options.items()},
         }
         size = int(words[0])

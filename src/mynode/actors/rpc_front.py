@@ -43,7 +43,7 @@ from mynode.actors.protocol import (
 )
 from mynode.actors.sql_session import Services, run_session
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, ShuttingDownError
-from mynode.base.ids import NodeId, SessionId
+from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant, without_message
 from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX
 from mynode.base.sql_errors import InFailedTransactionError
@@ -133,7 +133,6 @@ class RpcFrontActor:
 
     Args:
         refusal: returns an error if clients should use other nodes. Sessions in a transaction may finish it.
-        has_batcher: whether a node's release of MyNode has a batcher.
 
     Invariants: there are at most `MAX_SESSIONS` slots. A session runs one statement at a time, and each statement gets
     exactly one final reply.
@@ -147,7 +146,6 @@ class RpcFrontActor:
         shared: Shared,
         make_session: MakeSession,
         is_ready: Callable[[], bool],
-        has_batcher: Callable[[NodeId], bool],
         members: AsyncValue[KnownMembers],
         refusal: Callable[[], MyNodeError | None] = lambda: None,
         load_roles: LoadRoles = no_roles,
@@ -165,7 +163,6 @@ class RpcFrontActor:
         """See `_submit`. A client would not send them again."""
         self._make_session = make_session
         self._is_ready = is_ready
-        self._has_batcher = has_batcher
         self._refusal = refusal
         self._slots: dict[Connection, dict[SessionId, _Slot]] = {}
         self._startable: list[_Slot] = []
@@ -338,7 +335,7 @@ class RpcFrontActor:
                 for gone in self._slots.pop(connection, {}).values():
                     self._close(gone, _busy("the session is closed"))
             case NewLeader(term, leader):
-                self._waits.follow(None if leader is None or not self._has_batcher(leader) else (leader, term))
+                self._waits.follow(None if leader is None else (leader, term))
             case LinkBroken(peer):
                 self._waits.link_broke(peer)
             case WakeUp() | Forwarded() | SessionBack():

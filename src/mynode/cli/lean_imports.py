@@ -50,7 +50,7 @@ _OWN: Final = """
     sql.binding.older_patterns sql.functions.json_oids sql.schema.generated sql.syntax.parser.sequences
     sql.execution.with_queries sql.planning.recursion session.databases session.repeated
     transactions.loads transactions.lock_order sql.schema.analyze sql.schema.truncate session.as_of
-    sql.plan.expression_text sql.execution.older_nodes sql.execution.function_rows sql.syntax.parser.maintenance
+    sql.plan.expression_text sql.execution.function_rows sql.syntax.parser.maintenance
     sql.syntax.parser.databases sql.syntax.parser.partitions sql.execution.literal_casts sql.schema.operator_classes
     sql.syntax.parser.explain_options sql.catalog.show sql.syntax.parser.views sql.syntax.parser.grouping
     sql.syntax.parser.cursors sql.schema.views sql.syntax.parser.roles sql.syntax.parser.schemas

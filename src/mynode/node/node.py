@@ -19,11 +19,11 @@ from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
 from mynode.actors.auxiliary.collector import CollectorActor
 from mynode.actors.auxiliary.errands import ErrandsActor
-from mynode.actors.auxiliary.formats import FormatsActor
 from mynode.actors.auxiliary.locks import LocksActor
 from mynode.actors.auxiliary.sweeper import SweeperActor
 from mynode.actors.auxiliary.timekeeper import TimekeeperActor
 from mynode.actors.auxiliary.tracer import Tracer
+from mynode.actors.auxiliary.upgrader import UpgraderActor
 from mynode.actors.log_store import LogStoreActor
 from mynode.actors.plumbing.alarms import Alarms
 from mynode.actors.plumbing.clear_gate import ClearGate
@@ -41,7 +41,6 @@ from mynode.actors.plumbing.ports import (
     Members,
     NodeIdentity,
     NodeStatus,
-    Obsolete,
     PeerMessage,
     Refuse,
     SentMessages,
@@ -103,7 +102,6 @@ from mynode.base.limits import (
     WORK_BYTES,
 )
 from mynode.base.memory_shares import MemoryShares
-from mynode.base.versions import FORMAT, LOCKS_FORMAT
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.mvcc.view import ReadView
 from mynode.node.files import NodeFiles
@@ -224,6 +222,8 @@ class Node:
         )
         self._make_gauges()
         self.front = self._make_front()
+        self.upgrader = self._make_upgrader()
+        self.registry.backends.older_members = self.upgrader.older_members
 
     def _make_front(self) -> RpcFrontActor:
         front, access, random = self._front_inbox, self._access, self._surroundings.random
@@ -238,7 +238,6 @@ class Node:
                 load=Load(self._surroundings.processor_s),
                 random=random,
             ),
-            has_batcher=self._has_locks,
             shared=self.registry.shared,
             make_session=self._make_session,
             is_ready=lambda: self.node_id in self.raft.membership.voters,
@@ -323,7 +322,7 @@ class Node:
     def _make_analyzer(self) -> AnalyzerActor:
         def is_responsible() -> bool:
             known = self.raft.leader.value
-            return known is not None and known.leader == self._identity.node_id and self.formats.all_upgraded()
+            return known is not None and known.leader == self._identity.node_id
 
         return AnalyzerActor(
             front=self.front,
@@ -333,9 +332,19 @@ class Node:
             random=self._surroundings.random,
         )
 
+    def _make_upgrader(self) -> UpgraderActor:
+        return UpgraderActor(
+            self.node_id,
+            access=self._access,
+            front=self.front,
+            catalog_of=self._engine.committed_catalog,
+            membership=lambda: self.raft.membership,
+            leader=self.raft.leader,
+            random=self._surroundings.random,
+        )
+
     def _make_transactions(self) -> None:
         self._proposal_ids = ProposalIds(self._surroundings.random)
-        self._formats: dict[NodeId, int] = {}
         self._access = StateAccess(
             raft=self._raft_inbox,
             state_machine=self._state_inbox,
@@ -343,24 +352,14 @@ class Node:
             newest=self.newest_view,
             proposal_ids=self._proposal_ids,
             measures=self.measures,
-            all_read=self._all_read,
             alarms=self._alarms,
-        )
-        self.formats = FormatsActor(
-            access=self._access,
-            peers=lambda: self.raft.membership.members.keys() - {self._identity.node_id},
-            started=lambda: self.raft.membership.incarnations,
-            heard=self._formats,
-            random=self._surroundings.random,
         )
         self._engine.numbers.source = self.errands = ErrandsActor(
             self._identity.node_id,
             access=self._access,
             links=self._links,
             leader=self.raft.leader,
-            is_available=self.formats.all_upgraded,
             locks=self._locks_inbox,
-            has_locks=self._has_locks,
             members=lambda: self.raft.membership.members,
             backends=self.registry.backends,
             pool=self._engine.numbers,
@@ -372,7 +371,6 @@ class Node:
             access=self._access,
             errands=self.errands,
             leader=self.raft.leader,
-            all_upgraded=self.formats.all_upgraded,
             now_ms=self.clock.now_ms,
         )
         self.locks = LocksActor(
@@ -384,7 +382,6 @@ class Node:
             links=self._links,
             alarms=self._alarms,
             gate=self._gate,
-            has_locks=self._has_locks,
             lose_advisory_locks=self.registry.backends.lose_advisory_locks,
             random=self._surroundings.random,
         )
@@ -416,7 +413,6 @@ class Node:
             promise_ms=timing.promise_ms if ever_uses_leases(files.disk, uses_them_now=timing.lease_reads) else 0,
             lease_reads=timing.lease_reads,
             is_gated=True,
-            counts_witnesses=self._has_locks,
             log_tail_bytes=self._shares.log_tail,
         )
         tail = raft_log.tail(config.log_tail_bytes)
@@ -485,7 +481,7 @@ class Node:
             nursery.start_soon(self.locks.run)
             nursery.start_soon(self._batcher.run)
             nursery.start_soon(self.errands.run)
-            nursery.start_soon(self.formats.run)
+            nursery.start_soon(self.upgrader.run)
             nursery.start_soon(self._collector.run)
             nursery.start_soon(self.front.run)
             nursery.start_soon(self._ticker.run, self.raft.tick)
@@ -503,7 +499,7 @@ class Node:
     @property
     def warnings(self) -> tuple[str, ...]:
         """See `NodeStatus.warnings`."""
-        return self._surroundings.warnings(self._surroundings.now())
+        return (*self._surroundings.warnings(self._surroundings.now()), *self.upgrader.warnings())
 
     def _refusal(self) -> MyNodeError | None:
         """The error that sends clients to other nodes; None if this node is fine, or if no others can serve them."""
@@ -542,8 +538,6 @@ class Node:
                     self._timekeeper.heard(sender, message)
                 case TraceRequest() | TraceResponse():
                     self.tracer.receive(sender, message)
-                case Obsolete(refusal) if refusal:
-                    self._links.post(sender, (message,))
         if for_raft and len(self._raft_inbox) < PEER_INBOX_MESSAGES:
             self._raft_inbox.post(FromPeer(sender, tuple(for_raft), refuse))
 
@@ -553,6 +547,7 @@ class Node:
         If the sender knows this node with another data directory, this node stops. If it has a configuration already,
         it believes only members.
         """
+        self.upgrader.admit(sender, hello.format)
         if address is not None:
             self._links.greet(sender, address)
             self.raft.addresses_changed()
@@ -564,20 +559,9 @@ class Node:
                 raise ProtocolViolationError(f"node {sender} is not a member, but expects another data directory here")
             self.displaced.set()
             raise ShuttingDownError("the node is stopping: the cluster expects a different data directory")
-        self._formats[sender] = hello.format
-        self.formats.wake()
-        self._collector.wake()
         if hello.sender:
             introduced = PeerIntroduced(sender, hello.sender, self._links.agreed_address(sender))
             self._raft_inbox.post(introduced, leave=RAFT_RESERVED)
-
-    def _all_read(self, format_: int) -> bool:
-        """Whether all members that this node has heard from can read this format. An older node would stop."""
-        return all(self._formats.get(member, format_) >= format_ for member in self.raft.membership.members)
-
-    def _has_locks(self, node: NodeId) -> bool:
-        """Whether a node's release of MyNode has the lock table and the batcher."""
-        return self._formats.get(node, FORMAT) >= LOCKS_FORMAT
 
     def hung_up(self, sender: NodeId) -> None:
         """See `PeerPort.hung_up`."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from mynode.base import limits
@@ -49,8 +49,6 @@ class RaftConfig:
     """As a leader, answer reads without a heartbeat round while a quorum's promises last; see `lease`."""
     is_gated: bool = False
     """As a leader, append no proposal before the caller has seen it in `Effects.offered` and sent `events.Admit`."""
-    counts_witnesses: Callable[[NodeId], bool] = lambda _: True
-    """Whether a node's release of MyNode knows `messages.WitnessedReadRequest`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -204,7 +204,7 @@ class LocalReads:
         """The witnesses that the next request names, and the followers that get it."""
         state, voters = self._state, self._state.membership.voters
         missing = state.quorum - state.is_voter - (leader in voters)
-        if missing <= 0 or state.config.lease_reads or not state.config.counts_witnesses(leader):
+        if missing <= 0 or state.config.lease_reads:
             return (), ()
         if not self._until_all:
             return (), tuple(peer for peer in voters if peer not in (leader, state.node_id))

@@ -16,6 +16,7 @@ from typing import Any, Final, Literal, TypeAlias
 import msgpack
 
 from mynode.base.sql_errors import DuplicateTableError, UndefinedObjectError
+from mynode.mvcc.cluster_version import require_newest
 from mynode.mvcc.garbage import note_garbage
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
@@ -32,7 +33,7 @@ from mynode.relation.catalog_codec import (
 )
 from mynode.relation.catalog_memory import CatalogMemory
 from mynode.relation.counter_records import count_record, counter_key
-from mynode.relation.defaults import Defaults, decode_defaults, mark_if_new
+from mynode.relation.defaults import Defaults, decode_defaults
 from mynode.relation.extensions import NO_ADDITIONS, Additions, decode_additions, encode_additions
 from mynode.relation.keys import (
     ACCESS_CHANGED,
@@ -481,9 +482,10 @@ def read_catalog(transaction: Transaction) -> None:
 def mark_changed(transaction: Transaction, schema: str = PUBLIC) -> None:
     """Note a change of the catalog, so that those who have read all of it conflict. Temporary schemas are exempt.
 
-    `transactions.schema_locks` decides which changes conflict with each other.
+    `transactions.schema_locks` decides which changes conflict with each other. Raises `PrerequisiteStateError`
+    during a rolling upgrade.
     """
-    mark_if_new(transaction)
+    require_newest(transaction)
     if is_temporary(schema):
         transaction.put(temporary_changed_key(transaction.database), b"")
         return

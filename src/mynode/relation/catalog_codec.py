@@ -39,7 +39,6 @@ name, command, permissive, roles, the fields of two views or nil, comment). View
 Views and composite types can have column_comments (one per column).
 Views can have an id, tables and indexes a first_id, and composite types dropped (a count). Enumerated and composite
 types have slots, unless these are the ordinals.
-These fields are written only once all nodes know them (`base.versions`).
 """
 
 from __future__ import annotations

@@ -51,9 +51,6 @@ _OIDS: Final = replace(_IDS, counter=MAX_OID, first=_FIRST_OID, minimum=_FIRST_O
 class NumberSource(Protocol):
     """A node's access to the leader's `NumberKeeper`."""
 
-    def is_available(self) -> bool:
-        """False while a member runs an older version. Then each node draws its own blocks, with `DrawCommand`."""
-
     def is_here(self) -> bool:
         """Whether this node is the leader."""
 
@@ -192,7 +189,7 @@ class Numbers:
         pool, counter, numbering = self._pool, sequence.counter, Numbering.of(sequence)
         source = pool.source
         run = pool.cached.get(counter)
-        if run is not None and run.left and run.numbering == numbering and (run.block or not source.is_available()):
+        if run is not None and run.left and run.numbering == numbering:
             return run.take()
         count = min(sequence.cache, LARGEST_COUNTER_BLOCK)
         grant = source.take(counter, numbering, count)
@@ -206,14 +203,14 @@ class Numbers:
             used = spare.used[counter] = spare.used.get(counter, -1) + 1
             if (run := spare.runs.get(counter)) is not None and run.left and run.numbering == numbering:
                 return run.take()
-            if not (source.is_here() and source.is_available()):
+            if not source.is_here():
                 count = max(count, min(max(used, self._rows), LARGEST_COUNTER_BLOCK))
             answer = source.ask(TakeNumbers(counter, numbering, count))
             grant = answer if isinstance(answer, Grant) else unreachable("numbers are granted")
         if not grant.count:
             raise _exhausted(sequence)
         run = _Run(numbering, grant.first, grant.count, grant.block)
-        if spare is not None and sequence.cache == 1 and grant.block:
+        if spare is not None and sequence.cache == 1:
             spare.runs[counter] = run
         elif pool.resets(counter) == resets:  # Otherwise the numbers may be from before a `setval`.
             pool.keep(counter, run)
@@ -229,13 +226,9 @@ class Numbers:
                 if writes.values.get(key) is not None:
                     writes.overwrite(key, record)
 
-    def all_upgraded(self) -> bool:
-        """Whether all members read format 3 (`base.versions`)."""
-        return self._pool.source.is_available()
-
     def is_kept(self, sequence: Sequence, transaction: Transaction) -> bool:
         """Whether the leader keeps the sequence's state. If not, only `relation.catalog.restarted` can change it."""
-        return counter_key(sequence.counter) not in transaction.writes.values and self._pool.source.is_available()
+        return counter_key(sequence.counter) not in transaction.writes.values
 
     def state(self, sequence: Sequence, transaction: Transaction) -> SequenceState:
         """The present state of the sequence."""

@@ -20,6 +20,7 @@ import msgpack
 
 from mynode.base.ids import Version
 from mynode.base.sql_errors import DuplicateDatabaseError, InvalidCatalogNameError, ObjectInUseError
+from mynode.mvcc.cluster_version import require_newest
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -38,7 +39,7 @@ from mynode.relation.catalog import (
     relation_keys,
     roles,
 )
-from mynode.relation.defaults import drop_defaults, mark_if_new
+from mynode.relation.defaults import drop_defaults
 from mynode.relation.extensions import NO_ADDITIONS
 from mynode.relation.keys import DATABASES, DATABASES_END, database_key, routines_range, schemas_range
 from mynode.relation.roles import old_defaults
@@ -75,7 +76,7 @@ def create_database(transaction: Transaction, name: str) -> DatabaseId:
     if name in known or name in ALSO_FIRST:
         raise DuplicateDatabaseError(f'database "{name}" already exists')
     free = next(number for number in count(1) if number not in known.values())
-    mark_if_new(transaction)
+    require_newest(transaction)
     transaction.put(database_key(name), msgpack.packb(free))
     return free
 
@@ -84,8 +85,7 @@ def move_old_defaults(transaction: Transaction) -> None:
     """Give each database and schema its own copy of the default privileges that an older release has stored.
 
     Those records do not say for which database they were meant, and have applied to all. So they go on applying to all
-    that exist. Call this before a change that must not reach the others, or before a name can be used again, but
-    only once all nodes are upgraded: older ones overlook the copies, and drop them when they change a record.
+    that exist. Call this before a change that must not reach the others, or before a name can be used again.
     """
     known, here = roles(transaction), transaction.database
     if not any(role.defaults for role in known.values()):

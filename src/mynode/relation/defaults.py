@@ -1,12 +1,6 @@
 """Stored defaults of settings, as written by ALTER SYSTEM, ALTER DATABASE and ALTER ROLE.
 
-Each scope has one catalog record: a msgpack map from the names of settings to their texts. Ordinary transactions write
-these records, so nodes that do not know them store them like any others.
-
-**The mark of a new cluster.** A cluster that ran on an older release must go on treating every isolation level as
-SERIALIZABLE. It cannot be marked during the upgrade, because no node knows when that is. So new clusters are marked
-instead: the first transaction that ever changes the catalog also writes `keys.BEGAN_WITH_LEVELS`. Older releases did
-not, and a backup has the mark if its cluster had it. A cluster with an untouched catalog counts as new.
+Each scope has one catalog record: a msgpack map from the names of settings to their texts.
 """
 
 from __future__ import annotations
@@ -17,11 +11,9 @@ from typing import Final, NamedTuple, TypeAlias
 
 import msgpack
 
-from mynode.base.versions import ALL_UPGRADED
-from mynode.mvcc.keyspace import CATALOG, DatabaseId
+from mynode.mvcc.keyspace import DatabaseId
 from mynode.mvcc.transaction import Transaction
-from mynode.mvcc.view import ReadView
-from mynode.relation.keys import BEGAN_WITH_LEVELS, CATALOG_END, DEFAULTS, DEFAULTS_END
+from mynode.relation.keys import DEFAULTS, DEFAULTS_END
 from mynode.relation.roles import EVERYBODY
 
 EVERY_DATABASE: Final = -1
@@ -81,25 +73,6 @@ def drop_defaults(transaction: Transaction, *, role: int | None = None, database
         scope = _scope(key)
         if scope.role == role or scope.database == database:
             transaction.delete(key)
-
-
-def mark_if_new(transaction: Transaction) -> None:
-    """Write the mark of a new cluster if this transaction is the first to change the catalog.
-
-    An empty cluster can have older nodes. The value is empty only if it has none.
-    """
-    if is_untouched(transaction.view):
-        transaction.put(BEGAN_WITH_LEVELS, b"" if ALL_UPGRADED.get()() else b"mixed")
-
-
-def began_with_levels(view: ReadView) -> bool:
-    """Whether the cluster was created by a release that has isolation levels below SERIALIZABLE."""
-    return view.get(BEGAN_WITH_LEVELS) is not None or is_untouched(view)
-
-
-def is_untouched(view: ReadView) -> bool:
-    """Whether the catalog has never changed."""
-    return not view.newest_exceeds(CATALOG, CATALOG_END, 0)
 
 
 def _scope(key: bytes) -> Scope:

@@ -6,7 +6,8 @@
 | 01 "ct"                                    | likewise for temporary tables; nobody reads |
 |                                            | it, so they conflict with no catalog query  |
 | 01 "g" role id (8) database id (8)         | stored defaults of settings, `defaults`     |
-| 01 "l"                                     | empty; the mark of a new cluster, `defaults`|
+| 01 "l"                                     | empty; see `upgrade.isolation_levels`       |
+| 01 "v"                                     | the version, `mvcc.cluster_version`         |
 | 01 "e"                                     | the database's `extensions.Additions`       |
 | 01 "f" id (4 bytes)                        | a function's record, `routines`             |
 | 01 "n"                                     | the next table or index id, msgpack integer |
@@ -54,7 +55,7 @@ DATABASES: Final = CATALOG + b"b"
 DATABASES_END: Final = COLLECTED
 DEFAULTS: Final = CATALOG + b"g"
 DEFAULTS_END: Final = CATALOG + b"h"
-BEGAN_WITH_LEVELS: Final = CATALOG + b"l"
+LEVELS_EXPECTED: Final = CATALOG + b"l"
 ACCESS_CHANGED: Final = CATALOG + b"p"
 ROLES: Final = CATALOG + b"r"
 ROLES_END: Final = CATALOG + b"s"

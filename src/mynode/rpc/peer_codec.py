@@ -9,7 +9,7 @@ Each is an item of `PeerFrame.batch`, like those in `raft_codec`:
 | 74  | TraceResponse              | notes: array of [proposal (bin), point, time in µs]                       |
 | 79  | for locks and batches      | bin: a message of `transactions.lock_messages` or `session.batch_messages` |
 
-`actors.plumbing.errand_messages` has the tags from 100 on, and `older_peers` the other ones below 79.
+`actors.plumbing.errand_messages` has the tags from 100 on.
 
 Numbers and versions are 0 to 2**63 - 1, times up to the year 9999. Decoding checks everything, as in `raft_codec`.
 """
@@ -26,7 +26,6 @@ from mynode.actors.plumbing import errand_messages
 from mynode.actors.plumbing.errand_messages import ErrandMessage
 from mynode.actors.plumbing.ports import (
     ClockReading,
-    Obsolete,
     PeerMessage,
     TraceMessage,
     TraceRequest,
@@ -35,7 +34,6 @@ from mynode.actors.plumbing.ports import (
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.limits import MAX_TIME_MS
 from mynode.raft.messages import ForwardProposals, Message
-from mynode.rpc import older_peers
 from mynode.rpc.raft_codec import decode_message, decode_messages, encode_message
 from mynode.rpc.session_codec import pack_batch
 from mynode.rpc.unpacking import unpack_items
@@ -51,7 +49,7 @@ _SINGLE_ITEMS: Final = frozenset(get_args(Message)) - {ForwardProposals}
 _POINTS: Final = frozenset(Point)
 _INT_MAX: Final = 2**63 - 1
 
-_OtherMessage: TypeAlias = LockMessage | BatchMessage | TraceMessage | ClockReading | Obsolete
+_OtherMessage: TypeAlias = LockMessage | BatchMessage | TraceMessage | ClockReading
 
 
 def encode_peer_messages(messages: Iterable[PeerMessage]) -> list[bytes]:
@@ -83,8 +81,6 @@ def _encode(message: _OtherMessage) -> bytes:
             item = (73, proposals)
         case TraceResponse(notes):
             item = (74, notes)
-        case Obsolete(refusal):
-            return refusal
         case _:
             item = (79, msgspec.msgpack.encode(message))
     encoded: bytes = msgpack.packb(item)
@@ -117,8 +113,6 @@ def _other_message(item: tuple[object, ...]) -> _OtherMessage:
                 return _TRANSACTIONS.decode(encoded)
             except msgspec.DecodeError as error:
                 raise ProtocolViolationError(f"a message about locks or batches is malformed: {error}") from error
-        case (int() as tag, *_) if tag in older_peers.TAGS:
-            return older_peers.obsolete(item)
         case (68, int() as time_ms) if _is_in_range(time_ms) and time_ms <= MAX_TIME_MS:
             return ClockReading(time_ms)
         case (73, tuple() as proposals) if all(isinstance(proposal, bytes) for proposal in proposals):

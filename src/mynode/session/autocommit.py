@@ -247,8 +247,7 @@ class Autocommit:
         """Run the statement until it has an outcome."""
         runner, control = self._runner, write.parsed.control
         if isinstance(control, ast.AlterSystem) and control.name == HISTORY_RETENTION:
-            all_upgraded = runner.data.backend.all_upgraded()
-            return (yield from alter_retention(runner.session_id, write, control, all_upgraded=all_upgraded))
+            return (yield from alter_retention(runner.session_id, write, control))
         data, deadlocks = runner.data, 0
         if write.is_retry and stored_outcome(view, runner.session_id, write.request.sequence) is None:
             view = yield from data.locks.view_of_log()

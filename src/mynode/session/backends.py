@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
@@ -13,7 +13,7 @@ from mynode.base.ids import NodeId, SessionId, Version
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.pausing import Errand
 from mynode.base.progress import Progress
-from mynode.base.sql_errors import FeatureNotSupportedError, PrerequisiteStateError
+from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.notifications import Channel, Notification, notify
@@ -67,7 +67,7 @@ class Backends:
         locks, blockers: wait for the leader's answer to a question about locks.
         vacuum: waits for the work of VACUUM FULL.
         is_leader: returns whether this node leads.
-        all_upgraded: returns whether all members can deliver notifications. The node sets all these.
+        older_members: see `mvcc.cluster_version.OLDER_MEMBERS`. The node sets all these.
     """
 
     def __init__(self, node_id: NodeId, statistics: Statistics) -> None:
@@ -80,7 +80,7 @@ class Backends:
         self.blockers: Callable[[FindBlockers], Blockers] = lambda question: Blockers()
         self.vacuum: Callable[[Errand], None] = lambda errand: None
         self.is_leader: Callable[[], bool] = lambda: True
-        self.all_upgraded: Callable[[], bool] = lambda: True
+        self.older_members: Callable[[], Collection[NodeId]] = tuple
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
 
@@ -164,9 +164,9 @@ class Backend:
         self.oldest_version: Callable[[], Version | None] = _nothing
         self.roll_back: Callable[[], None] = _nothing
 
-    def all_upgraded(self) -> bool:
+    def older_members(self) -> Collection[NodeId]:
         """See `Backends`."""
-        return self._backends.all_upgraded()
+        return self._backends.older_members()
 
     def attach(self, session: SessionId, send: SendSignal, client: ClientState, now: datetime) -> None:
         """The session begins, for this client."""
@@ -193,11 +193,7 @@ class Backend:
     # --- advisory locks -----------------------------------------------------------------------------------------------
 
     def advisory(self) -> AdvisoryLocks:
-        """The session's advisory locks. Raises `PrerequisiteStateError` during an upgrade."""
-        if not self._backends.all_upgraded():
-            raise PrerequisiteStateError(
-                "advisory locks need a newer version of MyNode on all nodes", hint="Upgrade the other nodes."
-            )
+        """The session's advisory locks."""
         return self._data.advisory
 
     def advisory_prefix(self, transaction: Transaction) -> bytes:
@@ -283,11 +279,7 @@ class Backend:
     # --- notifications ------------------------------------------------------------------------------------------------
 
     def notify(self, transaction: Transaction, channel: str, payload: str) -> None:
-        """See `relation.notifications.notify`. Also raises `PrerequisiteStateError` during an upgrade."""
-        if not self._backends.all_upgraded():
-            raise PrerequisiteStateError(
-                "notifications need a newer version of MyNode on all nodes", hint="Upgrade the other nodes."
-            )
+        """See `relation.notifications.notify`."""
         if self._data.block is None and not transaction.record_reads:
             raise FeatureNotSupportedError(
                 "this query cannot send a notification, because it runs as a plain read",

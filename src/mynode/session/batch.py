@@ -136,7 +136,7 @@ class Batches:
     def _data(self, context: bytes) -> SessionData:
         data = self._contexts.get(context)
         if data is None:
-            data = SessionData.of_context(context, Numbers(self._engine.numbers).all_upgraded)
+            data = SessionData.of_context(context)
             self._contexts.put(context, len(context), data)
         return data
 

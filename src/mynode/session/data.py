@@ -38,7 +38,7 @@ from mynode.base.sql_errors import (
     NoActiveTransactionError,
     UndefinedSettingError,
 )
-from mynode.base.versions import ALL_UPGRADED
+from mynode.mvcc.cluster_version import OLDER_MEMBERS
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, SearchPath, use_search_path, with_temporary
@@ -230,7 +230,7 @@ class SessionData:
 
     def set_variables(self) -> None:
         """Set the context variables through which the SQL engine sees the session's settings."""
-        ALL_UPGRADED.set(self.backend.all_upgraded)
+        OLDER_MEMBERS.set(self.backend.older_members)
         use_identity(self.identity)
         use_session_zone(self.time_zone)
         use_interval_style(self.interval_style)
@@ -270,12 +270,10 @@ class SessionData:
         return self._context[1]
 
     @classmethod
-    def of_context(cls, context: bytes, all_upgraded: Callable[[], bool]) -> SessionData:
-        """Data that belongs to no session, with the user and the settings of `context`. See also `Backends`."""
+    def of_context(cls, context: bytes) -> SessionData:
+        """Data that belongs to no session, with the user and the settings of `context`."""
         user, user_id, settings = msgpack.unpackb(context)
-        registry = SessionRegistry()
-        registry.backends.all_upgraded = all_upgraded
-        data = cls(registry, user, user_id)
+        data = cls(SessionRegistry(), user, user_id)
         data.use(Settings(settings))
         data.for_short = short_settings(data, is_copy=True)
         return data

@@ -14,9 +14,7 @@ from mynode.sql.binding.privileges import current_role, denied, has_privilege, i
 from mynode.sql.syntax import ast
 
 
-def change_databases(
-    transaction: Transaction, change: ast.DatabaseControl, catalog: Catalog, *, all_upgraded: bool
-) -> WriteResult:
+def change_databases(transaction: Transaction, change: ast.DatabaseControl, catalog: Catalog) -> WriteResult:
     """Create or drop a database. Raises `MyNodeError`."""
     role = current_role(catalog)
     if isinstance(change, ast.CreateDatabase):
@@ -27,8 +25,7 @@ def change_databases(
         owner = role if change.owner is None else role_named(catalog, change.owner)
         if not is_member(catalog, role, owner, by_set_role=True):
             raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
-        if all_upgraded:
-            move_old_defaults(transaction)
+        move_old_defaults(transaction)
         number = create_database(transaction, change.name)
         if owner.id != SUPERUSER_ID:
             put_database(transaction, Database(number, change.name, owner=owner.id))

@@ -144,7 +144,6 @@ class Runner:
             transaction = self.transaction(view, record_reads=not block.is_read_only)
             coordinator = block.open(self.coordinator(transaction, self.level_of(block.isolation)))
             settings = self.data.state.settings
-            coordinator.skips_locks = not settings.effective.has_levels  # as in the release without locks
             coordinator.keeps_view |= coordinator.level is _STRONGEST is not self.level_of(settings.effective.isolation)
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
             self.move_to(block, (yield from open_view(OpenFreshView())))
@@ -189,15 +188,13 @@ class Runner:
 
     def level_of(self, isolation: str) -> Level:
         """The level that a transaction gets if it asks for this one."""
-        has_levels = self.data.state.settings.effective.has_levels
-        return _LEVELS.get(isolation, Level.READ_COMMITTED) if has_levels else _STRONGEST
+        return _LEVELS.get(isolation, Level.READ_COMMITTED)
 
     def coordinator(self, transaction: Transaction, level: Level) -> Coordinator:
         """The coordinator for a new transaction."""
         data = self.data
-        if self._engine.numbers.source.is_available():  # All nodes can apply a staged transaction.
-            allowed = data.allowance
-            transaction.writes.use_files(allowed.files, allowed.work_bytes)
+        allowed = data.allowance
+        transaction.writes.use_files(allowed.files, allowed.work_bytes)
         return Coordinator(transaction, level, data.locks, self._engine.committed_catalog, data.advisory)
 
     def under_new_id(self) -> Runner:
@@ -435,8 +432,7 @@ class Runner:
                 transaction.check_writable(command)
         if isinstance(parsed.control, (ast.CreateDatabase, ast.DropDatabase)):
             catalog = self._engine.catalog(transaction)
-            all_upgraded = self._engine.numbers.source.is_available()
-            result = databases.change_databases(transaction, parsed.control, catalog, all_upgraded=all_upgraded)
+            result = databases.change_databases(transaction, parsed.control, catalog)
             return Collected(result.completion)
         run, prepared, _ = self._started(self.with_arguments(request, transaction), parsed, transaction, now)
         batches = KeptBatches()

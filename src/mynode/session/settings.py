@@ -83,7 +83,6 @@ TRACING: Final = "tracing"
 TRACE: Final = "trace"
 """Not a setting: `SHOW TRACE` shows the last trace."""
 HISTORY_RETENTION: Final = "history_retention"
-ISOLATION_LEVELS: Final = "isolation_levels"
 """The two settings that only ALTER SYSTEM can change; see `session.system_settings`."""
 ISOLATION: Final = "transaction_isolation"
 READ_ONLY: Final = "transaction_read_only"
@@ -225,11 +224,6 @@ class Effective:
         return self.get(DEFAULT_ISOLATION)
 
     @cached_property
-    def has_levels(self) -> bool:
-        """Whether levels below SERIALIZABLE take effect."""
-        return self.get(ISOLATION_LEVELS) == "on"
-
-    @cached_property
     def is_read_only(self) -> bool:
         """Whether new transactions are READ ONLY."""
         return self.get(DEFAULT_READ_ONLY) == "on"
@@ -358,7 +352,7 @@ def read_value(name: str, text: str | None, position: int | None = None) -> str 
     """
     setting = find_setting(name, position)
     if setting.read is None:
-        hint = "Use ALTER SYSTEM." if name in (HISTORY_RETENTION, ISOLATION_LEVELS) else None
+        hint = "Use ALTER SYSTEM." if name == HISTORY_RETENTION else None
         raise CannotChangeSettingError(f'parameter "{name}" cannot be changed', position=position, hint=hint)
     if text is None:
         return None
@@ -395,7 +389,7 @@ def described(name: str, text: str, settings: Settings) -> Row:
         kind, more = "enum", (None, None, None, read.words)
     elif read in (read_real, read_fraction):
         kind = "real"
-    context = "user" if read is not None else "sighup" if name in (HISTORY_RETENTION, ISOLATION_LEVELS) else "internal"
+    context = "user" if read is not None else "sighup" if name == HISTORY_RETENTION else "internal"
     is_set = name in settings.session or name in settings.local
     source = "session" if is_set else "override" if name in settings.defaults else "default"
     return SPELLINGS.get(name, name), *values, setting.description, context, source, kind, *more, False
@@ -574,7 +568,6 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     ),
     IN_HOT_STANDBY: Setting("off", f"Whether this node is a follower, and {FOLLOWERS_AS_STANDBYS} is on."),
     "intervalstyle": Setting("postgres", "How intervals are shown.", OneOf(STYLES)),
-    ISOLATION_LEVELS: Setting("on", "Whether levels below SERIALIZABLE take effect; set by ALTER SYSTEM."),
     "lock_timeout": Setting("0", "How long a statement waits for a lock; 0: no limit.", DURATION),
     "max_index_keys": Setting("32", "The limit of index columns that is reported to clients."),
     "max_identifier_length": Setting(str(MAX_IDENTIFIER_BYTES), "The maximum length of a name, in bytes."),

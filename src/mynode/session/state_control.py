@@ -23,7 +23,6 @@ from mynode.session.settings import (
     DATABASE,
     HISTORY_RETENTION,
     ISOLATION,
-    ISOLATION_LEVELS,
     READ_ONLY,
     REPLICATION_ROLE,
     ROLE,
@@ -83,7 +82,7 @@ class StateControl:
                     raise ActiveTransactionError(f"{command_of(parsed)} cannot run inside a transaction block")
                 if isinstance(control, ast.AlterSystem):
                     require_operator(self._engine.catalog((yield from self._runner.source())), "change settings")
-                    self._data.needs_defaults |= control.name in (ISOLATION_LEVELS, HISTORY_RETENTION)
+                    self._data.needs_defaults |= control.name == HISTORY_RETENTION
                 yield from self._autocommit.write(request, parsed)
             case ast.Show():
                 columns, rows = yield from self._shown(control)

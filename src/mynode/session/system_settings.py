@@ -15,7 +15,6 @@ from mynode.base.ids import SessionId
 from mynode.base.limits import MAX_RETENTION_ENTRIES, MAX_RETENTION_S, MIN_RETENTION_ENTRIES, RETENTION_ENTRIES
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
-    FeatureNotSupportedError,
     InvalidParameterValueError,
     SqlError,
 )
@@ -25,17 +24,16 @@ from mynode.mvcc.retention import retention_of
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, mark_changed
-from mynode.relation.defaults import SYSTEM, began_with_levels, change_default, defaults_for
+from mynode.relation.defaults import SYSTEM, change_default, defaults_for
 from mynode.relation.roles import Identity, id_of, identity
 from mynode.session.api import Completion
-from mynode.session.setting_values import Integer, read_boolean
+from mynode.session.setting_values import Integer
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
     DEFAULT_ISOLATION,
     HISTORY_RETENTION,
     ISOLATION,
-    ISOLATION_LEVELS,
     NO_ROLE,
     READ_ONLY,
     ROLE,
@@ -45,6 +43,7 @@ from mynode.session.settings import (
 from mynode.session.steps import Steps, Write, WriteResult, encode_result, propose_command
 from mynode.sql.binding.privileges import current_role, database_named
 from mynode.sql.syntax import ast
+from mynode.upgrade.isolation_levels import confirm_levels
 
 _DONE: Final = WriteResult(Completion("ALTER SYSTEM", -1))
 _NUMBER: Final = re.compile(r"\s*[+-]?[0-9]{1,18}\s*")
@@ -61,8 +60,7 @@ def session_defaults(view: ReadView, catalog: Catalog, login: Identity, database
     stored: dict[str, str] = {}
     with suppress(SqlError):
         stored = defaults_for(catalog.defaults, id_of(catalog.roles, login.login), database_named(catalog, database).id)
-    levels = stored.pop(ISOLATION_LEVELS, "on" if DEFAULT_ISOLATION in stored or began_with_levels(view) else "off")
-    found = {} if levels == "on" else {ISOLATION_LEVELS: levels}
+    found: dict[str, str] = {}
     if (retention := _shown_retention(view)) != str(RETENTION_ENTRIES):
         found[HISTORY_RETENTION] = retention
     for name, text in stored.items():
@@ -88,29 +86,21 @@ def alter_system(transaction: Transaction, change: ast.AlterSystem, catalog: Cat
     name, text = change.name, None
     if name is not None:
         text = text_of(name, change.values)
-        if name != ISOLATION_LEVELS:
-            check_default(name, text, catalog)
-        elif text is not None:
-            text = read_boolean(name, text)
+        check_default(name, text, catalog)
+    if name in (None, DEFAULT_ISOLATION):
+        confirm_levels(transaction)
     change_default(transaction, SYSTEM, name, text)
     mark_changed(transaction)
     return _DONE
 
 
-def alter_retention(
-    session: SessionId, write: Write, change: ast.AlterSystem, *, all_upgraded: bool
-) -> Steps[Committed | Refused]:
+def alter_retention(session: SessionId, write: Write, change: ast.AlterSystem) -> Steps[Committed | Refused]:
     """Propose a change of `history_retention`. It reads nothing, so it cannot conflict.
 
-    Raises `InvalidParameterValueError`, or `FeatureNotSupportedError` for a duration unless `all_upgraded`.
+    Raises `InvalidParameterValueError`.
     """
     text = ", ".join(change.values or ())
     age_s = _AGE.number(HISTORY_RETENTION, text) if _DURATION.fullmatch(text) else 0
-    if age_s and not all_upgraded:
-        raise FeatureNotSupportedError(
-            f"{HISTORY_RETENTION} cannot be a duration until all nodes are upgraded",
-            hint="Finish the upgrade, then try again.",
-        )
     entries, result = RETENTION_ENTRIES if age_s else _retention_entries(change), encode_result(_DONE)
     command = RetainCommand(session, write.request.sequence, write.submission.floor, entries, result, age_s)
     outcome = yield from propose_command(command)

@@ -34,7 +34,7 @@ from mynode.sql.execution import copied, literal_casts, variants
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
-from mynode.sql.execution.dependents import refusing_new_forms, with_dependents
+from mynode.sql.execution.dependents import with_dependents
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants, with_queries
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
@@ -192,8 +192,6 @@ def plan_statement(
         if tables.notices:
             execute = _with_notices(execute, tuple(tables.notices), reads_catalog=isinstance(node, _SKIPS_UNREAD))
         execute = with_dependents(execute, parsed.ast, node, catalog)
-        if isinstance(node.plan if isinstance(node, plan.Explain) else node, plan.SchemaPlan):
-            execute = refusing_new_forms(execute, catalog)
         if catalog.routines and isinstance(node, (plan.SchemaPlan, plan.Compiled)):
             execute = routines.with_rebuilt_indexes(execute, catalog)
         uses_routines = builder.uses_routines or bool(calls)

@@ -17,7 +17,7 @@ node that has not declared its locks may have any, so no advisory lock is grante
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, assert_never
 
@@ -92,7 +92,6 @@ class LockManager:
         last_index: the end of the log when the term began.
         members: the nodes that may have locks from earlier leaders.
         awaited: those that must declare them before anything is granted.
-        has_locks: whether a node's release of MyNode takes part in locking. Proposals of other nodes always pass.
 
     Invariants: `_by_session` has the owners of all clients. While `_admitted` is not empty, raft has not said yet
     where these proposals are in the log; until then no grant leaves and nothing more is admitted.
@@ -104,11 +103,9 @@ class LockManager:
         last_index: LogIndex,
         members: Iterable[NodeId],
         awaited: Iterable[NodeId],
-        has_locks: Callable[[NodeId], bool],
     ) -> None:
         self.term = term
         self.table = LockTable()
-        self._has_locks = has_locks
         self._unapplied = Unapplied(last_index)
         self._awaited = set(awaited)
         self._undeclared = set(members)
@@ -311,7 +308,7 @@ class LockManager:
         for id_, each in offered.items():
             command = commit_of(each.proposal.payload) if self.table else None
             locks = None if command is None else in_the_way(self.table, command, each.origin, self._owners_of(command))
-            if locks and self._has_locks(each.origin):
+            if locks:
                 self._turned_away.append((each.origin, TurnedAway(id_, locks)))
             else:
                 self._admitted[id_] = command or each.proposal.payload

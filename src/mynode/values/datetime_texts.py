@@ -33,7 +33,6 @@ from mynode.values.datetimes import (
     with_offset,
 )
 from mynode.values.infinite_times import (
-    admitted,
     infinite_timestamp,
 )
 from mynode.values.styles import styles
@@ -184,7 +183,7 @@ def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[datetime, 
         if words == "epoch":
             return EPOCH, UTC
         if words in ("infinity", "-infinity") and type_name not in _TIMES_OF_DAY:
-            return admitted(infinite_timestamp(-1 if words[0] == "-" else 1, False)), UTC
+            return infinite_timestamp(-1 if words[0] == "-" else 1, False), UTC
         words = words if len(words) <= _MOST_CHARS else ""
         local_now = None if now is None else to_local(now)
         if type_name in _TIMES_OF_DAY:

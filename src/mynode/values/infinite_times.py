@@ -10,8 +10,7 @@ from __future__ import annotations
 from datetime import UTC, date, datetime, timedelta, tzinfo
 from typing import Any, Final, NoReturn
 
-from mynode.base.sql_errors import DatetimeOverflowError, FeatureNotSupportedError
-from mynode.base.versions import ALL_UPGRADED
+from mynode.base.sql_errors import DatetimeOverflowError
 
 
 def _refuse(*_: object, **__: object) -> NoReturn:
@@ -114,16 +113,6 @@ def infinite_date(sign: int) -> InfiniteDate:
 def infinite_timestamp(sign: int, aware: bool) -> InfiniteTimestamp:
     """Like `infinite_date`. `aware`: with a time zone."""
     return _TIMESTAMPS[sign, aware]
-
-
-def admitted[T](value: T) -> T:
-    """An infinite value that enters a statement. Raises `FeatureNotSupportedError` while a node could not read it."""
-    if not ALL_UPGRADED.get()():
-        raise FeatureNotSupportedError(
-            "infinite dates and timestamps cannot be used until all nodes are upgraded",
-            hint="Finish the upgrade, then try again.",
-        )
-    return value
 
 
 def extreme(value: Infinite, bits: int) -> int:

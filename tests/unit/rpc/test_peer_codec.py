@@ -63,18 +63,6 @@ def test_a_message_comes_out_as_it_went_in(message: PeerMessage) -> None:
     assert decode([message]) == [message]
 
 
-@pytest.mark.parametrize(
-    ("asked", "refusal"),
-    [
-        ((64, 5, b"statement"), (67, 5, "UNFIT")),
-        ((69, b"proposal", (b"range",)), (70, b"proposal", 0)),
-        ((71, b"claimant", (b"key",), False, 0), (72, b"claimant", 3, (), 0)),
-    ],
-)
-def test_requests_of_format_2_are_refused(asked: tuple[object, ...], refusal: tuple[object, ...]) -> None:
-    assert encode_peer_messages(decode_peer_messages(msgpack.packb([asked]))) == [msgpack.packb(refusal)]
-
-
 def test_messages_of_raft_and_of_the_batcher_share_a_frame() -> None:
     assert decode([MESSAGES[0], TimeoutNow(4), MESSAGES[1]]) == [TimeoutNow(4), *MESSAGES[:2]]
 

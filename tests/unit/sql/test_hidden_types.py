@@ -100,11 +100,3 @@ def test_a_built_in_type_is_printed_with_its_schema_only_if_it_is_hidden(prefix)
     assert database.rows(names) == [(f"{prefix}cidr",) * 3]
     routine = "SELECT pg_get_function_arguments('f'::regproc), pg_get_function_result('f'::regproc)"
     assert database.rows(routine) == [(f"x {prefix}cidr DEFAULT '1/8'::{prefix}cidr", f"{prefix}void")]
-
-
-def test_an_older_node_cannot_read_a_schema_before_a_string():
-    database = database_with("CREATE TYPE mood AS ENUM ('z')", "CREATE TABLE t (a mood)")
-    database.engine.numbers.source.is_available = lambda: False
-    database.execute("ALTER TABLE t ADD CHECK (a = 'z'::mood AND a = CAST('z' AS mood))")
-    with pytest.raises(SqlError, match="the type mood before a string"):
-        database.execute("ALTER TABLE t ADD CHECK (a = mood 'z')")

@@ -8,11 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mynode.base.errors import OperationRefusedError
-from mynode.base.sql_errors import FeatureNotSupportedError, InvalidBinaryRepresentationError
+from mynode.base.sql_errors import InvalidBinaryRepresentationError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, put_table
-from mynode.relation.counters import Numbers
 from mynode.relation.index_check import check_indexes
 from mynode.sql.functions.late import MEMBERS, functions_in, names_in
 from mynode.sql.text_search import documents as text_documents
@@ -188,7 +186,7 @@ def test_a_search_conflicts_with_changes_of_its_result(change, conflicts):
     assert database.commit(reader) is not conflicts
 
 
-def test_reindex_fills_a_gin_index_of_an_older_version(monkeypatch):
+def test_reindex_fills_a_gin_index_of_an_older_version():
     database, query = SqlDatabase(counts_rows=False), """SELECT body FROM t WHERE body @> '{"a": 1}'"""
     database.execute("CREATE TABLE t (body JSONB)")
     database.execute("CREATE INDEX old ON t (body) WHERE false")
@@ -196,9 +194,6 @@ def test_reindex_fills_a_gin_index_of_an_older_version(monkeypatch):
     put_table(transaction, replace(table, indexes=(replace(table.indexes[0], classes=("jsonb_path_ops",)),)))
     database.commit(transaction)
     database.execute("""INSERT INTO t VALUES ('{"a": 1}'), ('{"a": 2}')""")
-    with monkeypatch.context() as patch:
-        patch.setattr(Numbers, "all_upgraded", lambda _: False)
-        assert database.execute("REINDEX TABLE t").completion.notices[0].severity == "WARNING"
     assert database.rows(f"EXPLAIN {query}")[0][0].startswith("Seq Scan")
     database.execute("REINDEX DATABASE mynode")
     assert database.rows(f"EXPLAIN {query}")[0][0].startswith("Inverted Index Scan using old")
@@ -207,26 +202,6 @@ def test_reindex_fills_a_gin_index_of_an_older_version(monkeypatch):
         ("CREATE INDEX old ON public.t USING gin (body jsonb_path_ops)",)
     ]
     assert check_indexes(database.view) == []
-
-
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "CREATE INDEX ON t USING gin (tags)",
-        "CREATE EXTENSION citext",
-        "CREATE TEXT SEARCH CONFIGURATION c (COPY = simple)",
-        "ALTER TABLE t ADD words TSVECTOR[]",
-        "CREATE TABLE u AS SELECT 'a'::tsquery",
-        "CREATE DOMAIN d AS regconfig",
-        "CREATE TRIGGER r BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION tsvector_update_trigger(a, b, c)",
-    ],
-)
-def test_nothing_is_stored_that_an_old_node_would_misread(statement, monkeypatch):
-    database = SqlDatabase()
-    database.execute("CREATE TABLE t (tags TEXT[])")
-    monkeypatch.setattr(Numbers, "all_upgraded", lambda _: False)
-    with pytest.raises((OperationRefusedError, FeatureNotSupportedError), match="all nodes"):
-        database.execute(statement)
 
 
 @pytest.mark.parametrize("module", MEMBERS)

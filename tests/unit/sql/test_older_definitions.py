@@ -6,8 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from mynode.base.errors import OperationRefusedError
-from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, put_object
 from mynode.relation.names import DEFAULT_SEARCH_PATH, use_search_path
@@ -52,31 +50,6 @@ def test_an_older_view_that_needs_the_search_path_leaves_the_system_tables_reada
     use_search_path(())
     assert database.rows("SELECT definition FROM pg_views") == [(" SELECT last_value FROM s;",)]
     assert database.rows("SELECT deptype FROM pg_depend WHERE classid = 'pg_rewrite'::regclass") == [("i",)]
-
-
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "CREATE TABLE u (a INT PRIMARY KEY DEFERRABLE)",
-        "CREATE UNIQUE INDEX ON t (a) NULLS NOT DISTINCT",
-        r"CREATE INDEX ON t (b) WHERE a ~ '[a\-c]'",
-        "CREATE INDEX ON t ((a::real::text))",
-        "CREATE INDEX ON t ((a || 1e6::real))",
-        "ALTER TABLE t ADD UNIQUE NULLS NOT DISTINCT (a)",
-        "ALTER TABLE t ADD CHECK (a <> '') NOT VALID",
-        "ALTER DOMAIN d ADD CHECK (VALUE > 0) NOT VALID",
-        "CREATE VIEW w WITH (security_barrier) AS SELECT 1",
-        "ALTER VIEW v SET (security_barrier)",
-    ],
-)
-def test_what_an_older_node_cannot_read_waits_for_the_upgrade(database, statement):
-    database.engine.numbers.source.is_available = lambda: False
-    database.execute("CREATE VIEW v AS SELECT 1")
-    database.execute("CREATE DOMAIN d AS integer CHECK (VALUE < 9)")
-    with pytest.raises(OperationRefusedError, match="needs a newer version of MyNode on all nodes"):
-        database.execute(statement)
-    database.engine.numbers.source.is_available = lambda: True
-    database.execute(statement)
 
 
 def test_an_older_index_keeps_its_reading_of_an_escaped_hyphen(database):
@@ -198,61 +171,6 @@ def test_an_older_index_keeps_its_text_of_a_constant_real(database, key):
     database.execute(f"CREATE INDEX newer ON t (({key}))")
     assert "newer" in str(database.rows(f"EXPLAIN {query}"))
     assert database.rows(query) == [("x",)]
-
-
-@pytest.mark.parametrize(
-    ("statement", "what"),
-    [
-        ("ALTER TABLE t ADD CHECK (hashtext(a) > 0)", "the function hashtext"),
-        ("ALTER TABLE t ALTER a SET DEFAULT timeofday()", "the function timeofday"),
-        ("CREATE INDEX ON t (length(to_tsvector('simple', a)))", "the function to_tsvector"),
-        ("CREATE TABLE u (a text, h int GENERATED ALWAYS AS (hashtext(a)) STORED)", "the function hashtext"),
-        ("CREATE DOMAIN d AS inet CHECK (VALUE <<= '10.0.0.0/8')", "the operator <<="),
-        ("CREATE DOMAIN d AS inet CHECK (VALUE + 1 > '10.0.0.0')", r"\+ for the type inet"),
-        ("ALTER TABLE t ADD CHECK (a::macaddr IS NOT NULL)", "the type macaddr"),
-        ("ALTER TABLE t ADD CHECK (a::numeric(3, -1) > 0)", "a negative scale"),
-    ],
-)
-def test_definitions_that_an_older_node_cannot_compute_wait_for_the_upgrade(database, statement, what):
-    database.engine.numbers.source.is_available = lambda: False
-    with pytest.raises(FeatureNotSupportedError, match=f"{what} cannot be created until all nodes are upgraded"):
-        database.execute(statement)
-    database.engine.numbers.source.is_available = lambda: True
-    database.execute(statement)
-
-
-def test_other_changes_of_the_schema_go_on_during_the_upgrade(database):
-    database.execute("CREATE TYPE mood AS ENUM ('sad')")
-    database.execute("ALTER TABLE t ADD CHECK (a ~ 'x' AND 'sad'::mood IS NOT NULL)")
-    table = Catalog.load(database.view).tables["t"]
-    store(database, replace(table, columns=(replace(table.columns[0], default="'sad'::mood::text"), table.columns[1])))
-    database.engine.numbers.source.is_available = lambda: False
-    for statement in (
-        "CREATE TABLE copied (LIKE t INCLUDING DEFAULTS)",
-        "ALTER TABLE t ADD id serial, ADD u uuid DEFAULT gen_random_uuid(), ADD m mood DEFAULT 'sad'::mood",
-        "ALTER TABLE t ADD CHECK (substring(a, 1, 2) LIKE 'x%' AND extract(year FROM b)::double precision > 0)",
-        "CREATE INDEX ON t (lower(a)) WHERE b > '2020-01-01'",
-        "ALTER TABLE t ADD CHECK (a ~ '@' AND a SIMILAR TO 'x%' AND regexp_replace(a, 'x', '') <> '')",
-        "CREATE VIEW v AS SELECT hashtext('a')",
-        "ALTER TABLE t RENAME a TO c",
-        "ALTER TABLE t RENAME TO u",
-        "DROP TABLE copied",
-        "ALTER TABLE u ALTER c DROP DEFAULT",
-        "ALTER TYPE mood RENAME TO temper",
-    ):
-        database.execute(statement)
-
-
-@pytest.mark.parametrize(("kind", "definition"), [("TYPE", "AS ENUM ('a')"), ("TABLE", "(a int)")])
-def test_a_type_that_an_older_definition_names_can_be_renamed_during_the_upgrade(database, kind, definition):
-    database.execute(f"CREATE {kind} w {definition}")
-    database.execute("CREATE TABLE u (a int DEFAULT 1, b text)")
-    database.execute("ALTER TABLE u ADD c w" if kind == "TYPE" else "ALTER TABLE u ADD c int CHECK (NULL::w IS NULL)")
-    table = Catalog.load(database.view).tables["u"]
-    a, b, c = table.columns
-    store(database, replace(table, columns=(a, replace(b, default="NULL::w::text"), c)))
-    database.engine.numbers.source.is_available = lambda: False
-    database.execute(f"ALTER {kind} w RENAME TO other")
 
 
 def test_a_type_that_a_built_in_type_hides_is_printed_with_its_schema(database):

@@ -9,7 +9,6 @@ from msgspec.structs import replace as changed
 from mynode.base.errors import QueryCanceledError
 from mynode.base.pausing import counted_turns, paced
 from mynode.relation.catalog import put_object
-from mynode.relation.counters import Numbers
 from mynode.sql.routines import data_types, trigger_definitions, triggers
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
@@ -155,21 +154,6 @@ def test_a_new_trigger_is_not_missed_by_a_transaction_in_progress(database, sess
     assert (sqlstate(other, "INSERT INTO t VALUES (1)") or sqlstate(other, "COMMIT")) in ("40001", "P0001")
 
 
-def test_nothing_new_is_created_while_old_nodes_run(database, monkeypatch):
-    monkeypatch.setattr(Numbers, "all_upgraded", lambda _: False)
-    session = database.session()
-    assert sqlstate(session, "CREATE FUNCTION f() RETURNS integer RETURN 1") == "0A000"
-    assert sqlstate(session, "CREATE TYPE c AS (a integer)") == "0A000"
-    assert sqlstate(session, "CREATE TYPE r AS RANGE (SUBTYPE = time)") == "0A000"
-    assert sqlstate(session, "CREATE CAST (text AS integer) WITH INOUT AS ASSIGNMENT") == "0A000"
-    assert sqlstate(session, "CREATE DOMAIN d AS integer") is None
-    assert sqlstate(session, "CREATE TABLE u (a d[])") == "0A000"
-    assert sqlstate(session, "EXPLAIN ANALYZE CREATE TABLE u AS SELECT '10.0.0.0/8'::cidr") == "0A000"
-    assert sqlstate(session, "DO 'BEGIN CREATE TABLE t (a integer); END'") is None
-    assert sqlstate(session, "CREATE TABLE tree (id integer PRIMARY KEY, parent integer REFERENCES tree)") is None
-    assert sqlstate(session, "ALTER TABLE tree DISABLE TRIGGER ALL") == "0A000"
-
-
 def test_a_variable_checks_its_domain_in_the_time_zone_of_its_session(database, session):
     session.execute("CREATE DOMAIN recent AS timestamptz CHECK (VALUE >= date '2026-01-01')")
     session.execute("CREATE FUNCTION f(at timestamptz) RETURNS recent LANGUAGE plpgsql AS 'BEGIN RETURN at; END'")
@@ -196,19 +180,6 @@ def test_system_tables_name_functions_by_the_path_of_each_session(database, sess
     other = database.session()
     other.execute("SET search_path = ''")
     assert ["public.plus" in each.execute(query)[0][0] for each in (session, other, session)] == [False, True, False]
-
-
-def test_no_infinite_time_is_stored_while_old_nodes_run(database):
-    session = database.session()
-    session.execute("CREATE TABLE t (day date, at timestamptz)")
-    infinite = session.execute("SELECT 'infinity'::date, '-infinity'::timestamptz")[0]
-    database.registry.backends.all_upgraded = lambda: False
-    assert sqlstate(session, "INSERT INTO t VALUES ('infinity')") == "0A000"
-    assert sqlstate(session, "INSERT INTO t VALUES (NULL, to_timestamp('infinity'::float))") == "0A000"
-    assert sqlstate(session, "ALTER TABLE t ADD CHECK (day < 'infinity')") == "0A000"
-    for values in ((infinite[0], None), (None, infinite[1]), ("infinity", None)):
-        assert session.answer("INSERT INTO t VALUES ($1, $2)", *values).error.sqlstate == "0A000"
-    assert sqlstate(session, "INSERT INTO t VALUES ('2026-01-01')") is None
 
 
 @pytest.mark.parametrize(

@@ -60,7 +60,7 @@ class AnalyzerActor:
     partitions. Temporary tables are left to their sessions.
 
     Args:
-        is_responsible: whether this node leads, and all members can use statistics.
+        is_responsible: whether this node leads.
     """
 
     def __init__(

@@ -56,7 +56,6 @@ class CollectorActor:
     Collections are harmless if they come late or twice, so nothing has to be handed over to a new leader.
 
     Args:
-        all_upgraded: returns whether all members can apply a `CollectCommand`. Call `wake` when that may have changed.
         now_ms: returns the cluster's time.
     """
 
@@ -66,15 +65,12 @@ class CollectorActor:
         access: StateAccess,
         errands: ErrandsActor,
         leader: AsyncValue[LeaderChange | None],
-        all_upgraded: Callable[[], bool],
         now_ms: Callable[[], int],
     ) -> None:
         self._access = access
         self._errands = errands
         self._leader = leader
-        self._all_upgraded = all_upgraded
         self._now_ms = now_ms
-        self._woken = trio.Event()
         self._silent_since: dict[NodeId, float] = {}
         self._next_to_fold: tuple[Version, tuple[bytes, bytes, int]] | None = None
         self._own_entries = 0
@@ -91,27 +87,19 @@ class CollectorActor:
         """No tombstone is older than that version. Their search reads young ones too, so it takes long breaks."""
         errands.vacuum = self.vacuum
 
-    def wake(self) -> None:
-        """Look now."""
-        self._woken.set()
-
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
         while True:
             await self._leader.wait_value(lambda change: change is not None and change.role is Role.LEADER)
-            self._woken = trio.Event()
             try:
                 await self._look()
             except MyNodeError as error:
                 log.info("garbage not collected yet", reason=error.message)
-            with trio.move_on_after(COLLECT_INTERVAL_S):
-                await self._woken.wait()
+            await trio.sleep(COLLECT_INTERVAL_S)
 
     async def _look(self) -> None:
         if not retention_of(self._access.newest_view.tree).since:
             await self._access.open_fresh_view()  # A new leader may not have applied the log yet.
-        if not self._all_upgraded():
-            return
         if not retention_of(self._access.newest_view.tree).since:
             await self._propose(CollectCommand(Collection(0)))
         if self._is_being_folded():
@@ -228,17 +216,14 @@ class CollectorActor:
     async def vacuum(self, errand: Vacuum) -> None:
         """Collect all garbage now, then wait until every node that answers has compacted its files. Any node can."""
         version = (await self.fold(await self._access.open_fresh_view(), is_urgent=True)).version
-        if self._all_upgraded():
-            expired = self._expired(is_idle=False)
-            if errand.ends_history and not retention_of(self._access.newest_view.tree).age_s:
-                expired = version
-            reached = _not_past_transactions(expired, await self._oldest_once_applied(version))
-            sweep = self._sweep(max(reached, watermark(self._access.newest_view)))
-            await self._remove(sweep, Sweep.ranges, is_urgent=True)
-            await self._remove(sweep, Sweep.tombstones, is_urgent=True)
-            version = await self._propose(
-                CollectCommand(Collection(0))
-            )  # Its version tells this VACUUM from earlier ones.
+        expired = self._expired(is_idle=False)
+        if errand.ends_history and not retention_of(self._access.newest_view.tree).age_s:
+            expired = version
+        reached = _not_past_transactions(expired, await self._oldest_once_applied(version))
+        sweep = self._sweep(max(reached, watermark(self._access.newest_view)))
+        await self._remove(sweep, Sweep.ranges, is_urgent=True)
+        await self._remove(sweep, Sweep.tombstones, is_urgent=True)
+        version = await self._propose(CollectCommand(Collection(0)))  # It tells this VACUUM from earlier ones.
         deadline = trio.current_time() + _CATCH_UP_S
         while True:
             answers = (await self._errands.ask_all(Compact(version))).values()

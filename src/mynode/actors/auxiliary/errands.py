@@ -20,7 +20,7 @@ from typing import Any, Final, TypeAlias, assert_never
 import trio
 from trio_util import AsyncValue
 
-from mynode.actors.auxiliary.numbers import DrawTask, NumbersActor, NumberTask
+from mynode.actors.auxiliary.numbers import NumbersActor, NumberTask
 from mynode.actors.plumbing.errand_messages import (
     BackendList,
     Compact,
@@ -63,7 +63,7 @@ from mynode.relation.counters import NumberPool
 from mynode.session.backends import Backends, node_of
 from mynode.session.vacuum import Vacuum
 from mynode.sql.functions.backends import BackendRow
-from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList, LockQuestion
+from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList, LockQuestion
 from mynode.sql.functions.sleeping import InThread, Sleep
 
 ANSWER_PATIENCE_S: Final = 2.0
@@ -106,8 +106,6 @@ class ErrandsActor:
     """Takes each errand to the node and the actor that is responsible for it. Also the node's `NumberSource`.
 
     Args:
-        is_available: returns whether all members understand errands.
-        has_locks: whether a node's release of MyNode takes part in locking.
         compact: answers `Compact`.
 
     Attributes:
@@ -123,9 +121,7 @@ class ErrandsActor:
         access: StateAccess,
         links: PeerLinks,
         leader: AsyncValue[LeaderChange | None],
-        is_available: Callable[[], bool],
         locks: Inbox[LocksMessage],
-        has_locks: Callable[[NodeId], bool],
         members: Callable[[], Iterable[NodeId]],
         backends: Backends,
         pool: NumberPool,
@@ -143,10 +139,8 @@ class ErrandsActor:
         self._number = 0
         self._last_served: dict[NodeId, int] = {}
         self.numbers = NumbersActor(access=access, leader=leader, pool=pool, random=random)
-        self.is_available = is_available
         self.take = self.numbers.take
         self._locks = locks
-        self._has_locks = has_locks
         self._members = members
         self._backends = backends
         self._now = now
@@ -157,7 +151,7 @@ class ErrandsActor:
         self._threads = trio.CapacityLimiter(_THREADS)
         self._paced: Version = 0
         self._paces: defaultdict[NodeId, Pace] = defaultdict(Pace)
-        backends.all_upgraded, backends.elsewhere = is_available, self._backends_elsewhere
+        backends.elsewhere = self._backends_elsewhere
         backends.is_leader = self.is_here
         backends.locks = backends.blockers = backends.vacuum = wait_for
         backends.signal_elsewhere = lambda pid, terminates: wait_for(SignalBackend(pid, terminates))
@@ -192,7 +186,7 @@ class ErrandsActor:
             self._inbox.post(_Ask(peer, SignalBackend(pid, terminates=False, secret=secret), None))
 
     async def ask_all(self, errand: FindOldest | Compact) -> dict[NodeId, Result]:
-        """The answers of this node and of all others that understand errands; `NotHere` for those that are silent."""
+        """The answers of this node and of all others; `NotHere` for those that are silent."""
         answers: dict[NodeId, Result] = {}
 
         async def ask(node: NodeId) -> None:
@@ -233,8 +227,7 @@ class ErrandsActor:
                     nursery.start_soon(wait, peer, self._paces[peer])
 
     def _peers_for(self, pid: int | None) -> list[NodeId]:
-        peers = self._members() if self.is_available() else ()
-        return [peer for peer in peers if peer != self._node_id and (pid is None or peer == node_of(pid))]
+        return [peer for peer in self._members() if peer != self._node_id and (pid is None or peer == node_of(pid))]
 
     def _backends_elsewhere(self, pid: int | None) -> Sequence[BackendRow]:
         rows: Sequence[BackendRow] = wait_for(ListBackends(pid)) if self._peers_for(pid) else ()
@@ -275,8 +268,6 @@ class ErrandsActor:
 
     async def _ask_about_locks(self, question: LockQuestion) -> Result:
         leader = None if self._leader.value is None else self._leader.value.leader
-        if leader is not None and not self._has_locks(leader):
-            return Blockers() if isinstance(question, FindBlockers) else LockList()
         return _NOT_HERE if leader is None else await self._ask(leader, question)
 
     async def _ask_leader(self, errand: CounterErrand | LockQuestion) -> Result:
@@ -288,8 +279,6 @@ class ErrandsActor:
                 result: Result = _NOT_HERE
                 if isinstance(errand, LockQuestion):
                     result = await self._ask_about_locks(errand)
-                elif not self.is_available():
-                    result = await self._draw(errand) if isinstance(errand, TakeNumbers) else result
                 elif (change := self._leader.value) is not None and change.leader is not None:
                     was_sent = True
                     result = await self._ask(change.leader, errand)
@@ -309,11 +298,6 @@ class ErrandsActor:
             if was_sent and isinstance(errand, WriteState) and errand.state is not None:
                 raise OutcomeUnknownError(f"setval was not confirmed and may still be applied: {error}") from error
             raise
-
-    async def _draw(self, errand: TakeNumbers) -> Result:
-        """Draw in the task of numbers, because the wait for a proposal cannot be cancelled."""
-        reply: Reply[Result] = Reply()
-        return await reply.wait() if self.numbers.inbox.post(DrawTask(errand, reply.answer)) else _NOT_HERE
 
     async def _ask(self, node: NodeId, errand: PeerErrand) -> Result:
         reply: Reply[Result] = Reply()

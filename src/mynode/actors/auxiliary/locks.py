@@ -89,8 +89,6 @@ class LocksActor:
     """Brings requests to the leader's lock table and proposals through its gate.
 
     Args:
-        has_locks: whether a node's release of MyNode takes part in locking. While the leader's does not, every lock is
-            granted at once, and validation alone keeps transactions apart.
         lose_advisory_locks: terminates the sessions that have asked for theirs before a version, or in a database
             that a view no longer has.
 
@@ -108,7 +106,6 @@ class LocksActor:
         links: PeerLinks,
         alarms: Alarms,
         gate: ClearGate,
-        has_locks: Callable[[NodeId], bool],
         lose_advisory_locks: Callable[[float, ReadView], None],
         random: Random,
     ) -> None:
@@ -120,7 +117,6 @@ class LocksActor:
         self._links = links
         self._alarms = alarms
         self._gate = gate
-        self._has_locks = has_locks
         self._lose_advisory_locks = lose_advisory_locks
         self._random = random
         self._client = LockClient(random.getrandbits(40) << EPOCH_BITS)
@@ -171,9 +167,7 @@ class LocksActor:
                 if manager is not None and manager.term == term:
                     manager.appended(proposals, last_index, self._access.newest_view)
             case LockAsk(lock, reply):
-                if self._leader is not None and not self._has_locks(self._leader):
-                    reply.answer(self._access.newest_view)
-                elif next(iter(lock.locks))[:1] == ADVISORY and self._client.advisory_locks() >= MAX_ADVISORY_LOCKS:
+                if next(iter(lock.locks))[:1] == ADVISORY and self._client.advisory_locks() >= MAX_ADVISORY_LOCKS:
                     reply.answer(_too_many_advisory_locks())
                 else:
                     self._number += 1
@@ -252,17 +246,13 @@ class LocksActor:
 
     def _follow(self, change: NewLeader) -> None:
         self._leader, self._manager, self._leaderless_ticks = change.leader, None, 0
-        has_locks = change.leader is not None and self._has_locks(change.leader)
-        self._client.follow(change.term if has_locks else None)
+        self._client.follow(None if change.leader is None else change.term)
         if change.leader == self._node_id:
-            members = [node for node in change.members if self._has_locks(node)]
-            awaited = [node for node in members if node not in self._unreachable and node != change.silent]
-            self._manager = LockManager(change.term, change.last_index, members, awaited, self._has_locks)
-        for number, ask in list(self._asks.items()):
+            awaited = [node for node in change.members if node not in self._unreachable and node != change.silent]
+            self._manager = LockManager(change.term, change.last_index, change.members, awaited)
+        for ask in self._asks.values():
             if ask.view is not None:
                 ask.view.abandoned, ask.view = True, None
-            if change.leader is not None and not has_locks:
-                self._answer(number, self._access.newest_view)
 
     async def _revoke(self, manager: LockManager, revocation: Revocation) -> None:
         """Write a node's revocation record. If that fails, the manager asks again."""

@@ -8,7 +8,6 @@ from contextlib import suppress
 from random import Random
 from typing import Final, TypeAlias
 
-import msgpack
 import trio
 from trio_util import AsyncValue
 
@@ -18,9 +17,9 @@ from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
-from mynode.base.limits import COUNTERS_IN_MEMORY, FIRST_COUNTER_BLOCK, MAX_PEERS, MAX_SESSIONS
+from mynode.base.limits import COUNTERS_IN_MEMORY, MAX_PEERS, MAX_SESSIONS
 from mynode.base.sql_errors import SerializationFailureError
-from mynode.machine.commands import Command, DrawCommand, TransactionCommand
+from mynode.machine.commands import Command, TransactionCommand
 from mynode.machine.outcomes import Committed, Conflicted, Outcome, outcome_key, stored_outcome
 from mynode.mvcc.transaction import Transaction
 from mynode.raft.effects import LeaderChange, Role
@@ -32,8 +31,6 @@ from mynode.relation.counter_records import (
     ReturnNumbers,
     TakeNumbers,
     WriteState,
-    count_record,
-    counter_key,
 )
 from mynode.relation.counters import NumberPool
 from mynode.relation.number_keeper import NumberKeeper, Reservation
@@ -51,14 +48,7 @@ class NumberTask(Frozen):
     answer: Callable[[Result], object]
 
 
-class DrawTask(Frozen):
-    """Like `NumberTask`, but for any node, while a member runs an older version."""
-
-    errand: TakeNumbers
-    answer: Callable[[Result], object]
-
-
-NumberMessage: TypeAlias = NumberTask | DrawTask | ReturnNumbers
+NumberMessage: TypeAlias = NumberTask | ReturnNumbers
 
 
 class NumbersActor:
@@ -110,8 +100,6 @@ class NumbersActor:
                 for message in await self.inbox.drain():
                     if isinstance(message, ReturnNumbers):
                         self.take_back(message)
-                    elif isinstance(message, DrawTask):
-                        nursery.start_soon(self._draw, message)
                     else:
                         self._admit(message, nursery)
 
@@ -179,18 +167,6 @@ class NumbersActor:
         if (keeper := self.keeper()) and (transaction := keeper.release_all(self._access.newest_view)).writes:
             with suppress(MyNodeError):  # A gap is allowed.
                 await self._commit(transaction, _RELEASE_PATIENCE_S)
-
-    async def _draw(self, task: DrawTask) -> None:
-        """Draw a block for this node alone, as older versions do."""
-        errand, result = task.errand, None
-        count, version = max(errand.count, FIRST_COUNTER_BLOCK), self._access.newest_view.version
-        command = DrawCommand(*self._next_statement(), version, counter_key(errand.counter), count)
-        with suppress(MyNodeError):  # The asker finds out what is wrong, or asks again.
-            if isinstance(outcome := await self._propose(command, OUTCOME_PATIENCE_S), Committed):
-                before = errand.numbering.state_in(count_record(msgpack.unpackb(outcome.result)))
-                numbers = errand.numbering.following(before, count)
-                result = Grant(numbers[0] if numbers else 0, len(numbers), 0)
-        task.answer(result or _NOT_HERE)
 
     async def _commit(
         self, transaction: Transaction, patience_s: float, call: tuple[SessionId, int, Version] | None = None

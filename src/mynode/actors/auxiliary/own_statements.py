@@ -15,7 +15,13 @@ from mynode.session.state import SessionState
 
 
 async def run_own_statement(
-    front: RpcFrontActor, random: Random, database: str, sql: str, settings: Mapping[str, str]
+    front: RpcFrontActor,
+    random: Random,
+    database: str,
+    sql: str,
+    settings: Mapping[str, str],
+    *,
+    timeout_s: int = DEFAULT_STATEMENT_TIMEOUT_S,
 ) -> ErrorInfo | None:
     """Run a statement that returns no rows, as the superuser. Returns its error, if it fails."""
     request = StatementRequest(
@@ -23,7 +29,7 @@ async def run_own_statement(
         1,
         sql,
         (),
-        1000 * DEFAULT_STATEMENT_TIMEOUT_S,
+        1000 * timeout_s,
         is_retry=False,
         floor=0,
         state=SessionState(Settings({DATABASE: database, **WITHOUT_LIMITS, **settings})).encoded(),

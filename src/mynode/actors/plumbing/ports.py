@@ -244,12 +244,6 @@ class ClockReading(Frozen):
     time_ms: int
 
 
-class Obsolete(Frozen):
-    """A request that only an older release serves. Sending it back sends `refusal`, an encoded item."""
-
-    refusal: bytes
-
-
 class TraceRequest(Frozen):
     """Asks what the receiver has noted about these traced proposals; see `actors.auxiliary.tracer`."""
 
@@ -264,7 +258,7 @@ class TraceResponse(Frozen):
 
 TraceMessage: TypeAlias = TraceRequest | TraceResponse
 
-PeerMessage: TypeAlias = Message | LockMessage | BatchMessage | TraceMessage | ClockReading | ErrandMessage | Obsolete
+PeerMessage: TypeAlias = Message | LockMessage | BatchMessage | TraceMessage | ClockReading | ErrandMessage
 """All messages between nodes: Raft, locks, batches, traces, the cluster clock and errands."""
 Refuse: TypeAlias = Callable[[str], None]
 """Closes the stream on which a message arrived, for the given reason."""
@@ -299,7 +293,8 @@ class PeerPort(Protocol):
         Raises:
             WrongIncarnationError: the cluster knows `sender` with another data directory.
             ShuttingDownError: `sender`, a member, knows this node with another data directory, so this node stops.
-            ProtocolViolationError: the same, but `sender` is not a member, so it is not believed.
+            ProtocolViolationError: the same, but `sender` is not a member, so it is not believed; or the release of
+                `sender` is too old.
         """
 
     def hung_up(self, sender: NodeId) -> None:

@@ -25,12 +25,11 @@ from mynode.actors.protocol import (
     StateMessage,
     Unlock,
 )
-from mynode.base.errors import NodeBusyError, OperationRefusedError, OutcomeUnknownError
+from mynode.base.errors import NodeBusyError, OutcomeUnknownError
 from mynode.base.ids import TRACED, ProposalId, Version
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.base.measures import Measures
-from mynode.base.versions import PARTS_FORMAT
-from mynode.machine.commands import Command, PartCommand, encode_command
+from mynode.machine.commands import Command, encode_command
 from mynode.machine.outcomes import Outcome, horizon, is_forgotten
 from mynode.mvcc.view import ReadView
 from mynode.transactions.effects import Lock
@@ -71,17 +70,14 @@ class StateAccess:
         newest: NewestView,
         proposal_ids: ProposalIds,
         measures: Measures,
-        all_read: Callable[[int], bool],
         alarms: Alarms,
     ) -> None:
-        """`all_read` says whether all members can read a given log format (`base.versions`)."""
         self._raft = raft
         self._locks = locks
         self._newest = newest
         self._state_machine = state_machine
         self._proposal_ids = proposal_ids
         self.commits = measures.commits
-        self._all_read = all_read
         self._alarms = alarms
         self._hurried_s = -inf
 
@@ -138,11 +134,6 @@ class StateAccess:
         `outcome` is a new reply. Only its `interrupt`, or the deadline, can end the wait. Raft is then told to abandon
         the proposal, and answers with the outcome after all, or with an error that says what is known.
         """
-        if isinstance(command, PartCommand) and not self._all_read(PARTS_FORMAT):
-            raise OperationRefusedError(
-                "a transaction of this size needs a newer version of MyNode on all nodes",
-                hint="Upgrade the other nodes, or split the transaction into smaller ones.",
-            )
         began, applied = trio.current_time(), self._newest.value.version
         id_ = self.ask_outcome(command, outcome, trace)
         self._alarms.set(outcome.interrupt, deadline)

@@ -26,6 +26,7 @@ Report: TypeAlias = dict[str, Any]
 TIMEOUT_S: Final = 3
 COLUMNS: Final = (
     "address", "node", "role", "term", "leader", "commit", "applied", "lag", "log", "records", "sessions", "up",
+    "version",
 )  # fmt: skip
 
 
@@ -132,6 +133,7 @@ def _row(report: Report, lag: int | None) -> list[str]:
         str(report["tree_records"]),
         str(report["sessions"]),
         _duration(report["uptime_ms"]),
+        report["version"],
     ]
 
 

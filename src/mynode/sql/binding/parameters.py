@@ -18,7 +18,6 @@ from mynode.sql.syntax import ast
 from mynode.values.arrays import change_elements, even
 from mynode.values.casts import CastLevel, check_bigint, find_cast
 from mynode.values.datetimes import in_utc
-from mynode.values.infinite_times import Infinite, admitted
 from mynode.values.text import check_text, parse_texts, text_parser
 from mynode.values.types import (
     REGISTERED,
@@ -209,7 +208,6 @@ def _step(wanted: SqlType, python_type: type) -> Callable[..., Value] | None:
         return lambda array: change_elements(even(array), read)
     given = type_of_python(python_type)
     check = check_bigint if python_type is WideInteger else in_utc if given is TIMESTAMPTZ else None
-    check = admitted if issubclass(python_type, Infinite) else check
     cast = None if given is None else find_cast(given, wanted, CastLevel.IMPLICIT)
     if cast is None:
         return check

@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
     InvalidSchemaNameError,
     UndefinedTableError,
 )
-from mynode.relation.catalog import mark_access_changed, put_additions, put_object, put_role
+from mynode.relation.catalog import mark_access_changed, put_additions, put_object
 from mynode.relation.databases import move_old_defaults
 from mynode.relation.roles import (
     CREATE,
@@ -30,7 +30,6 @@ from mynode.relation.roles import (
     PRIVILEGES,
     DefaultGrants,
     Grant,
-    OldDefaultGrants,
     Role,
     with_grant,
     without_grant,
@@ -77,7 +76,7 @@ def change_access(statement: ast.AccessChange) -> Execute:
     def run(context: ExecutionContext) -> Completion:
         if isinstance(statement, ast.RoleChange):
             return change_role(context, statement)
-        if isinstance(statement, (ast.DefaultPrivileges, ast.ChangeOwned)) and context.numbers.all_upgraded():
+        if isinstance(statement, (ast.DefaultPrivileges, ast.ChangeOwned)):
             move_old_defaults(context.transaction)
         return _AccessChange(context).run(statement)
 
@@ -191,12 +190,6 @@ class _AccessChange:
         if places and kind == "n":
             raise InvalidGrantError("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
         creators = [self._member(name) for name in statement.creators] or [self._me]
-        if kind == "f":
-            self._context.require_upgrade("default privileges on routines")
-        elif not self._context.numbers.all_upgraded():
-            for creator in creators:
-                self._set_old_defaults(creator, kind, [place.name for place in places], change)
-            return
         for place in places or [self._catalog.here]:
             usual = USUAL_GRANTS if kind == "f" and isinstance(place, Database) else ()
             defaults = {(each.creator, each.kind): each for each in place.default_grants}
@@ -206,14 +199,6 @@ class _AccessChange:
                 if grants != usual:
                     defaults[creator.id, kind] = DefaultGrants(creator.id, kind, grants)
             self._put(replace(place, default_grants=tuple(defaults.values())))
-
-    def _set_old_defaults(self, creator: Role, kind: str, schemas: list[str], change: _Change) -> None:
-        """Older nodes read default privileges only from the creator's record."""
-        defaults = {(each.kind, each.schema): each.grants for each in creator.defaults}
-        for schema in schemas or (None,):
-            defaults[kind, schema] = change(defaults.get((kind, schema), ()))
-        kept = tuple(OldDefaultGrants(*target, grants) for target, grants in defaults.items() if grants)
-        put_role(self._transaction, replace(creator, defaults=kept))
 
     # --- owners -------------------------------------------------------------------------------------------------------
 

@@ -98,7 +98,7 @@ class Builder(QueryBuilder):
         """The function that executes the statement."""
         execute = self._statement(node)
         if isinstance(node, plan.SchemaPlan):
-            execute = schema_changes.when_settled(schema_changes.when_upgraded(execute, node))
+            execute = schema_changes.when_settled(execute)
         elif isinstance(node, plan.DataPlan) and not isinstance(node, plan.Select):
             execute = with_changes.checking_unique(execute, self.tables.values())
         if self._keeps_rows:

@@ -233,13 +233,6 @@ class ExecutionContext(Struct):
             check_may_be_replica(self.unrecorded_catalog())
         return IS_REPLICA.get()
 
-    def require_upgrade(self, what: str) -> None:
-        """Raises `FeatureNotSupportedError` while a member runs a program that would overlook or misread `what`."""
-        if not self.numbers.all_upgraded():
-            raise FeatureNotSupportedError(
-                f"{what} cannot be created until all nodes are upgraded", hint="Finish the upgrade, then try again."
-            )
-
     def present(self) -> datetime:
         """The time on the clock."""
         return self.now if self.clock is None else self.clock()

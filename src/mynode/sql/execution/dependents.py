@@ -33,7 +33,7 @@ from mynode.sql.binding.dependencies import (
 )
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import cascade_notices, resolve_type
-from mynode.sql.execution import cascade, older_nodes
+from mynode.sql.execution import cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.functions.conversions import reads_times
 from mynode.sql.schema.defining import stored_form
@@ -80,18 +80,6 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
         if follows:
             dropped += routines.follow_columns(statement, before, context)
         return replace(completion, notices=(*completion.notices, *cascade_notices(dropped)))
-
-    return run
-
-
-def refusing_new_forms(execute: Execute, before: Catalog) -> Execute:
-    """A change of the schema that fails if it stores something that a member's older program cannot read."""
-
-    def run(context: ExecutionContext) -> Execution:
-        completion = yield from execute(context)
-        if not context.numbers.all_upgraded():
-            older_nodes.refuse_new_forms(context, before)
-        return completion
 
     return run
 

@@ -193,8 +193,6 @@ class _RoleChange:
 
     def _with_options(self, role: Role, options: Iterable[ast.RoleOption]) -> Role:
         given: dict[str, Any] = dict(options)
-        if given.get("bypasses_policies"):
-            self._context.require_upgrade("roles with BYPASSRLS")
         guarded = {"is_superuser": "SUPERUSER", "creates_databases": "CREATEDB", "bypasses_policies": "BYPASSRLS"}
         for option, word in guarded.items():
             is_changed = given.get(option, getattr(role, option)) != getattr(role, option)

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
 from typing import assert_never
 
 from mynode.base.progress import Progress, report
-from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError, PrerequisiteStateError
+from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
@@ -37,7 +36,7 @@ from mynode.relation.index_build import create_index as build_index
 from mynode.relation.index_build import drop_index
 from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import Check, ForeignKey, Index, Partitioning, Schema, Sequence, Table, UserType, View
+from mynode.relation.schema import Sequence, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import definitions
 from mynode.sql.binding.names import cascade_notices
@@ -48,7 +47,7 @@ from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionC
 from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.plan.statements import DropTypes
-from mynode.values.types import SqlType, composite_type, enum_type, is_late_type, range_within
+from mynode.values.types import composite_type, enum_type
 
 
 def when_settled(execute: Execute) -> Execute:
@@ -60,84 +59,6 @@ def when_settled(execute: Execute) -> Execute:
         return execute(context)
 
     return run
-
-
-def when_upgraded(execute: Execute, node: plan.SchemaPlan) -> Execute:
-    """Wrap a schema change so that it raises `PrerequisiteStateError` while a node could not read what it stores."""
-    feature = next(_new_features(node), None)
-    if feature is None:
-        return execute
-
-    def run(context: ExecutionContext) -> Execution:
-        if not context.numbers.all_upgraded():
-            raise PrerequisiteStateError(
-                f"{feature} needs a newer version of MyNode on all nodes", hint="Upgrade the other nodes first."
-            )
-        return execute(context)
-
-    return run
-
-
-def _types_in(node: plan.SchemaPlan) -> Iterator[SqlType]:
-    """The types that the plan stores in the catalog."""
-    types: list[SqlType] = []
-    match node:
-        case plan.CreateTable(table=owner) | plan.CreateTableAs(table=owner) | plan.CreateView(view=owner):
-            types = [column.type for column in owner.columns]
-        case plan.AlterTable(alteration=plan.Alteration() as after):
-            types = [column.type for column in after.table.columns]
-        case plan.ChangeTypes():
-            types = [each.type for schema in node.schemas for each in schema.types]
-    for type_ in types:  # The list grows during the loop.
-        types += [entry for _, entry in (type_.element or type_).fields]
-        yield type_
-
-
-def _new_features(node: plan.SchemaPlan) -> Iterator[str]:
-    """What the plan stores in fields that are new in format 3."""
-    parts: tuple[object, ...] = ()
-    match node:
-        case plan.CreateTable(table):
-            parts = (*table.indexes, table.partitioning)
-        case plan.CreateIndex(_, part) | plan.CreateView(part):
-            parts = (part,)
-        case plan.CommentOn(View() as part):
-            parts = (part,)
-        case plan.CommentOn(Schema() as schema):
-            if any(check.comment for type_ in schema.types for check in type_.checks):
-                yield "a comment on a constraint of a domain"
-        case plan.ChangeTypes():
-            parts = tuple(check for schema in node.schemas for type_ in schema.types for check in type_.checks)
-        case plan.Move():
-            parts = node.after
-        case plan.AlterTable(alteration=plan.Alteration() as after):
-            indexes = (*after.indexes, *(index for index in after.table.indexes if index.reads_escapes))
-            parts = (*after.table.checks, *after.table.foreign_keys, *indexes, after.table)
-    yield from (f"the type {type_}" for type_ in _types_in(node) if is_late_type(type_) or range_within(type_))
-    for each in parts:
-        match each:
-            case Index(nulls_are_equal=True):
-                yield "NULLS NOT DISTINCT"
-            case Index(reads_escapes=True):
-                yield "an index with a pattern, substring or the text of a REAL"
-            case Index(is_primary=True):
-                yield "a deferrable primary key"
-            case Index(operators=(_, *_)):
-                yield "an exclusion constraint or an index of ranges"
-            case Index(method=method) if method != "btree":
-                yield f"an index USING {method}"
-            case Check(not_valid=True) | ForeignKey(not_valid=True):
-                yield "NOT VALID"
-            case Partitioning():
-                yield "a partitioned table"
-            case View(options=(_, *_)):
-                yield "a view with options"
-            case View(columns=columns) if any(column.default for column in columns):
-                yield "a default of a view's column"
-            case View(columns=columns) if any(column.comment for column in columns):
-                yield "a comment on a view's column"
-            case Table(has_row_security=True) | Table(forces_row_security=True):
-                yield "row-level security"
 
 
 def change_catalog(node: plan.CatalogChange) -> Execute:
@@ -277,8 +198,6 @@ def change_types(node: plan.ChangeTypes) -> Execute:
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
         for schema in node.schemas:
-            if any(type_.attributes and not type_.oid for type_ in schema.types):
-                context.require_upgrade("composite types")
             types = tuple(type_ if type_.oid else _with_oids(transaction, type_) for type_ in schema.types)
             if node.tag.startswith("CREATE"):
                 types = (*types[:-1], replace(types[-1], owner=current_role(context.unrecorded_catalog()).id))
@@ -362,8 +281,7 @@ def rename_schema(node: plan.RenameSchema) -> Execute:
     """ALTER SCHEMA ... RENAME TO."""
 
     def run(context: ExecutionContext) -> Completion:
-        if context.numbers.all_upgraded():
-            move_old_defaults(context.transaction)
+        move_old_defaults(context.transaction)
         schema = context.unrecorded_catalog().schemas[node.schema.name]
         drop_schema(context.transaction, schema.name)
         put_schema(context.transaction, replace(schema, name=node.new_name))
@@ -381,8 +299,7 @@ def drop_schemas(node: plan.DropSchema) -> Execute:
             put_table(context.transaction, table)
         notices = _drop_types(node.types, context)  # This binds definitions, which may still need the contents.
         _drop(context.transaction, replace(node.contents, altered=()))
-        if context.numbers.all_upgraded():
-            move_old_defaults(context.transaction)
+        move_old_defaults(context.transaction)
         for name in node.names:
             drop_schema(context.transaction, name)
         return Completion("DROP SCHEMA", -1, notices=notices)

@@ -115,7 +115,6 @@ class _Definition:
         return schema
 
     def _new_id(self) -> int:
-        self._context.require_upgrade("extensions, collations and text search objects")
         return FIRST_OID + new_id(self._context.transaction)
 
     def _create_extension(self, name: ast.TableName, action: syntax.CreateExtension) -> None:

@@ -21,7 +21,6 @@ from mynode.values.datetimes import (
 )
 from mynode.values.infinite_times import (
     Infinite,
-    admitted,
     infinite_timestamp,
 )
 from mynode.values.text import shortened
@@ -260,7 +259,7 @@ def _make_in_zone(year: int, month: int, day: int, hour: int, minute: int, secon
 def to_timestamp(seconds: float) -> datetime:
     """The time that is this many seconds after the beginning of 1970 in UTC."""
     if math.isinf(seconds):
-        return admitted(infinite_timestamp(1 if seconds > 0 else -1, True))
+        return infinite_timestamp(1 if seconds > 0 else -1, True)
     if seconds != seconds:
         raise DatetimeOverflowError("timestamp cannot be NaN")
     if abs(seconds) > _MOST_SECONDS:

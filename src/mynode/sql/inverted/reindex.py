@@ -25,11 +25,10 @@ from mynode.sql.binding.late import extensions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.catalog.index_methods import inverted_classes
 from mynode.sql.execution.context import ExecutionContext, without_rows
-from mynode.sql.plan.result import Completion, Notice
+from mynode.sql.plan.result import Completion
 from mynode.sql.syntax import ast
 
 _NEVER: Final = "false"
-_NOT_YET: Final = Notice("GIN indexes get their entries only when all nodes are upgraded", "01000", "WARNING")
 
 
 def plan_reindex(statement: ast.Reindex, tables: TableNames) -> plan.Compiled:
@@ -45,8 +44,6 @@ def plan_reindex(statement: ast.Reindex, tables: TableNames) -> plan.Compiled:
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
         transaction.check_writable("REINDEX")
-        if work and not context.numbers.all_upgraded():
-            return Completion("REINDEX", -1, notices=(_NOT_YET,))
 
         def now(table: Table) -> Table:
             return current_table(transaction, table.key) or unreachable("the plan has read the table")

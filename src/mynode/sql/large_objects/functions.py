@@ -40,7 +40,6 @@ def lo_create(context: ExecutionContext, oid: int) -> int:
     """Create an empty object. With 0, it gets an unused oid."""
     transaction = writer_of(context, "lo_create()")
     if not catalog_of(context).internal_tables:
-        context.require_upgrade("large objects")
         create_tables(transaction)
     catalog = catalog_of(context)
     store = Store.of(catalog, transaction) or unreachable("the tables exist")

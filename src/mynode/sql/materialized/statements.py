@@ -102,7 +102,6 @@ def _create(statement: syntax.Create, tables: TableNames, context: ExecutionCont
     view = define_view(written, schema, tables.catalog)
     if schema == TEMPORARY or is_temporary(schema) or uses_temporary(view):
         raise FeatureNotSupportedError("materialized views must not use temporary tables or views")
-    context.require_upgrade("materialized views")
     ids = ColumnIds()
     columns = tuple(ids.column(each.name, each.type.base, nullable=True, declared=each.type) for each in view.columns)
     as_table = ast.CreateTableAs(name, False, (), written.query, False, written.position)

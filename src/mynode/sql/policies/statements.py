@@ -55,7 +55,6 @@ def plan_statement(text: str) -> plan.Compiled:
         Needs(tuple(tables.needs.values())).check(tables.catalog)
         current_table(transaction, table.key)  # adds the record to the read set
         if verb == "CREATE":
-            context.require_upgrade("policies")
             old = Policy(new_id(transaction), name, "ALL", True, (EVERYBODY,))
         elif old is None:
             raise UndefinedObjectError(f'policy "{name}" for table "{table.name}" does not exist')

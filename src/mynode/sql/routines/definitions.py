@@ -65,7 +65,6 @@ def change_routine(statement: syntax.RoutineChange, tables: TableNames, context:
     kind = statement.kind.upper()
     match statement:
         case syntax.CreateRoutine():
-            context.require_upgrade("functions and procedures")
             _create(statement, tables, context)
             return f"CREATE {kind}"
         case syntax.AlterRoutine():

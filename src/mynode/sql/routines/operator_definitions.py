@@ -166,7 +166,6 @@ def change_operator(statement: OperatorChange, tables: TableNames, context: Exec
     """Carry out the statement. Returns its command tag; raises `SqlError`."""
     tag = "COMMENT" if statement.verb == "comment" else f"{statement.verb} {statement.kind}".upper()
     if statement.verb == "create":
-        context.require_upgrade("operators and casts")
         new = replace(_created(statement, tables), id=new_id(context.transaction))
         put_object(context.transaction, new)
         _check_definitions(new, tables.catalog, context.unrecorded_catalog())

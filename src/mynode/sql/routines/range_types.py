@@ -57,7 +57,6 @@ def parse_range_type(cursor: Cursor) -> CreateRange:
 
 def create_range(statement: CreateRange, tables: TableNames, context: ExecutionContext) -> str:
     """Carry out the statement. Returns its command tag; raises `SqlError`."""
-    context.require_upgrade("range types")
     transaction, name = context.transaction, statement.name.name
     schema = tables.existing_schema_for(statement.name)
     check_needs(tables)

@@ -51,7 +51,6 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
     match statement:
         case syntax.CreateTrigger():
             new = _created(statement, relation, tables)
-            context.require_upgrade("triggers")
             old = triggers.get(new.name)
             if old is not None and (not statement.or_replace or old.is_constraint):
                 raise _duplicate(new.name, relation)
@@ -69,8 +68,6 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
         case syntax.ChangeTriggers():
             if isinstance(relation, Table) and statement.ignores_references is not None:
                 relation = _with_references(relation, tables, are_ignored=statement.ignores_references)
-                if relation.ignores_references:
-                    context.require_upgrade("tables with disabled foreign keys")
             for which, fields in statement.changes:
                 for each in list(triggers) if which is None else [_existing(which, relation)]:
                     if fields.get("name") in triggers:

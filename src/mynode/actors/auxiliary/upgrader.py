@@ -1,0 +1,197 @@
+"""upgrader: admits only peers of a compatible release, raises the cluster version, and runs the migration.
+
+    every member has announced `FORMAT` ─► the leader raises `mvcc.cluster_version` ─► `upgrade.migration`
+
+What a node has heard only decides when to raise the version. After a restart it cannot tell whether a silent member is
+an old one, so everything else follows the replicated record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from random import Random
+from typing import Final
+
+import structlog
+import trio
+from trio_util import AsyncValue
+
+from mynode import __version__
+from mynode.actors.auxiliary.own_statements import run_own_statement
+from mynode.actors.plumbing.mailbox import Reply
+from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.actors.rpc_front import RpcFrontActor
+from mynode.base.errors import MyNodeError, ProtocolViolationError
+from mynode.base.ids import NodeId, Version
+from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
+from mynode.machine.commands import TransactionCommand
+from mynode.mvcc.cluster_version import KEY, cluster_version, is_empty, named_nodes, raised_record
+from mynode.mvcc.keyspace import CATALOG, ROWS, DatabaseId
+from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.transaction import Transaction
+from mynode.raft.effects import LeaderChange, Role
+from mynode.raft.membership import Membership
+from mynode.relation.catalog import Catalog, databases
+from mynode.upgrade import isolation_levels
+from mynode.upgrade.migration import STEPS, Task
+
+log = structlog.get_logger(__name__)
+
+RETRY_S: Final = 1.0
+_TASK_TIMEOUT_S: Final = 7 * 24 * 3600
+"""A task can rebuild an index of any size."""
+_MOST_REPORTED: Final = 20
+_PASSING_CLASSES: Final = ("08", "40", "53", "55", "57", "58")
+"""The SQLSTATEs of failures that say nothing about the object: lost leaders, conflicts, locks, a full disk."""
+
+
+class UpgraderActor:
+    """Works while its node leads, and ends when nothing is left to convert.
+
+    Args:
+        catalog_of: returns the catalog of a transaction's database.
+    """
+
+    def __init__(
+        self,
+        node_id: NodeId,
+        *,
+        access: StateAccess,
+        front: RpcFrontActor,
+        catalog_of: Callable[[Transaction], Catalog],
+        membership: Callable[[], Membership],
+        leader: AsyncValue[LeaderChange | None],
+        random: Random,
+    ) -> None:
+        self._node_id = node_id
+        self._access = access
+        self._front = front
+        self._catalog_of = catalog_of
+        self._membership = membership
+        self._leader = leader
+        self._random = random
+        self._formats: dict[NodeId, int] = {node_id: FORMAT}
+        """What each node has last announced."""
+        self._failures: dict[tuple[str, Task], str] = {}
+        """By database and task, why an object cannot be converted. This node does not try these again."""
+
+    def admit(self, peer: NodeId, format_: int) -> None:
+        """A peer opens a stream. Raises `ProtocolViolationError` if its release is too old."""
+        is_news, self._formats[peer] = self._formats.get(peer) != format_, format_
+        if (reason := self._refusal(peer)) is not None:
+            if is_news:
+                log.error("peer is too old", peer=peer, reason=reason)
+            raise ProtocolViolationError(reason)
+
+    def _refusal(self, peer: NodeId) -> str | None:
+        format_, view = self._formats.get(peer, FORMAT), self._access.newest_view
+        if format_ < PREVIOUS_FORMAT:
+            return (
+                f"node {peer} runs a release that is too old to work with MyNode {__version__}; "
+                "stop all nodes, upgrade them, and start them again"
+            )
+        if format_ < cluster_version(view) and not is_empty(view):
+            return f"node {peer} runs an older release than the cluster; install MyNode {__version__} on it"
+        return None
+
+    def older_members(self) -> list[NodeId]:
+        """The members that may run an older release.
+
+        A silent member counts only if it has ever run, and if the cluster has data of an older release.
+        """
+        membership, assumed = self._membership(), cluster_version(self._access.newest_view)
+        return [
+            member
+            for member in membership.members
+            if self._formats.get(member, assumed if member in membership.incarnations else FORMAT) < FORMAT
+        ]
+
+    def warnings(self) -> list[str]:
+        """What the operator should know; see `NodeStatus.warnings`."""
+        view = self._access.newest_view
+        found = [reason for member in self._membership().members if (reason := self._refusal(member))]
+        if cluster_version(view) < FORMAT and (older := self.older_members()):
+            found.append(f"the schema cannot be changed until these are upgraded and started: {named_nodes(older)}")
+        if isolation_levels.levels_were_off(view):
+            found.append(isolation_levels.WARNING)
+        if _leads(self._leader.value):
+            failures = list(self._failures.items())
+            for (database, task), reason in failures[:_MOST_REPORTED]:
+                found.append(f'{task.subject} in database "{database}" could not be converted: {reason}')
+            if len(failures) > _MOST_REPORTED:
+                found.append(f"the log names {len(failures) - _MOST_REPORTED} more that could not be converted")
+        return found
+
+    async def run(self) -> None:
+        """Run the actor until its work is done."""
+        await self._leader.wait_value(lambda change: change is not None and change.leader is not None)
+        self._warn_of_levels()
+        tried: Version | None = None
+        while True:
+            await self._leader.wait_value(_leads)
+            # After a change of the catalog, an object that failed may have been mended or dropped.
+            if tried is None or self._access.newest_view.newest_exceeds(CATALOG, ROWS, tried):
+                version, tried = self._access.newest_view.version, None
+                try:
+                    if await self._raise_version() and await self._migrate():
+                        if not self._failures:
+                            return
+                        tried = version
+                except MyNodeError as error:
+                    log.info("upgrade not finished yet", reason=error.message)
+            await trio.sleep(RETRY_S)
+
+    async def _raise_version(self) -> bool:
+        """Whether the cluster has the newest version now."""
+        view = await self._access.open_fresh_view()  # A new leader may not have applied the log yet.
+        if cluster_version(view) >= FORMAT:
+            return True
+        if self.older_members():
+            return False
+        session, writes = self._random.randbytes(16), ((KEY, raised_record(view)),)
+        command = TransactionCommand(session, 1, view.version, view.version, ReadSet(), writes, b"")
+        await self._access.propose(command, Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
+        if is_raised := cluster_version(await self._access.open_fresh_view()) >= FORMAT:
+            log.info("all nodes are upgraded", version=__version__)
+            self._warn_of_levels()
+        return is_raised
+
+    def _warn_of_levels(self) -> None:
+        if isolation_levels.levels_were_off(self._access.newest_view):
+            log.warning("needs attention", what=isolation_levels.WARNING)
+
+    async def _migrate(self) -> bool:
+        """Run the tasks that are left. Returns False if one of them should be tried again."""
+        found: set[tuple[str, Task]] = set()
+        is_done = True
+        for database, number in databases(self._access.newest_view).items():
+            for step in STEPS:
+                await trio.lowlevel.checkpoint()
+                for task in list(step(self._catalog(number))):
+                    found.add((database, task))
+                    if (database, task) not in self._failures:
+                        is_done &= _leads(self._leader.value) and await self._convert(database, task)
+        self._failures = {each: reason for each, reason in self._failures.items() if each in found}
+        return is_done
+
+    def _catalog(self, database: DatabaseId) -> Catalog:
+        transaction = Transaction(self._access.newest_view, record_reads=False)
+        transaction.database = database
+        return self._catalog_of(transaction)
+
+    async def _convert(self, database: str, task: Task) -> bool:
+        """Whether the task has come to an end, good or bad."""
+        error = await run_own_statement(self._front, self._random, database, task.sql, {}, timeout_s=_TASK_TIMEOUT_S)
+        if error is None:
+            log.info("converted", database=database, subject=task.subject)
+        elif error.sqlstate.startswith(_PASSING_CLASSES):
+            log.info("not converted yet", database=database, subject=task.subject, reason=error.message)
+            return False
+        else:
+            log.warning("cannot be converted", database=database, subject=task.subject, reason=error.message)
+            self._failures[database, task] = error.message
+        return True
+
+
+def _leads(change: LeaderChange | None) -> bool:
+    return change is not None and change.role is Role.LEADER

@@ -1,0 +1,135 @@
+"""The cluster version: when it rises, what waits for it, and the migration that follows."""
+
+from unittest.mock import patch
+
+import pytest
+import trio
+from structlog.testing import capture_logs
+
+from mynode.actors.plumbing.ports import Hello
+from mynode.base.errors import MyNodeError, ProtocolViolationError
+from mynode.mvcc.cluster_version import cluster_version
+from mynode.upgrade import migration
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+
+CHANGES = ["CREATE TABLE u ()", "CREATE TEMP TABLE u ()", "CREATE DATABASE d", "CREATE ROLE r"]
+
+
+async def restart(cluster, *nodes):
+    for node in list(cluster.nodes):
+        await cluster.crash(node)
+    for node in nodes:
+        await cluster.start(node)
+    await cluster.leader()
+    return SqlClient(cluster.nodes[nodes[0]])
+
+
+async def older_cluster(nursery, *statements):
+    """A cluster whose catalog was written without the version, and without the mark of isolation levels."""
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    client = await restart(cluster, 1, 2, 3)
+    await trio.sleep(1)
+    with patch("mynode.relation.catalog.require_newest"), patch("mynode.relation.databases.require_newest"):
+        for sql in ("CREATE TABLE t (id SERIAL)", *statements):
+            await client.execute(sql)
+    await trio.sleep(1)
+    return cluster
+
+
+def greet(node, peer, format_):
+    node.greet(peer, None, Hello(node.raft.membership.incarnations[peer], "", format=format_))
+
+
+def versions(cluster):
+    return {cluster_version(node.newest_view.value) for node in cluster.nodes.values()}
+
+
+def warnings(cluster):
+    return "\n".join(words for node in cluster.nodes.values() for words in node.warnings)
+
+
+async def test_the_version_rises_once_every_member_was_heard(nursery, autojump_clock):
+    cluster = await older_cluster(nursery)
+    client = await restart(cluster, 1, 2)
+    await client.execute("INSERT INTO t DEFAULT VALUES")
+    for sql in (*CHANGES, "DROP TABLE t", "ALTER SYSTEM SET work_mem = '9MB'"):
+        with pytest.raises(MyNodeError, match="until all nodes are upgraded") as refusal:
+            await client.execute(sql)
+        assert (refusal.value.sqlstate, refusal.value.detail) == ("55000", "Still to be upgraded: node 3.")
+    assert versions(cluster) == {3}
+    assert "are upgraded and started: node 3" in warnings(cluster)
+
+    await cluster.start(3)
+    await trio.sleep(3)
+    assert versions(cluster) == {4}
+    assert "are upgraded" not in warnings(cluster)
+    await (await restart(cluster, 1, 2)).execute(CHANGES[0])
+
+
+async def test_a_change_of_the_schema_need_not_wait_for_the_leader_to_raise_the_version(nursery, autojump_clock):
+    cluster = await older_cluster(nursery)
+    assert versions(cluster) == {3}
+    await SqlClient(cluster.nodes[2]).execute(CHANGES[0])
+    await trio.sleep(1)
+    assert versions(cluster) == {4}
+
+
+@pytest.mark.parametrize("first", CHANGES)
+async def test_an_empty_cluster_waits_only_for_members_that_are_known_to_be_older(nursery, autojump_clock, first):
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    await restart(cluster, 1, 2, 3)
+    await trio.sleep(1)
+    await cluster.crash(3)
+    greet(cluster.nodes[1], 3, 3)
+    with pytest.raises(MyNodeError, match="until all nodes are upgraded"):
+        await SqlClient(cluster.nodes[1]).execute(first)
+    await (await restart(cluster, 1, 2)).execute(first)
+    assert versions(cluster) == {4}
+
+
+@pytest.mark.parametrize(("format_", "advice"), [(2, "stop all nodes"), (3, "install MyNode")])
+async def test_a_node_refuses_a_peer_that_is_too_old_and_says_so(nursery, autojump_clock, format_, advice):
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    await (await restart(cluster, 1, 2, 3)).execute(CHANGES[0])
+    with capture_logs() as logs, pytest.raises(ProtocolViolationError, match=f"node 3 runs .* {advice}"):
+        greet(cluster.nodes[1], 3, format_)
+    assert [each["event"] for each in logs] == ["peer is too old"]
+    assert advice in warnings(cluster)
+    greet(cluster.nodes[1], 3, 4)
+    assert warnings(cluster) == ""
+
+
+async def test_the_operator_learns_that_isolation_levels_take_effect(nursery, autojump_clock):
+    cluster = await older_cluster(nursery)
+    with capture_logs() as logs:
+        client = await restart(cluster, 1, 2, 3)
+        await trio.sleep(3)
+    assert any("now get that level" in each.get("what", "") for each in logs)
+    assert warnings(cluster).count("now get that level") == 3
+    await client.execute("ALTER SYSTEM SET default_transaction_isolation = 'serializable'")
+    await client.execute("ALTER SYSTEM RESET ALL")
+    await trio.sleep(1)
+    assert warnings(cluster) == ""
+
+
+async def test_the_migration_continues_after_a_restart_and_reports_what_fails(nursery, autojump_clock, monkeypatch):
+    def without_old_tables(catalog):
+        begun.set()
+        names = [name for name in catalog.tables if name.startswith("old_")]
+        return [migration.Task(f"table {name}", f"ALTER TABLE {name} RENAME TO new_{name[4:]}") for name in names]
+
+    def tables():
+        return SqlClient(cluster.nodes[1]).execute("SELECT tablename FROM pg_tables WHERE tablename ~ '^(old|new)_'")
+
+    begun, names = trio.Event(), [f"old_{number}" for number in range(9)]
+    cluster = await older_cluster(nursery, *(f"CREATE TABLE {name} ()" for name in (*names, "new_4")))
+    monkeypatch.setattr("mynode.actors.auxiliary.upgrader.STEPS", [without_old_tables])
+    await restart(cluster, 1, 2, 3)
+    await begun.wait()
+    client = await restart(cluster, 1, 2, 3)
+    await trio.sleep(5)
+    assert {name for (name,) in await tables()} == {"old_4", *(name.replace("old", "new") for name in names)}
+    assert 'table old_4 in database "mynode" could not be converted: relation "new_4" already' in warnings(cluster)
+    await client.execute("DROP TABLE old_4")
+    await trio.sleep(3)
+    assert "converted" not in warnings(cluster)
