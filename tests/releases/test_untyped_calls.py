@@ -4,6 +4,7 @@ from collections import Counter
 
 import pytest
 
+from mynode.sql.binding.older_rules import older_rules
 from mynode.sql.functions.registry import all_functions
 from tests.support.sql_database import SqlDatabase
 
@@ -15,11 +16,6 @@ from tests.support.sql_database import SqlDatabase
         ("pg_typeof(1) = 'integer' AND pg_typeof(1) LIKE 'int%'", True),
         ("CASE pg_typeof(1) WHEN 'integer' THEN upper(pg_typeof(1)) END", "INTEGER"),
         ("(SELECT string_agg(t, ',') FROM (SELECT pg_typeof(1) AS t) AS s WHERE t <> 'other')", "integer"),
-        ("""'{"a": 2}' @@ '$.a > 1'""", True),
-        ("""'{"a": 1}' @@ '$.a != 1'""", False),
-        ("'{}' @@ '1 == 1'", True),
-        ("substring('abc' FROM '2' FOR '2')", "bc"),
-        ("substring('abcdef', '00000000002', E'3\\n')", "bcd"),
         ("trunc('1.5')", 1.0),
         ("trunc(NULL)", None),
         ("get_bit('ab'::bytea, '2')", 0),
@@ -65,17 +61,17 @@ def test_as_in_postgresql(condition):
     assert database.rows(f"SELECT {condition}") == [(True,)]
 
 
-def test_parameters_without_a_type():
-    database = SqlDatabase()
-    assert database.rows("SELECT substring('abcdef', $1, $2)", ("\t2", "3")) == [("bcd",)]
-    assert database.rows("SELECT substring('2' SIMILAR $1 ESCAPE $2)", ("2", "1")) == [("2",)]
-    assert database.rows("SELECT $1 @@ $2", ("{}", "1 == 1")) == [(True,)]
-
-
-def test_similar_statements_keep_the_meaning_of_their_literals():
-    database = SqlDatabase()
-    for start, length, part in [("1", "1", "a"), ("2", "2", "bc"), ("3", "1", "c"), ('a#"b#"c', "#", "b")]:
-        assert database.rows(f"SELECT substring('abc', '{start}', '{length}')") == [(part,)]
+@pytest.mark.parametrize(
+    ("expression", "older", "now"),
+    [
+        ("""'{"a": 2}' @@ '$.a > 1'""", True, False),
+        ("substring('abc' FROM '2' FOR '2')", "bc", None),
+    ],
+)
+def test_an_older_text_keeps_its_meaning(expression, older, now):
+    with older_rules():
+        assert SqlDatabase().rows(f"SELECT {expression}") == [(older,)]
+    assert SqlDatabase().rows(f"SELECT {expression}") == [(now,)]
 
 
 def test_a_procedure_takes_the_type_of_a_value():

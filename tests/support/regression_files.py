@@ -127,13 +127,13 @@ def record_answers(directory, names):
             server.execute(f"CREATE DATABASE of_{name}")
             with psycopg.connect(host=server.info.host, user="postgres", dbname=f"of_{name}", autocommit=True) as own:
                 for sql in (*SETTINGS, *_statements(directory, "test_setup")):
-                    _ask_postgres(own, sql)
-                answers = [asdict(_ask_postgres(own, sql)) for sql in _statements(directory, name)]
+                    ask_postgres(own, sql)
+                answers = [asdict(ask_postgres(own, sql)) for sql in _statements(directory, name)]
             server.execute(f"DROP DATABASE of_{name} WITH (FORCE)")
             (directory / "answers" / f"{name}.json").write_text(json.dumps(answers))
 
 
-def _ask_postgres(connection, sql):
+def ask_postgres(connection, sql):
     result = connection.pgconn.exec_(sql.encode())
     if sqlstate := result.error_field(psycopg.pq.DiagnosticField.SQLSTATE):
         return Answer(sqlstate.decode(), _text(result.error_field(psycopg.pq.DiagnosticField.MESSAGE_PRIMARY)), [])
@@ -162,14 +162,14 @@ def _run_file(statements):
     for sql in statements:
         try:
             with _limited_time():
-                answers.append(_ask_mynode(session, sql))
+                answers.append(ask_mynode(session, sql))
         except Exception as error:  # A bug of MyNode costs one statement, and is the first thing to read afterwards.
             place = traceback.extract_tb(error.__traceback__)[-1]
             answers.append(Answer("XX000", f"{error!r} at {Path(place.filename).name}:{place.lineno}", []))
     return answers
 
 
-def _ask_mynode(session, sql):
+def ask_mynode(session, sql):
     answer = session.answer(sql)
     if answer.error is not None:
         return Answer(answer.error.sqlstate, str(answer.error), [])

@@ -16,8 +16,10 @@ from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.caret import caret
 from mynode.sql.syntax.parser import parse
+from mynode.values.types import TYPE_KEYWORDS
 
 _WIDTH: Final = 116
+_OF_TYPES: Final = TYPE_KEYWORDS | {"double"}
 
 
 def run_parser_script(script: str) -> str:
@@ -100,6 +102,8 @@ def _children(node: object) -> Iterator[tuple[str, object]]:
     """The fields that say something. False says something only where it is not the usual case."""
     for name, kind in _fields(node).items():
         child = getattr(node, name)
+        if isinstance(node, ast.TypeName) and name == "is_built_in" and node.name.split(" ")[0] in _OF_TYPES:
+            continue  # A keyword always is.
         if child is not None and child != () and not (child is False and kind == "bool"):
             yield name, child
 

@@ -125,6 +125,14 @@ def use_search_path(path: SearchPath) -> None:
         _SEARCH_PATH.set(path)
 
 
+def full_path() -> SearchPath:
+    """The search path with `pg_catalog`. Unless the setting names it, only temporary objects come before it."""
+    path = search_path()
+    if INTERNAL in path:
+        return path
+    return (path[0], INTERNAL, *path[1:]) if path and is_temporary(path[0]) else (INTERNAL, *path)
+
+
 def with_temporary(path: SearchPath, schema: str) -> SearchPath:
     """The search path of a session whose temporary tables are in this schema."""
     if isinstance(path, _PathOfRole):

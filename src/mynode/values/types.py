@@ -43,8 +43,8 @@ Each type has an array type, `array_of(type)` (see `arrays`).
 
 NULL is None in every type. An expression has the type UNKNOWN until its context decides: in `a = '7'`, the type of `a`.
 
-Only columns and casts have types with modifiers, such as NUMERIC(10, 2). An expression has the type without them, its
-`base`: `restrictions` applies the modifiers when a value is stored or cast.
+A *whole type* has modifiers, such as NUMERIC(10, 2), and perhaps a domain. The executor sees only its `base`;
+`restrictions` applies the modifiers when a value is stored or cast. `sql.binding.whole_types` follows the whole types.
 
 The numbers (`oid`) are PostgreSQL's, because its clients have them built in.
 """
@@ -168,6 +168,15 @@ class Collating(NamedTuple):
     rules: str
 
 
+class Domain(NamedTuple):
+    """What a whole type knows of its domain, or of the domain of its elements. `plain` is the type without it."""
+
+    name: str
+    oid: int
+    array_oid: int
+    plain: SqlType
+
+
 @dataclass(frozen=True, slots=True, weakref_slot=True)
 class SqlType:
     """A type of columns and expressions.
@@ -188,6 +197,7 @@ class SqlType:
         slots: a number for each label or field, which it keeps when others are added, dropped or renamed. Anonymous
             rows have none.
         origin: for a row type with slots, the oid of its composite type, table or view.
+        domain: see `domain_type`. All other attributes are those of the underlying type.
     """
 
     name: str
@@ -206,6 +216,7 @@ class SqlType:
     collation: Collating | None = None
     slots: tuple[int, ...] = ()
     origin: int = 0
+    domain: Domain | None = None
     _hash: int = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -214,6 +225,8 @@ class SqlType:
 
     def __str__(self) -> str:
         """The name in messages. A CHAR of any length is a `character`."""
+        if self.domain is not None:
+            return self.domain.name
         return "character" if self is BPCHAR else "bit" if self is BIT else self.name
 
     def __hash__(self) -> int:
@@ -226,8 +239,18 @@ class SqlType:
 
     @property
     def base(self) -> SqlType:
-        """The type without modifiers. Expressions have this type."""
+        """The type without modifiers and domain. It alone decides how values are computed and compared."""
         return self.unmodified or self
+
+    @property
+    def plain(self) -> SqlType:
+        """The type without its domain, but with its modifiers. Clients see this type."""
+        return self if self.domain is None else self.domain.plain
+
+    @property
+    def identity(self) -> SqlType:
+        """The type with its domain, but without other modifiers. It chooses among functions."""
+        return self.base if self.domain is None else self
 
     def parts(self) -> Iterator[SqlType]:
         """The type, or that of its elements, and the types of its fields."""
@@ -614,6 +637,8 @@ def array_of(element: SqlType) -> SqlType | None:
     """The array type for this element type, if there is one. The number of dimensions is not part of the type."""
     if element.element is not None:
         return element
+    if element.domain is not None:
+        return _array_of_domain(element, element.domain)
     if element.collation is not None:
         return collated(TEXT_ARRAY, element.collation)
     if element.category in (Category.ENUM, Category.RANGE) or is_composite(element):
@@ -629,6 +654,20 @@ def array_of(element: SqlType) -> SqlType | None:
 @lru_cache(_KEPT_RECORDS)
 def _array_of_rows(element: SqlType) -> SqlType:
     return replace(RECORD_ARRAY, element=element)
+
+
+# --- domains ---------------------------------------------------------------------------------------------------------
+
+
+@lru_cache(_KEPT_RECORDS)
+def domain_type(name: str, oid: int, array_oid: int, plain: SqlType) -> SqlType:
+    """The whole type of a domain over `plain`."""
+    return replace(plain, unmodified=plain.base, preferred=False, domain=Domain(name, oid, array_oid, plain))
+
+
+def _array_of_domain(element: SqlType, domain: Domain) -> SqlType | None:
+    plain = array_of(domain.plain)
+    return plain and replace(domain_type(f"{domain.name}[]", domain.array_oid, 0, plain), element=element)
 
 
 # --- collations ------------------------------------------------------------------------------------------------------
@@ -686,6 +725,30 @@ _BY_NAME.update({name.upper(): each for name, each in RANGE_NAMES.items()})
 _BY_OID.update({each.oid: each for single in RANGE_NAMES.values() for each in (single, array_of(single)) if each})
 TYPE_NAMES: Final = frozenset((*_BY_NAME, *_VARCHAR, *_CHAR))
 """All names that `type_named` accepts."""
+_GRAMMAR_ONLY: Final = (
+    "bigint",
+    "boolean",
+    "character",
+    "dec",
+    "decimal",
+    "float",
+    "int",
+    "integer",
+    "real",
+    "smallint",
+)
+TYPE_KEYWORDS: Final = frozenset((*_GRAMMAR_ONLY, "bit", "char", "interval", "numeric", "time", "timestamp", "varchar"))
+"""Without quotes, these names mean the built-in type on any search path, like all names of several words."""
+_ONLY_SPELLINGS: Final = (*_GRAMMAR_ONLY, "double", "string")
+
+
+@lru_cache(_KEPT_RECORDS)
+def is_in_pg_type(name: str) -> bool:
+    """Whether PostgreSQL's `pg_type` has a built-in type of exactly this name. `type_named` accepts more."""
+    single = name.removeprefix("_").strip('"')
+    return single.upper() in TYPE_NAMES and single.islower() and single not in _ONLY_SPELLINGS
+
+
 _FIRST_WORDS: Final = """
     "char" bigint bool boolean bpchar bytea char character date dec decimal double float float4 float8 inet int int2
     int2vector int4 int8 integer interval json jsonb jsonpath name numeric oid oidvector real regclass regnamespace
@@ -696,7 +759,7 @@ _LATER_NAMES: Final = frozenset(name for name in TYPE_NAMES if name.partition(" 
 
 
 def is_later_name(name: str) -> bool:
-    """Whether it names a built-in type that d7b95e6 lacked. Programs can have their own type of that name."""
+    """Whether it names a built-in type that d7b95e6 lacked. In an older text, it can mean a user's type."""
     return name.upper() in _LATER_NAMES
 
 

@@ -1,13 +1,21 @@
-"""Programs of d7b95e6 whose own types have the names of later built-in types."""
+"""Users' types with the names of built-in types, in a schema that comes before `pg_catalog` on the search path."""
 
 import pytest
 
 from mynode.base.sql_errors import SqlError
+from mynode.relation.names import DEFAULT_SEARCH_PATH, use_search_path
 from mynode.values.types import TYPE_NAMES, is_later_name
 from tests.support.sql_database import SqlDatabase
 
-NAMES = sorted(name.lower() for name in TYPE_NAMES if is_later_name(name) and " " not in name)
+NAMES = sorted(name.lower() for name in TYPE_NAMES if is_later_name(name) and name.isidentifier() and name != "BIT")
 TYPES = "SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0"
+
+
+@pytest.fixture(autouse=True)
+def _own_types_first():
+    use_search_path(("public", "pg_catalog"))
+    yield
+    use_search_path(DEFAULT_SEARCH_PATH)
 
 
 def database_with(*statements):
@@ -18,7 +26,7 @@ def database_with(*statements):
 
 
 @pytest.mark.parametrize("name", [*NAMES, '"Cidr"'])
-def test_an_enum_hides_a_later_type(name):
+def test_an_enum_hides_a_built_in_type(name):
     database = database_with(
         f"CREATE TYPE {name} AS ENUM ('z', 'a')",
         f"CREATE TABLE t (a {name} DEFAULT 'z'::{name} CHECK (a >= 'z'::{name}), b {name}[])",

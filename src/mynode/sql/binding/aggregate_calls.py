@@ -133,6 +133,11 @@ def check_plain_call(node: ast.FunctionCall) -> None:
     """Check that the call has none of the clauses that only aggregates can have. Raises `WrongObjectTypeError`."""
     if node.name in WINDOW_FUNCTIONS:
         raise WrongObjectTypeError(f"window function {node.name} requires an OVER clause", position=node.position)
+    check_clauses(node)
+
+
+def check_clauses(node: ast.FunctionCall) -> None:
+    """`check_plain_call` for a function that is known not to be a window function."""
     if node.star or node.distinct or node.order_by or node.filter is not None:
         word = "DISTINCT" if node.distinct else "ORDER BY" if node.order_by else "FILTER"
         raise WrongObjectTypeError(

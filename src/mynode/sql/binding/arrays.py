@@ -16,9 +16,11 @@ from mynode.sql.binding.coercion import as_regtype, beside_regtypes, common_type
 from mynode.sql.binding.documents import part_of_document
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
+from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.functions.arrays import array_maker, boxing, compared_with_elements, slicing, subscript
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.own_comparisons import quantified_by
 from mynode.sql.functions.registry import resolve_aggregate, resolve_operator
 from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Constant, Expression, InList
 from mynode.sql.syntax import ast
@@ -91,7 +93,7 @@ def element_or_slice(
         return part_of_document(calls, array, node.parts, [low or _FIRST for low in bounds[::2]], node.position)
     if array.type is HSTORE and len(node.parts) == 1 and not node.parts[0].is_slice:
         key = calls.coerced(bounds[0] or _FIRST, TEXT, CastLevel.ASSIGNMENT, node.position)
-        return calls.operator("->", (array, key), (), node.position)
+        return calls.qualified(ANYWHERE).operator("->", (array, key), (), node.position)
     if array.type is NAME and len(node.parts) == 1 and not node.parts[0].is_slice:
         return Call(_LETTER, (array, calls.coerced(bounds[0] or _FIRST, INTEGER, CastLevel.ASSIGNMENT, node.position)))
     if array.type.element is None:
@@ -121,20 +123,29 @@ def compared_with_array(
     symbol, with_all = node.operator.value, node.quantifier is ast.Quantifier.ALL
     if array.type is not UNKNOWN and array.type.element is None:
         raise DatatypeMismatchError("op ANY/ALL (array) requires array on right side", position=node.position)
-    element = UNKNOWN if array.type.element is None else array.type.element.base
-    left = as_regtype(left) if element in (REGTYPE, OID) else left
-    function = resolve_operator(symbol, [left.type, element], node.position)
+    element = whole_type(array).element or UNKNOWN
+    sample = Constant(None, element.base, element)
+    if (own := calls.own_comparison(symbol, left, sample, node.position)) is not None:
+        array = calls.coerced(array, _array_for(own.arguments[1].type, node), CastLevel.IMPLICIT, node.position)
+        return Call(quantified_by(own.function, with_all=with_all), (own.arguments[0], array))
+    left = as_regtype(left) if sample.type in (REGTYPE, OID) else left
+    types = [each.type for each in calls.visible((left, sample))]
+    function = resolve_operator(symbol, types, node.position, calls.search(()))
     if function.result is not BOOLEAN:
         raise UndefinedFunctionError("op ANY/ALL (array) requires operator to yield boolean", position=node.position)
-    wanted = array_of(function.parameters[1])
-    if wanted is None:
-        raise DatatypeMismatchError(f"there are no arrays of type {function.parameters[1]}", position=node.position)
+    wanted = _array_for(function.parameters[1], node)
     left = calls.coerced(left, function.parameters[0], CastLevel.IMPLICIT, node.position)
     array = calls.coerced(array, wanted, CastLevel.IMPLICIT, node.position)
     if isinstance(array, Constant) and isinstance(array.value, tuple) and symbol == ("<>" if with_all else "="):
         items = tuple(Constant(element, function.parameters[1]) for element in elements(array.value))
         return negated(InList(left, items), with_all) if items else Constant(with_all, BOOLEAN)
     return Call(compared_with_elements(function, wanted, with_all=with_all), (left, array))
+
+
+def _array_for(element: SqlType, node: ast.ArrayComparison) -> SqlType:
+    if (array := array_of(element)) is None:
+        raise DatatypeMismatchError(f"there are no arrays of type {element}", position=node.position)
+    return array
 
 
 def gathered(subquery: plan.QueryNode, ids: ColumnIds, position: int) -> plan.Aggregation:

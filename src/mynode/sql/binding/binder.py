@@ -12,13 +12,12 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import replace
+from functools import partial
 from itertools import filterfalse
 from typing import Final, TypeAlias
 
-from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
-    AmbiguousFunctionError,
     CannotCoerceError,
     DatatypeMismatchError,
     FeatureNotSupportedError,
@@ -27,14 +26,15 @@ from mynode.base.sql_errors import (
     UndefinedFunctionError,
     WindowingError,
 )
+from mynode.relation.names import INTERNAL
 from mynode.sql import plan
 from mynode.sql.binding import ordered_sets, window_calls
 from mynode.sql.binding.aggregate_calls import (
     aggregate_call,
+    check_clauses,
     check_plain_call,
     finished,
     grouping_call,
-    names_aggregate,
 )
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
 from mynode.sql.binding.coercion import TYPE_OF, as_bits, assignment_mismatch, coerce
@@ -44,8 +44,9 @@ from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import built_in_prefix, current_catalog, domain_named, resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
+from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.predicates import between, in_list, is_distinct, like, negated, null_if
+from mynode.sql.binding.predicates import between, in_list, is_distinct, like, negated, null_if, similar
 from mynode.sql.binding.row_values import (
     COMPARISONS,
     Row,
@@ -63,12 +64,13 @@ from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.binding.subquery_results import SubqueryNode, SubqueryResults
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.whole_types import declared, whole_of, whole_type
 from mynode.sql.functions.aggregates import ORDERED_SETS
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.partitions import table_of_key
 from mynode.sql.functions.records import ROW_ADDRESS, ROW_VERSION, entry_of
-from mynode.sql.functions.registry import is_function
+from mynode.sql.functions.registry import is_aggregate, is_function
 from mynode.sql.functions.series import as_records
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import (
@@ -116,7 +118,6 @@ from mynode.values.types import (
 )
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
-_WithOperator: TypeAlias = ast.Binary | ast.ArrayComparison | ast.QuantifiedComparison
 
 _CASTS: Final = (
     "bool", "bytea", "date", "float4", "float8", "int2", "int4", "int8",
@@ -278,9 +279,9 @@ class Binder:
                 return self._field(node)
             case ast.Subscript():
                 return self._subscript(node)
-            case ast.ArrayComparison() | ast.QuantifiedComparison():
-                return self._quantified(node)
-            case ast.ScalarSubquery() | ast.Exists() | ast.InSubquery() | ast.ArrayQuery():
+            case ast.ArrayComparison():
+                return self._compared_with_array(node)
+            case ast.ScalarSubquery() | ast.Exists() | ast.InSubquery() | ast.QuantifiedComparison() | ast.ArrayQuery():
                 return self._subquery_value(node)
 
     def value(self, node: ast.Expression) -> Expression:
@@ -355,7 +356,7 @@ class Binder:
         if found is None and node.column in ("xmin", "xmax"):
             found = self._version(node)
         if found is None and node.table is None and node.column == "user":  # `user` is not a reserved word here
-            return self._calls.function("current_user", (), (), node.position)
+            return self._calls.qualified(INTERNAL).function("current_user", (), (), node.position)
         if found is None and node.table is None:
             found = self._whole_row(node.column, node.position)
         if found is None and node.table is not None and self._is_function_of_row(node.table, node.column):
@@ -441,7 +442,11 @@ class Binder:
     def _unary(self, node: ast.Unary) -> Expression:
         if node.operator is ast.UnaryOperator.NOT:
             return Not(self.condition(node.operand, "NOT"))
-        if node.operator is ast.UnaryOperator.MINUS and isinstance(node.operand, ast.IntegerLiteral):
+        if (
+            node.operator is ast.UnaryOperator.MINUS
+            and not node.schema
+            and isinstance(node.operand, ast.IntegerLiteral)
+        ):
             return integer_value(-node.operand.value)
         return self._operator(node, (node.operand,))
 
@@ -449,7 +454,7 @@ class Binder:
         symbol = node.operator.value
         rows = self._rows(node.left, node.right) if symbol in COMPARISONS else None
         if rows:
-            return compared_rows(self._calls, symbol, rows[0], rows[1], node.position)
+            return compared_rows(self._calls.qualified(node.schema), symbol, rows[0], rows[1], node.position)
         return self._operator(node, (node.left, node.right))
 
     def _rows(self, *nodes: ast.Expression) -> list[Row] | None:
@@ -483,30 +488,16 @@ class Binder:
             yield from entries_of(bound) if bound.type.fields else (bound,)
 
     def _operator(self, node: ast.Unary | ast.Binary, operands: Sequence[ast.Expression]) -> Expression:
-        bound = list(map(self.bind, operands))
-        if isinstance(node, ast.Binary) and self._is_own_operator(node, bound):
-            return routines.bind_operator(node, bound, self._calls) or unreachable("it fits")
-        try:
-            return self._calls.operator(node.operator.value, bound, _positions(operands), node.position)
-        except UndefinedFunctionError, AmbiguousFunctionError, DatatypeMismatchError:
-            own = current_catalog().of_kind("operator") and routines.bind_operator(node, bound, self._calls)
-            if not own and node.operator.value in COMPARISONS and [each.type.oid for each in bound] == [RECORD.oid] * 2:
-                return self._calls.comparison(node.operator.value, bound[0], bound[1], node.position)
-            if not own:
-                raise
-            return own
-
-    def _is_own_operator(self, node: _WithOperator, operands: Sequence[Expression]) -> bool:
-        return bool(node.schema and current_catalog().of_kind("operator")) and routines.names_operator(node, operands)
-
-    def _quantified(self, node: ast.ArrayComparison | ast.QuantifiedComparison) -> Expression:
-        if node.schema and self._is_own_operator(node, (self.bind(node.left), Constant(None, UNKNOWN))):
-            raise FeatureNotSupportedError(
-                f"a user-defined operator cannot be used with {node.quantifier.name}",
-                position=node.position,
-                hint="Use it in the WHERE clause of an EXISTS.",
-            )
-        return self._compared_with_array(node) if isinstance(node, ast.ArrayComparison) else self._subquery_value(node)
+        symbol, bound, calls = node.operator.value, list(map(self.bind, operands)), self._calls.qualified(node.schema)
+        if by_older_rules() and current_catalog().of_kind("operator"):
+            own = routines.older_operator(node, bound, calls)
+        else:
+            own = calls.own_operator(symbol, bound, node.position, node)
+        if own is not None:
+            return self._each_row(own, node.position) if own.function.columns else own
+        if symbol in COMPARISONS and [each.type.oid for each in bound] == [RECORD.oid] * 2:
+            return calls.comparison(symbol, bound[0], bound[1], node.position)
+        return calls.operator(symbol, bound, _positions(operands), node.position)
 
     def _chain(self, node: ast.Chain) -> Expression:
         chain_id, before = self._ids.id(), self._previous
@@ -560,12 +551,11 @@ class Binder:
 
     def _like(self, node: ast.Like) -> Expression:
         parts = (node.operand, node.pattern, *(() if node.escape is None else (node.escape,)))
-        return like(self._calls, node, [self.bind(part) for part in parts], _positions(parts))
+        return like(self._calls.qualified(node.schema), node, [self.bind(part) for part in parts], _positions(parts))
 
     def _similar(self, node: ast.SimilarTo) -> Expression:
         escape = Constant("\\", TEXT) if node.escape is None else self.bind(node.escape)
-        parts = [self.bind(node.operand), self.bind(node.pattern), escape]
-        return negated(self._calls.function("similar to", parts, (), node.position), node.negated)
+        return similar(self._calls, node, [self.bind(node.operand), self.bind(node.pattern), escape])
 
     def _case(self, node: ast.Case) -> Expression:
         case_id = self._ids.id()
@@ -578,6 +568,7 @@ class Binder:
                     conditions.append(self.condition(branch.condition, "CASE/WHEN"))
                     continue
                 value, wanted = operand if is_type else CaseValue(case_id, operand.type), self.bind(branch.condition)
+                value = declared(value, whole_type(operand)) if self._calls.may_be_own("=") else value
                 conditions.append(self._calls.comparison("=", value, wanted, branch.condition.position))
         otherwise = ast.NullLiteral(node.position) if node.otherwise is None else node.otherwise
         with self._results.conditionally():
@@ -604,7 +595,9 @@ class Binder:
         coerced = coerce(operand, target, CastLevel.EXPLICIT, self._parameters, node.operand.position)
         if coerced is None:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)
-        checked = in_domain(with_attribute_rules(coerced), domain_named(node.type), self._ids, check_condition)
+        domain = domain_named(node.type)
+        checked = in_domain(with_attribute_rules(coerced), domain, self._ids, check_condition)
+        checked = declared(checked, whole_of(target, domain))
         if operand.type.collation and target.base in (TEXT, VARCHAR):
             return collations.with_collation(self._calls, checked, operand.type.collation)
         return checked
@@ -628,12 +621,14 @@ class Binder:
     def _compared_with_array(self, node: ast.ArrayComparison) -> Expression:
         """`ANY ((SELECT ...))` and `ANY (ARRAY(SELECT ...))` mean the rows of the query, unless they are arrays."""
         if isinstance(node.array, (ast.ScalarSubquery, ast.ArrayQuery)) and node.operator.value in COMPARISONS:
-            query = node.array.query
+            query, operator = node.array.query, ast.BinaryOperator(node.operator.value)
             if self.subquery(query).columns[0].type.element is None:
                 return self._subquery_value(
-                    ast.QuantifiedComparison(node.operator, node.quantifier, node.left, query, node.position)
+                    ast.QuantifiedComparison(operator, node.quantifier, node.left, query, node.position, node.schema)
                 )
-        return compared_with_array(self._calls, node, self.bind(node.left), self.bind(node.array))
+        return compared_with_array(
+            self._calls.qualified(node.schema), node, self.bind(node.left), self.bind(node.array)
+        )
 
     def _subscript(self, node: ast.Subscript) -> Expression:
         written = [bound for part in node.parts for bound in (part.low, part.high)]
@@ -641,16 +636,17 @@ class Binder:
         return element_or_slice(self._calls, self.bind(node.array), node, bounds)
 
     def _call(self, node: ast.FunctionCall) -> Expression:
-        if _may_be_routine(node) and not names_aggregate(node):
-            check_plain_call(node)
+        kind = self._kind_of(node)
+        if kind == "function":
+            check_clauses(node)
             call = routines.bind_call(node, self, self._calls, in_from=False)
             return self._each_row(call, node.position) if call.function.columns else call
-        node = in_order(node)
-        if node.within_group or node.name in ORDERED_SETS:
+        node = node if kind else in_order(node)
+        if node.within_group or (node.name in ORDERED_SETS and not kind):
             return ordered_sets.ordered_set(self, self._calls, node)
         if node.over is not None:
             return self._over_window(node, node.over)
-        if names_aggregate(node):
+        if kind or is_aggregate(node.name):
             return self._aggregate(node)
         if node.name in _SPECIAL_CALLS:
             check_plain_call(node)
@@ -670,20 +666,39 @@ class Binder:
         if len(node.arguments) == 1 and node.name in _CASTS and not is_function(node.name):
             target = ast.TypeName(node.name, (), node.position, is_built_in=True)
             return self._cast(ast.Cast(node.arguments[0], target, node.position))
-        call = self.plain_call(node)  # An unknown name is the error to report, whatever clauses the call has.
+        call = self.plain_call(node, in_from=False)  # An unknown name is the error to report, whatever its clauses.
         check_plain_call(node)
         return self._each_row(call, node.position) if call.function.columns else call
 
-    def plain_call(self, node: ast.FunctionCall) -> Call:
+    def _kind_of(self, node: ast.FunctionCall) -> str | None:
+        """Whether the call can be that of a user's `function`, or is that of a user's `aggregate`; None if neither.
+
+        The arguments of an aggregate are bound differently. So where their types decide, they are first bound on trial.
+        """
+        if not _may_be_routine(node):
+            return None
+        if id(node) not in self._ids.kinds_of_calls:
+            rivals = is_aggregate(node.name) or node.name in _SPECIAL_CALLS
+            kind = routines.kind_of_call(node, partial(self._on_trial, node), has_rivals=rivals)
+            self._ids.kinds_of_calls[id(node)] = node, kind
+        return self._ids.kinds_of_calls[id(node)][1]
+
+    def _on_trial(self, node: ast.FunctionCall) -> list[Expression]:
+        trial = Binder(self._scope, self._parameters, self._ids, None, self._plan_query, self._outer)
+        trial.allows_windows, trial.windows, trial._previous = True, self.windows, self._previous
+        ordered = (item.expression for item in node.order_by if node.within_group)
+        return list(map(trial.bind, (*node.arguments, *ordered)))
+
+    def plain_call(self, node: ast.FunctionCall, *, in_from: bool = True) -> Call:
         """The call of a function that is not an aggregate. It can also return rows."""
         if any(map(self.is_for_output, node.arguments)):
             node = replace(node, arguments=tuple(filterfalse(self.is_for_output, node.arguments)))
-        if _may_be_routine(node):
+        if in_from and _may_be_routine(node):
             call = routines.bind_call(node, self, self._calls, in_from=True)
         else:
-            ordered = in_order(node)
+            ordered, calls = in_order(node), self._calls.qualified(INTERNAL if node.is_built_in else None)
             bound = [self.bind(argument) for argument in ordered.arguments]
-            call = self._calls.function(ordered.name, bound, _positions(ordered.arguments), node.position)
+            call = calls.function(ordered.name, bound, _positions(ordered.arguments), node.position)
         if (notes := current_notes()) is not None:
             notes.add_result(node, call.type)
         return call
@@ -821,7 +836,7 @@ def _may_be_routine(node: ast.FunctionCall) -> bool:
     if node.schema is not None or node.variadic:
         return True
     catalog = current_catalog()
-    return bool(catalog.routines) and not node.is_built_in and routines.is_visible(node.name, catalog)
+    return bool(catalog.routines) and not node.is_built_in and bool(routines.candidates_for(node, catalog))
 
 
 def _positions(nodes: Iterable[ast.Expression]) -> list[int]:

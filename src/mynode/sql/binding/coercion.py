@@ -14,6 +14,7 @@ from mynode.sql.binding.late import routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.whole_types import returning
 from mynode.sql.functions.bit_strings import from_integer
 from mynode.sql.functions.conversions import cast_function, is_same_value, reads_times, restricting_function
 from mynode.sql.functions.function import Function
@@ -88,6 +89,7 @@ def coerce(
         converted = _converted(expression, target.base, level, parameters)
         restrict = restricting_function(target, explicit=level is CastLevel.EXPLICIT) if target.unmodified else None
         result = converted if converted is None or restrict is None else _call_or_constant(restrict, converted)
+        result = returning(result, target) if isinstance(result, Call) and restrict is not None else result
     except SqlError as error:
         error.position = error.position or position
         raise
@@ -165,7 +167,8 @@ def as_column(expression: Expression) -> ColumnValue | None:
         case ColumnValue():
             return expression
         case Call(cast, (ColumnValue(column) as value,)) if column.origin != NO_ORIGIN and cast.result is column.type:
-            return value if column.declared and cast is restricting_function(column.declared, explicit=True) else None
+            own = column.declared and restricting_function(column.declared.plain, explicit=True)
+            return value if cast is own else None
     return None
 
 

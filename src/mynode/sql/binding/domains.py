@@ -11,6 +11,7 @@ from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog, full_type_name
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
+from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import (
@@ -25,7 +26,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.types import BOOLEAN, Value, is_composite
+from mynode.values.types import BOOLEAN, Value, array_of, is_composite
 
 BindCondition = Callable[[Scope, ast.Expression, ColumnIds], Expression]
 
@@ -38,7 +39,8 @@ def domain_scope(domain: UserType, ids: ColumnIds) -> Scope:
 def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: BindCondition) -> Expression:
     """The value with the domain's checks, which raise `NotNullViolationError` or `CheckViolationError` at run time."""
     if domain.is_array:
-        return Call(routines.checking_elements(domain, current_catalog()), (value,))
+        whole = whole_of(array_of(domain.type) or value.type, domain)
+        return Call(routines.checking_elements(domain, current_catalog()), (value,), whole)
     scope = domain_scope(domain, ids)
     with as_stored():
         conditions = [
@@ -49,7 +51,9 @@ def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: Bin
             for each in domain.lineage()
             for check in each.checks
         ]
-    return Call(_enforcing(domain, full_type_name(domain.oid, domain.name)), (value, *conditions))
+    return Call(
+        _enforcing(domain, full_type_name(domain.oid, domain.name)), (value, *conditions), whole_of(domain.type, domain)
+    )
 
 
 def with_attribute_rules(value: Expression) -> Expression:

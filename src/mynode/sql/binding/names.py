@@ -9,12 +9,13 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidSchemaNameError,
     SqlError,
+    SqlSyntaxError,
     UndefinedColumnError,
     UndefinedTableError,
     UndefinedTypeError,
@@ -25,9 +26,11 @@ from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.databases import ALSO_FIRST
 from mynode.relation.keys import row_prefix
 from mynode.relation.names import (
+    INTERNAL,
     PUBLIC,
     RelationKey,
     SearchPath,
+    full_path,
     is_own_temporary,
     is_temporary,
     name_of,
@@ -41,6 +44,7 @@ from mynode.relation.names import TEMPORARY as PG_TEMP
 from mynode.relation.roles import CREATE, DELETE, INSERT, TEMPORARY, TRUNCATE, UPDATE, USAGE
 from mynode.relation.schema import Index, Schema, Sequence, Table, UserType, View, ViewUse
 from mynode.sql.binding.late import collations
+from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import current_additions, use_additions
@@ -54,11 +58,13 @@ from mynode.values.types import (
     RECORD,
     RECORD_ARRAY,
     TEXT,
+    TYPE_KEYWORDS,
     TYPE_NAMES,
     UNKNOWN,
     VARCHAR,
     SqlType,
     array_of,
+    is_in_pg_type,
     is_later_name,
     is_stored,
     is_user_defined,
@@ -83,6 +89,7 @@ STAND_INS: Final = {
     "_record": RECORD_ARRAY,
 }
 """Types that only casts name. Most are what system tables have instead of PostgreSQL's types."""
+_PSEUDO_TYPES: Final = frozenset(("aclitem", "record", "_record", "trigger", "unknown"))
 _TYPES: Final[ContextVar[Catalog]] = ContextVar("catalog with the types of the statement")
 _TYPES_OF_TABLE: Final[ContextVar[list[UserType]]] = ContextVar("see types_of")
 
@@ -361,14 +368,15 @@ def cascade_notices(dropped: abc.Sequence[str]) -> list[Notice]:
 def visible_relation(key: RelationKey, *, is_hidden: bool = False) -> str:
     """A relation's name in a definition: with its schema, unless the search path finds it and it is not hidden."""
     catalog, schema, name = current_catalog(), schema_of(key), name_of(key)
-    path = (*search_path(), "pg_catalog")
+    path = full_path()
     found = next((each for each in path if each == schema or catalog.has_relation(relation_key(each, name))), None)
     return _with_schema(schema, name, is_needed=is_hidden or found != schema)
 
 
-def visible_type(schema: str, name: str) -> str:
+def visible_type(schema: str, name: str, catalog: Catalog | None = None) -> str:
     """A type's name in a definition: with its schema, unless the search path finds it."""
-    return _with_schema(schema, name, is_needed=schema_of_type(ast.TypeName(name, (), 0)) != schema)
+    home = _home_of(ast.TypeName(name, (), 0), catalog)
+    return _with_schema(schema, name, is_needed=home is None or home.schema.name != schema)
 
 
 def _with_schema(schema: str, name: str, *, is_needed: bool) -> str:
@@ -429,37 +437,55 @@ def resolve_column_type(name: ast.TypeName) -> SqlType:
 
 
 def can_be_hidden(name: ast.TypeName) -> bool:
-    """Whether a user's type on the search path comes before the built-in type of this name.
-
-    In PostgreSQL it never does. Here, a new built-in type must not change the meaning of a released program.
-    """
-    is_plain = not (name.schema or name.is_built_in or name.arguments or " " in name.name)
+    """Whether in an older text, a user's type on the search path comes before the built-in type of this name."""
+    is_plain = not (name.schema or name.arguments or " " in name.name or (name.is_built_in and name.name != "bit"))
     return is_plain and is_later_name(name.name)
 
 
 def built_in_prefix(type_: SqlType) -> str:
     """`pg_catalog.` if a user's type hides this built-in type, or that of its elements."""
     single = (type_.element or type_).base
-    is_hidden = not is_user_defined(single) and is_later_name(single.name)
-    return "pg_catalog." if is_hidden and user_type_with_schema(ast.TypeName(single.name, (), 0)) else ""
+    is_word = single.name.isidentifier() and single.name not in TYPE_KEYWORDS
+    is_hidden = is_word and is_in_pg_type(single.name) and not is_user_defined(single)
+    return "pg_catalog." if is_hidden and schema_of_type(ast.TypeName(single.name, (), 0)) else ""
 
 
-def _must_be_built_in(name: ast.TypeName) -> bool:
-    if name.is_built_in and (name.name in STAND_INS or extension_type(name)):
-        return True
-    return name.schema is None and name.name.upper() in TYPE_NAMES and not can_be_hidden(name)
+class _Home(NamedTuple):
+    """The schema in which the name of a type is found, and what has the name there; None for an extension's type."""
+
+    schema: Schema
+    found: UserType | Table | View | None
+
+
+def _home_of(name: ast.TypeName, catalog: Catalog | None = None) -> _Home | None:
+    """Where the search path finds the type. None if it is in `pg_catalog`, or only MyNode or nobody has the name."""
+    if name.is_built_in:
+        return None
+    path = full_path() if name.schema is None else (real_schema(name.schema),)
+    if by_older_rules() and can_be_hidden(name):
+        path = search_path()
+    catalog, own = catalog or current_catalog(), name.identifier
+    for each in path:
+        if each == INTERNAL and (is_in_pg_type(own) or own in _PSEUDO_TYPES):
+            break
+        (key,) = note_searched([relation_key(each, own)])
+        if (schema := catalog.schemas.get(each)) is not None:
+            type_ = next((type_ for type_ in schema.types if type_.name == own), None)
+            if (found := type_ or catalog.tables.get(key) or catalog.views.get(key)) or _extension_schema(own) == each:
+                return _Home(schema, found)
+    return None
 
 
 def user_type_with_schema(name: ast.TypeName) -> tuple[Schema, UserType] | None:
-    """The enumerated type or domain with this name, if there is one in the schema or on the search path."""
-    catalog = _TYPES.get(None)
-    if catalog is None or _must_be_built_in(name):
-        return None
-    for schema in map(catalog.schemas.get, search_path() if name.schema is None else (real_schema(name.schema),)):
-        for type_ in schema.types if schema else ():
-            if schema and type_.name == name.identifier:
-                return schema, type_
-    return None
+    """The enumerated type, composite type or domain that the name refers to, if any."""
+    home = _home_of(name)
+    return (home.schema, home.found) if home and isinstance(home.found, UserType) else None
+
+
+def relation_of_type(name: ast.TypeName) -> Table | View | None:
+    """The table or view whose rows have the type that the name refers to, if any."""
+    home = _home_of(name)
+    return home.found if home and not isinstance(home.found, UserType) else None
 
 
 def use_types(catalog: Catalog) -> None:
@@ -499,12 +525,8 @@ def _schema_with(oid: int) -> str | None:
 
 def schema_of_type(name: ast.TypeName) -> str | None:
     """The schema of the enumerated type, domain or table that the name refers to; None for other names."""
-    found = user_type_with_schema(name)
-    if found is not None:
-        return found[0].name
-    is_built_in = name.schema is None and type_named(name.name.upper(), name.arguments) is not None
-    table = None if is_built_in or extension_type(name) else _table_named(name)
-    return None if table is None else table.schema
+    home = _home_of(name)
+    return home.schema.name if home and home.found else None
 
 
 @contextmanager
@@ -527,7 +549,8 @@ def is_in_index() -> bool:
 
 def _user_type(name: ast.TypeName) -> UserType | None:
     for known in _TYPES_OF_TABLE.get(()):
-        if known.name == name.identifier and not _must_be_built_in(name):
+        is_built_in = name.is_built_in or (not name.schema and is_in_pg_type(name.name) and not can_be_hidden(name))
+        if known.name == name.identifier and not is_built_in:
             return known
     found = user_type_with_schema(name)
     return None if found is None else found[1]
@@ -545,24 +568,24 @@ def domain_named(name: ast.TypeName) -> UserType | None:
 
 def extension_type(name: ast.TypeName) -> SqlType | None:
     """The type with this name, if it belongs to an installed extension."""
-    extension = current_additions().extension(name.name) if name.name in EXTENSION_TYPES else None
-    return EXTENSION_TYPES[name.name] if extension and name.schema in (None, extension.schema) else None
+    if (schema := _extension_schema(name.name)) is None:
+        return None
+    is_found = schema == name.schema if name.schema else name.is_built_in or schema in full_path()
+    return EXTENSION_TYPES[name.name] if is_found else None
+
+
+def _extension_schema(type_name: str) -> str | None:
+    extension = current_additions().extension(type_name) if type_name in EXTENSION_TYPES else None
+    return None if extension is None else extension.schema
 
 
 def _row_type(name: ast.TypeName) -> SqlType | None:
     """The type of the rows of the table with this name, as in `NULL::city`."""
-    table = _table_named(name)
-    return None if table is None else table.row_type
+    table = relation_of_type(name)
+    return table.row_type if isinstance(table, Table) and table.columns else None
 
 
-def _table_named(name: ast.TypeName) -> Table | None:
-    if name.is_built_in and name.name in STAND_INS:
-        return None
-    found = map(current_catalog().tables.get, _keys_of(name, search_path()))
-    return next((table for table in found if table and table.columns), None)
-
-
-def _keys_of(name: ast.TableName | ast.TypeName, path: SearchPath) -> list[RelationKey]:
+def _keys_of(name: ast.TableName, path: SearchPath) -> list[RelationKey]:
     """The keys that a relation with this name can have."""
     schemas = path if name.schema is None else (real_schema(name.schema),)
     return note_searched([relation_key(schema, name.name) for schema in schemas])
@@ -578,12 +601,12 @@ def note_searched(keys: list[RelationKey]) -> list[RelationKey]:
 def resolve_type(name: ast.TypeName) -> SqlType:
     """The type with this name. Raises `UndefinedTypeError`, `InvalidParameterValueError` or `SqlSyntaxError`."""
     try:
-        is_own = name.schema or (can_be_hidden(name) and _user_type(name))
-        found = None if is_own else type_named(name.name.upper(), name.arguments)
-        if found is None:
-            own = _user_type(name)
-            found = (extension_type(name) or _row_type(name)) if own is None else own.type
-        found = found or (None if name.schema else STAND_INS.get(name.name))
+        own = _user_type(name)
+        found = (_row_type(name) or extension_type(name)) if own is None else own.type
+        if found is not None and name.arguments:
+            raise SqlSyntaxError(f'type modifier is not allowed for type "{name.name}"')
+        if found is None and name.schema is None and relation_of_type(name) is None:
+            found = type_named(name.name.upper(), name.arguments) or STAND_INS.get(name.name)
         if found is not None and name.is_array:
             found = RECORD_ARRAY if found is RECORD else array_of(found)
     except SqlError as error:

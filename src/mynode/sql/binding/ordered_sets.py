@@ -20,7 +20,7 @@ from mynode.base.sql_errors import (
 from mynode.sql.binding.aggregate_calls import names_aggregate, sort_keys
 from mynode.sql.binding.predicates import is_distinct
 from mynode.sql.binding.row_values import row_value
-from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
 from mynode.sql.functions.aggregates import MODE, ORDERED_SETS, PERCENTILES
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.ordered_sets import RANKS, most_frequent, percentile, same_in_group
@@ -62,7 +62,7 @@ def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Ex
     fixed = tuple(argument for argument in outside if columns_in(argument))
     binder.direct_arguments.update(dict.fromkeys(fixed, node.position))
     if node.name in RANKS:
-        counts = _counts(calls, node, given, order, filter_)
+        counts = _counts(calls.qualified(ANYWHERE), node, given, order, filter_)
         results = [binder.own_aggregate(each, node.position, mark, deciding=counts[0]) for each in counts]
         return Call(RANKS[node.name], (*results, *fixed))
     aggregate = _chosen(node, given, order)

@@ -57,7 +57,17 @@ class ParameterTypes:
         user_casts: in the body of a routine, its `Routine.casts`.
     """
 
-    __slots__ = ("_declared", "_types", "_values", "casts", "count", "needs_literals", "user_casts", "variables")
+    __slots__ = (
+        "_declared",
+        "_types",
+        "_values",
+        "casts",
+        "count",
+        "needs_literals",
+        "routines",
+        "user_casts",
+        "variables",
+    )
 
     def __init__(
         self,
@@ -67,6 +77,8 @@ class ParameterTypes:
         user_casts: Sequence[object] | None = None,
     ) -> None:
         self.variables, self.user_casts = variables, user_casts
+        self.routines: frozenset[int] | None = None
+        """In a stored definition, the ids of the only user-defined operators that it sees, on any search path."""
         self._values = values
         self._declared = declared
         self._types = dict(declared)
@@ -80,7 +92,7 @@ class ParameterTypes:
     def unbound(self) -> ParameterTypes:
         """The types as they were declared, to bind the same statement again. Its casts are noted here too."""
         again = ParameterTypes(self._declared, self.variables, self._values, self.user_casts)
-        again.casts = self.casts
+        again.casts, again.routines = self.casts, self.routines
         return again
 
     def use(self, number: int) -> SqlType:

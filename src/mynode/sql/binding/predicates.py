@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedFunctionError
 from mynode.sql.binding.coercion import matching_type
-from mynode.sql.binding.typed_calls import TypedCalls, has_collations
+from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls, has_collations
 from mynode.sql.functions.conditional import choice
+from mynode.sql.functions.own_comparisons import distinct_by, null_if_by
 from mynode.sql.functions.registry import resolve_function
 from mynode.sql.plan.expressions import (
     And,
@@ -34,6 +35,8 @@ def negated(expression: Expression, is_negated: bool) -> Expression:
 
 def is_distinct(calls: TypedCalls, left: Expression, right: Expression, position: int) -> Expression:
     """`left IS DISTINCT FROM right`."""
+    if (own := calls.own_comparison("=", left, right, position)) is not None:
+        return Call(distinct_by(own.function), own.arguments)
     return IsDistinct(*calls.compared("=", left, right, position))
 
 
@@ -44,6 +47,12 @@ def between(calls: TypedCalls, node: ast.Between, operand: Expression, low: Expr
         bounds = ((">=", low), ("<=", high))
         return And(tuple(calls.comparison(symbol, operand, bound, node.position) for symbol, bound in bounds))
 
+    def outside(low: Expression, high: Expression) -> Expression:
+        bounds = (("<", low), (">", high))
+        return Or(tuple(calls.comparison(symbol, operand, bound, node.position) for symbol, bound in bounds))
+
+    if node.negated and calls.may_be_own("<", "<=", ">", ">="):  # These need not be each other's opposites.
+        return And((outside(low, high), outside(high, low))) if node.symmetric else outside(low, high)
     test = Or((within(low, high), within(high, low))) if node.symmetric else within(low, high)
     return negated(test, node.negated)
 
@@ -57,6 +66,7 @@ def in_list(calls: TypedCalls, node: ast.InList, operand: Expression, items: Seq
     operand, *items = calls.agreed((operand, *items))
     fixed = [item for item in with_pauses(items) if is_fixed(item)]
     common = matching_type(each.type for each in (operand, *fixed)) if len(fixed) > 1 else None
+    symbol, own_tests = "<>" if node.negated else "=", list[Expression]()
     lists: dict[Expression, list[Expression]] = {}
     without_cast: dict[SqlType, list[Expression]] = {}  # The operator is chosen once for the values of such a type.
     for item, source in with_pauses(zip(items, node.items, strict=True)):
@@ -69,18 +79,30 @@ def in_list(calls: TypedCalls, node: ast.InList, operand: Expression, items: Seq
         if is_value and (known := without_cast.get(typed.type)):
             known.append(typed)
             continue
+        if (own := calls.own_comparison(symbol, operand, typed, source.position)) is not None:
+            own_tests.append(own)
+            continue
         left, right, _ = calls.compared("=", operand, typed, source.position)
         lists.setdefault(left, []).append(right)
         if is_value and right is typed:
             without_cast[typed.type] = lists[left]
     tests = tuple(InList(left, tuple(right_sides)) for left, right_sides in lists.items())
-    return negated(Or(tests) if len(tests) > 1 else tests[0], node.negated)
+    if tests:
+        own_tests.append(negated(Or(tests) if len(tests) > 1 else tests[0], node.negated))
+    return own_tests[0] if len(own_tests) == 1 else (And if node.negated else Or)(tuple(own_tests))
 
 
 def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positions: Sequence[int]) -> Expression:
     """LIKE or ILIKE. `parts` are the operand, the pattern and, if given, the escape character."""
     escape = [Constant("\\", TEXT)] if node.escape is None else []
     name, symbol = ("ilike", "~~*") if node.case_insensitive else ("like", "~~")
+    if calls.may_be_own(written := "!" * node.negated + symbol):
+        pattern = (
+            calls.qualified(ANYWHERE).function("like_escape", parts[1:], (), node.position) if parts[2:] else parts[1]
+        )
+        if (own := calls.own_operator(written, (parts[0], pattern), node.position)) is not None:
+            return own
+    parts = calls.visible(parts)
     if has_collations(parts):
         return negated(calls.function(name, [*parts, *escape], positions, node.position), node.negated)
     if parts[0].type is CITEXT and node.escape is None:
@@ -93,10 +115,21 @@ def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positio
     return negated(calls.call_of(function, [*parts, *escape], positions), node.negated)
 
 
+def similar(calls: TypedCalls, node: ast.SimilarTo, parts: Sequence[Expression]) -> Expression:
+    """SIMILAR TO. `parts` are the operand, the pattern and the escape character."""
+    if calls.may_be_own(symbol := "!" * node.negated + "~"):
+        pattern = calls.function("similar_to_escape", parts[1:], (), node.position)
+        if (own := calls.own_operator(symbol, (parts[0], pattern), node.position)) is not None:
+            return own
+    return negated(calls.function("similar to", parts, (), node.position), node.negated)
+
+
 def null_if(calls: TypedCalls, arguments: Sequence[Expression], position: int) -> Expression:
     """NULLIF. Its type is that in which the arguments are compared, but an integer keeps its width."""
     if len(arguments) != 2:
         raise UndefinedFunctionError("NULLIF takes two arguments", position=position)
+    if (own := calls.own_comparison("=", arguments[0], arguments[1], position)) is not None:
+        return Call(null_if_by(own.function, own.arguments[0].type), own.arguments)
     left, right, _ = calls.compared("=", arguments[0], arguments[1], position)
     result = arguments[0].type if arguments[0].type in INTEGERS and left.type in INTEGERS else left.type
     return calls.coerced(Call(choice("nullif", left.type), (left, right)), result, CastLevel.ASSIGNMENT, position)

@@ -17,6 +17,7 @@ from mynode.base.sql_errors import AmbiguousAliasError, AmbiguousColumnError, Un
 from mynode.relation.names import RelationKey, name_of
 from mynode.relation.schema import NO_ID, Table
 from mynode.sql.binding.repetitions import Repetitions
+from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import NO_ORIGIN, Origin
 from mynode.sql.syntax import ast
@@ -24,12 +25,16 @@ from mynode.values.types import SqlType
 
 
 class ColumnIds:
-    """Creates the columns of one plan, each with its own id. All binders of the plan also share its `repetitions`."""
+    """Creates the columns of one plan, each with its own id.
 
-    __slots__ = ("_next", "_subqueries", "repetitions")
+    All binders of the plan also share its `repetitions`, and what they have found out about calls by a trial.
+    """
+
+    __slots__ = ("_next", "_subqueries", "kinds_of_calls", "repetitions")
 
     def __init__(self) -> None:
         self.repetitions = Repetitions()
+        self.kinds_of_calls: dict[int, tuple[ast.FunctionCall, str | None]] = {}
         self._next = count(1)
         self._subqueries = count(1)
 
@@ -65,7 +70,7 @@ class ColumnIds:
                 column.type.base,
                 nullable=not column.not_null,
                 source=alias,
-                declared=column.type,
+                declared=whole_of(column.type, column.domain),
                 origin=(table.oid, number) if is_stored else NO_ORIGIN,
             )
             for number, column in enumerate(table.columns, 1)
@@ -74,8 +79,10 @@ class ColumnIds:
     def of_new_row(self, table: Table) -> tuple[PlanColumn, ...]:
         """Like `of_table`, for a row whose NOT NULL constraints may not have been checked yet."""
         return tuple(
-            self.column(column.name, column.type.base, nullable=True, source=table.name, declared=column.type)
-            for column in table.columns
+            self.column(
+                each.name, each.type.base, nullable=True, source=table.name, declared=whole_of(each.type, each.domain)
+            )
+            for each in table.columns
         )
 
 

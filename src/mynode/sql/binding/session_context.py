@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from datetime import UTC, tzinfo
 from typing import TypeAlias
 
 from mynode.relation.names import SearchPath, search_path, use_search_path
+from mynode.sql.binding.older_rules import older_rules
 from mynode.values.interval_texts import USUAL_STYLE, interval_style, use_interval_style
 from mynode.values.styles import USUAL_STYLES, Styles, styles, use_styles
 from mynode.values.time_zones import session_zone, use_session_zone
@@ -38,10 +39,12 @@ def _use(zone: tzinfo, of_intervals: str, of_others: Styles, path: SearchPath) -
     use_search_path(path)
 
 
-def as_stored(*, in_utc: bool = False) -> AbstractContextManager[None]:
+@contextmanager
+def as_stored(*, in_utc: bool = False) -> Iterator[None]:
     """In this block, constants are read and written in the styles of stored definitions, not in the session's.
 
     Stored times have their offsets, so the time zone matters only for text from older versions, which read it in the
     session's zone. Indexes and generated columns have always used UTC.
     """
-    return in_session((UTC if in_utc else session_zone(), USUAL_STYLE, USUAL_STYLES, search_path()))
+    with in_session((UTC if in_utc else session_zone(), USUAL_STYLE, USUAL_STYLES, search_path())), older_rules():
+        yield

@@ -12,10 +12,12 @@ from mynode.sql import plan
 from mynode.sql.binding.arrays import gathered
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.predicates import negated
+from mynode.sql.binding.row_values import row_value
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import EachRow, Pending, parted
 from mynode.sql.binding.twins import Twins
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.functions.own_comparisons import rows_quantified_by
 from mynode.sql.plan import expression_text
 from mynode.sql.plan.expressions import (
     Call,
@@ -23,7 +25,6 @@ from mynode.sql.plan.expressions import (
     ColumnValue,
     Constant,
     Expression,
-    Not,
     PlanColumn,
     columns_in,
     is_nullable,
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 
 SubqueryNode: TypeAlias = ast.ScalarSubquery | ast.Exists | ast.InSubquery | ast.QuantifiedComparison | ast.ArrayQuery
 
+_ALL: Final = ast.Quantifier.ALL
 _NEGATED: Final = {"=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">"}
 
 
@@ -143,6 +145,7 @@ class SubqueryResults:
 
     def _column_for_any(
         self,
+        calls: TypedCalls,
         symbol: str,
         operands: Sequence[Expression],
         subquery: plan.QueryNode,
@@ -150,7 +153,7 @@ class SubqueryResults:
     ) -> ColumnValue:
         """A new column for `operands symbol ANY (subquery)`. The sub-query has one column for each operand."""
         compared = [
-            self._calls.compared(symbol, operand, ColumnValue(column), position)
+            calls.compared(symbol, operand, ColumnValue(column), position)
             for operand, column in zip(operands, subquery.columns, strict=True)
         ]
         typed, values, compare = zip(*compared, strict=True)
@@ -181,11 +184,12 @@ class SubqueryResults:
                 subquery = binder.subquery(node.query)
                 return self.column_for(subquery, plan.AnyRow(), ("EXISTS(", ")"), BOOLEAN, nullable=False)
             case ast.InSubquery():
-                return negated(self._any(binder, "=", node.operand, node.query, node.position), node.negated)
+                test = ast.QuantifiedComparison(
+                    ast.BinaryOperator.EQUAL, ast.Quantifier.ANY, node.operand, node.query, node.position
+                )
+                return negated(self._quantified(test, binder), node.negated)
             case ast.QuantifiedComparison():
-                if node.quantifier is ast.Quantifier.ANY:
-                    return self._any(binder, node.operator.value, node.left, node.query, node.position)
-                return Not(self._any(binder, _NEGATED[node.operator.value], node.left, node.query, node.position))
+                return self._quantified(node, binder)
         assert_never(node)
 
     def _array_of_rows(self, node: ast.ArrayQuery, binder: Binder) -> Expression:
@@ -197,17 +201,36 @@ class SubqueryResults:
         column = self.column_for(aggregated, plan.OnlyValue(), ("ARRAY(", ")"), type_, nullable=True)
         return Coalesce((column, Constant((), type_)), type_)
 
-    def _any(self, binder: Binder, symbol: str, left: ast.Expression, query: ast.Query, position: int) -> Expression:
-        """`left symbol ANY (query)`."""
-        entries = left.entries if isinstance(left, ast.RowValue) else (left,)
+    def _quantified(self, node: ast.QuantifiedComparison, binder: Binder) -> Expression:
+        """`left symbol ANY (query)`, or ALL."""
+        calls, written, with_all = self._calls.qualified(node.schema), node.operator.value, node.quantifier is _ALL
+        symbol = _NEGATED[written] if with_all else written
+        entries = node.left.entries if isinstance(node.left, ast.RowValue) else (node.left,)
         if len(entries) > 1 and symbol != "=":
-            raise FeatureNotSupportedError("row values support only = ANY and <> ALL", position=position)
+            raise FeatureNotSupportedError("row values support only = ANY and <> ALL", position=node.position)
         bound = [binder.bind(entry) for entry in entries]
-        subquery = binder.subquery(query)
+        subquery = binder.subquery(node.query)
         if len(subquery.columns) != len(bound):
             many = "many" if len(subquery.columns) > len(bound) else "few"
-            raise SqlSyntaxError(f"subquery has too {many} columns", position=query.position)
-        return self._column_for_any(symbol, bound, subquery, position)
+            raise SqlSyntaxError(f"subquery has too {many} columns", position=node.query.position)
+        pairs = list(zip(bound, map(ColumnValue, subquery.columns), strict=True))
+        if any(calls.own_comparison(written, *pair, node.position) for pair in pairs):
+            tests = [calls.comparison(written, *pair, node.position) for pair in pairs]
+            return self._by_own_operators(tests, subquery, node)
+        return negated(self._column_for_any(calls, symbol, bound, subquery, node.position), with_all)
+
+    def _by_own_operators(
+        self, tests: Sequence[Call], subquery: plan.QueryNode, node: ast.QuantifiedComparison
+    ) -> Expression:
+        """No join can stand for a user's operator. So the sub-query's rows are gathered, and tested one by one."""
+        left, right = (row_value([test.arguments[side] for test in tests]) for side in (0, 1))
+        rows = plan.Project(subquery, (right,), (self._ids.column("row", right.type, nullable=False),))
+        aggregated = gathered(rows, self._ids, node.position)
+        array = self.column_for(
+            aggregated, plan.OnlyValue(), ("ARRAY(", ")"), aggregated.columns[0].type, nullable=True
+        )
+        function = rows_quantified_by(tuple(test.function for test in tests), with_all=node.quantifier is _ALL)
+        return Call(function, (left, array))
 
     def column_of_rows(self, call: Call, position: int) -> Expression:
         """The column for the values of a function that returns rows. Each value makes a row."""
@@ -217,11 +240,11 @@ class SubqueryResults:
             )
         if call.type is RECORD:
             raise FeatureNotSupportedError(
-                f"{call.function.name} needs a list of column definitions", position=position, hint="Call it in FROM."
+                f"{call.function.label} needs a list of column definitions", position=position, hint="Call it in FROM."
             )
         if call in self._known and not is_volatile(call):
             return self._known[call]
-        column = self._ids.column(call.function.name, call.type, nullable=True)
+        column = self._ids.column(call.function.label, call.type, nullable=True)
         self._known[call] = ColumnValue(column)
         self._pending.append(Pending(plan.ValueRows(((),), ()), EachRow(call.arguments, call.function), column))
         return ColumnValue(column)

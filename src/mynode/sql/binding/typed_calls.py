@@ -6,36 +6,39 @@ For example, `a + 1.5` with an INTEGER column `a` becomes `a::numeric + 1.5`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from copy import copy
 from functools import partial
-from typing import Final
+from typing import Final, Self
 
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
-    SqlError,
     SqlSyntaxError,
     UndefinedFunctionError,
 )
-from mynode.relation.names import INTERNAL
+from mynode.relation.names import INTERNAL, full_path, real_schema
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.coercion import as_regtype, beside_regtypes, coerce, common_type
 from mynode.sql.binding.late import CALLED, collations, routines, text_search
 from mynode.sql.binding.names import current_catalog
+from mynode.sql.binding.older_rules import by_older_rules, with_older_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.functions import json_oids
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.large_objects import WITH_EFFECTS
-from mynode.sql.functions.registry import resolve_function, resolve_operator
-from mynode.sql.plan.expressions import Call, Constant, Expression, ParameterValue
+from mynode.sql.functions.late import installed
+from mynode.sql.functions.registry import Search, resolve_function, resolve_operator
+from mynode.sql.plan.expressions import Call, Expression, ParameterValue
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.text import parse_text
 from mynode.values.types import (
     ANY,
     ANY_ARRAY,
     BIGINT,
     BIT,
+    BOOLEAN,
+    CITEXT,
     HSTORE,
     INTEGER,
     JSON,
@@ -54,6 +57,8 @@ from mynode.values.types import (
     SqlType,
 )
 
+ANYWHERE: Final = ""
+"""In place of a schema: the operator or function that belongs to the types, as for sorting. It is never a user's."""
 _COMPARISONS: Final = ("=", "<>", "<", "<=", ">", ">=")
 _CONCATENATED: Final = frozenset((BIT, VARBIT, JSONB, HSTORE, TSVECTOR, TSQUERY))
 _AS_ROUTINE: Final = (
@@ -73,18 +78,69 @@ class TypedCalls:
         collated: the results of COLLATE. Their collations override those of other operands.
     """
 
-    __slots__ = ("_parameters", "collated")
+    __slots__ = ("_parameters", "_schema", "collated")
 
     def __init__(self, parameters: ParameterTypes) -> None:
         self._parameters = parameters
+        self._schema: str | None = None
         self.collated: list[Expression] = []
+
+    def qualified(self, schema: str | None) -> Self:
+        """The same calls, with their names looked up in this schema, or `ANYWHERE`, instead of on the search path."""
+        if schema == self._schema:
+            return self
+        other = copy(self)
+        other._schema = schema
+        return other
+
+    def search(self, operands: Sequence[Expression]) -> Search:
+        """Where and how the registry looks for a function for these operands."""
+        schemas = full_path() if self._schema is None else (real_schema(self._schema),)
+        is_anywhere = self._schema == ANYWHERE or by_older_rules() or self.pinned is not None
+        return Search(None if is_anywhere else schemas, _has_untyped_parameter(operands))
+
+    @property
+    def pinned(self) -> frozenset[int] | None:
+        """See `ParameterTypes.routines`."""
+        return self._parameters.routines
+
+    def may_be_own(self, *symbols: str) -> bool:
+        """Whether a user-defined operator is among the candidates for one of these symbols."""
+        if self._schema == ANYWHERE or not (catalog := current_catalog()).routines or by_older_rules():
+            return False
+        return any(each.name in symbols for each in catalog.of_kind("operator"))
+
+    def own_operator(
+        self, symbol: str, operands: Sequence[Expression], position: int, node: object = None
+    ) -> Call | None:
+        """The call of the function of a user-defined operator; None unless such an operator fits best."""
+        if not self.may_be_own(symbol):
+            return None
+        return routines.bind_operator(symbol, self._schema, operands, self, position, node)
+
+    def own_comparison(self, symbol: str, left: Expression, right: Expression, position: int) -> Call | None:
+        """`own_operator` where the syntax needs a condition."""
+        own = self.own_operator(symbol, (left, right), position)
+        if own is not None and (own.type is not BOOLEAN or own.function.columns):
+            raise DatatypeMismatchError(f"operator {symbol} must yield boolean, not type {own.type}", position=position)
+        return own
+
+    def visible(self, operands: Sequence[Expression]) -> Sequence[Expression]:
+        """The operands as the operators that are found see them: without those of its extension, a CITEXT is a TEXT."""
+        singles = [each.type.element or each.type for each in operands]
+        if CITEXT not in singles or CITEXT.name in installed(self.search(()).schemas):
+            return operands
+        if all(each.type.element or each.type is UNKNOWN for each in operands):  # Arrays use their elements' order.
+            return operands
+        return [self.coerced(each, TEXT, CastLevel.IMPLICIT, 0) if each.type is CITEXT else each for each in operands]
 
     def agreed(self, operands: Sequence[Expression]) -> Sequence[Expression]:
         """The operands of one operation, with the collation that COLLATE has given to any of them."""
         return collations.agreed(self, operands) if self.collated and has_collations(operands) else operands
 
     def operator(self, symbol: str, operands: Sequence[Expression], positions: Sequence[int], position: int) -> Call:
-        """An operator with one or two operands. If one operand of `||` is text, the other one can have any type."""
+        """An operator that is built in or belongs to an extension. `||` joins a text with a value of any type."""
+        operands = self.visible(operands)
         if (
             has_collations(operands)
             and has_collations(operands := self.agreed(operands))
@@ -96,11 +152,9 @@ class TypedCalls:
         types = [operand.type for operand in operands]
         if symbol == "||" and not _has_own_concatenation(types) and any(type_ in (*TEXTS, UNKNOWN) for type_ in types):
             operands = [self.coerced(operand, TEXT, CastLevel.ASSIGNMENT, position) for operand in operands]
-        if symbol == "@@" and len(operands) == 2:
-            operands = self._as_in_the_release(operands, (JSONB, JSONPATH), position)
-        resolve = partial(
-            resolve_operator, symbol, position=position, untyped_parameter=_has_untyped_parameter(operands)
-        )
+        if symbol == "@@" and by_older_rules():
+            operands = with_older_types(operands, (JSONB, JSONPATH))
+        resolve = partial(resolve_operator, symbol, position=position, search=self.search(operands))
         function, operands = self._resolved(resolve, operands)
         return self.call_of(function, operands, positions)
 
@@ -110,11 +164,9 @@ class TypedCalls:
             return collations.on_plain_texts(
                 self, name, arguments, lambda plain: self.function(name, plain, positions, position)
             )
-        if name == "substring" and len(arguments) == 3:
-            arguments = arguments[0], *self._as_in_the_release(arguments[1:], (INTEGER, INTEGER), position)
-        resolve = partial(
-            resolve_function, name, position=position, untyped_parameter=_has_untyped_parameter(arguments)
-        )
+        if name == "substring" and by_older_rules():
+            arguments = *arguments[:1], *with_older_types(arguments[1:], (INTEGER, INTEGER))
+        resolve = partial(resolve_function, name, position=position, search=self.search(arguments))
         function, arguments = self._resolved(resolve, arguments)
         asks_session = function.takes_context and (not arguments or function.name == "current_setting")
         if (function.volatile or asks_session) and current_catalog().is_sandbox:
@@ -123,22 +175,6 @@ class TypedCalls:
             function = json_oids.for_function(function, tuple(each.type for each in arguments))
         call = self.call_of(function, arguments, positions)
         return text_search.with_objects(call) if arguments and function.parameters[0] in SEARCH_NAMES else call
-
-    def _as_in_the_release(
-        self, operands: Sequence[Expression], types: Sequence[SqlType], position: int
-    ) -> Sequence[Expression]:
-        """If no operand has a type, they get those of d7b95e6 if they can. PostgreSQL would take them as texts."""
-        if any(each.type is not UNKNOWN for each in operands):
-            return operands
-        self._parameters.needs_literals |= _has_untyped_parameter(operands)
-        pairs = list(zip(operands, types, strict=True))
-        try:
-            for operand, type_ in pairs:
-                if isinstance(operand, Constant) and operand.value is not None:
-                    parse_text(str(operand.value), type_)
-        except SqlError:
-            return operands
-        return [self.coerced(operand, type_, CastLevel.IMPLICIT, position) for operand, type_ in pairs]
 
     def _resolved(
         self, resolve: Callable[[Sequence[SqlType]], Function], operands: Sequence[Expression]
@@ -171,9 +207,9 @@ class TypedCalls:
     def compared(
         self, symbol: str, left: Expression, right: Expression, position: int
     ) -> tuple[Expression, Expression, Function]:
-        """Both operands of a comparison, cast to its types, and the function of the comparison."""
-        left, right = self.agreed((left, right))
-        function, (left, right) = self._resolved(partial(resolve_operator, symbol, position=position), (left, right))
+        """Both operands of a comparison that is not user-defined, cast to its types, and its function."""
+        resolve = partial(resolve_operator, symbol, position=position, search=self.search(()))
+        function, (left, right) = self._resolved(resolve, self.agreed(self.visible((left, right))))
         sides = [
             self.coerced(side, wanted, CastLevel.IMPLICIT, position)
             for side, wanted in zip((left, right), function.parameters, strict=True)
@@ -182,6 +218,8 @@ class TypedCalls:
 
     def comparison(self, symbol: str, left: Expression, right: Expression, position: int) -> Call:
         """`left symbol right`, where the symbol is `=`, `<>`, `<`, `<=`, `>` or `>=`."""
+        if (own := self.own_comparison(symbol, left, right, position)) is not None:
+            return own
         left, right, function = self.compared(symbol, left, right, position)
         return Call(function, (left, right))
 

@@ -19,6 +19,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.binding.aggregate_calls import aggregate_call, finished, names_aggregate
 from mynode.sql.binding.coercion import coerce, matching_type
+from mynode.sql.binding.late import routines
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.functions.range_offsets import RANGE_OFFSETS
@@ -87,7 +88,7 @@ class Windows:
             filter_ = None if node.filter is None else self._binder.condition(node.filter, "FILTER")
         bound = self._find(over) if isinstance(over, ast.Identifier) else self._bound(over)
         window, frame = bound.window, bound.frame or DEFAULT_FRAME
-        if names_aggregate(node):
+        if names_aggregate(node) and not (node.name in WINDOW_FUNCTIONS and routines.is_built_in_call(node, arguments)):
             call = aggregate_call(self._calls, node, arguments, (), filter_)
             given = tuple(argument for argument in (call.argument, call.second) if argument is not None)
             return finished(call.aggregate, WindowCall(call.aggregate, given, filter_, window, frame, call.type))

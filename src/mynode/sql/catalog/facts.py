@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import islice
+from itertools import filterfalse, islice
 from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
@@ -16,11 +16,11 @@ from mynode.mvcc.overlay import size_of_range
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
-from mynode.relation.names import SearchPath, is_temporary, real_schema, search_path
+from mynode.relation.names import SearchPath, full_path, is_temporary, real_schema, search_path
 from mynode.relation.schema import Index, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
 from mynode.sql.binding.late import large_objects, partitions, policies, routines, writable_views
-from mynode.sql.binding.names import built_in_prefix
+from mynode.sql.binding.names import built_in_prefix, visible_type
 from mynode.sql.binding.privileges import current_role, database_named, is_restricted
 from mynode.sql.catalog.definitions import (
     check_condition_text,
@@ -50,8 +50,6 @@ from mynode.values.types import (
     Row,
     SqlType,
     extension_of,
-    is_later_name,
-    type_named,
     type_of_oid,
 )
 
@@ -126,9 +124,9 @@ class CatalogFacts:
 
     def _in_schemas(self, table: tuple[str, int], schema: str | None, name: str) -> list[int]:
         """The oids of the types or functions with this name in the schema, or in the order of the search path."""
-        path = (PG_CATALOG, *search_path()) if schema is None else (real_schema(schema),)
-        if table is _TYPES and schema is None and is_later_name(name.removeprefix("_")):
-            path = (*search_path(), PG_CATALOG)
+        path = full_path() if schema is None else (real_schema(schema),)
+        if table is _FUNCTIONS and schema is None:
+            path = tuple(filterfalse(is_temporary, path))
         rows = system_rows_with(*table, name, self._objects)
         return [int(str(row[0])) for each in path for row in rows if row[2] == self._objects.schemas.get(each)]
 
@@ -192,14 +190,13 @@ class CatalogFacts:
                 return prefix + quoted(rows.relation.name) + ("" if oid == rows.oid else "[]")
             for schema, type_ in user_types(self._objects.catalog):
                 if oid in (type_.oid, type_.array_oid):
-                    is_hidden = type_named(type_.name.upper()) and not is_later_name(type_.name)
-                    is_visible = schema.name in search_path() and not is_hidden
-                    prefix = "" if is_visible else f"{quoted(schema.name)}."
-                    return prefix + quoted(type_.name) + ("" if oid == type_.oid else "[]")
+                    return visible_type(schema.name, type_.name, self._objects.catalog) + "[]" * (oid != type_.oid)
             known = type_of_oid(oid)
             return format_type(oid, None) if oid in PSEUDO_TYPES or (known and extension_of(known)) else None
         if kind is REGPROCEDURE and (row := self._row(_FUNCTIONS[0], oid)):
-            return f"{quoted(row['proname'])}({self._parameter_types(row, ',')})"
+            is_found = self.function_oid(None, row["proname"], tuple(row["proargtypes"])) == oid
+            prefix = "" if is_found else f"{self.name_of(REGNAMESPACE, row['pronamespace'])}."
+            return f"{prefix}{quoted(row['proname'])}({self._parameter_types(row, ',')})"
         table, ordinal = _NAMED.get(kind, _FUNCTIONS)
         found = system_rows_with(table, 0, oid, self._objects)
         return quoted(str(found[0][ordinal])) if found else None

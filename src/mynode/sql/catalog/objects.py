@@ -23,7 +23,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import FIRST_OID, Catalog
-from mynode.relation.names import RelationKey, name_of, real_schema, relation_key, schema_of, search_path
+from mynode.relation.names import RelationKey, full_path, name_of, real_schema, relation_key, schema_of
 from mynode.relation.schema import (
     Check,
     ForeignKey,
@@ -176,7 +176,7 @@ class CatalogObjects:
 
     def relation(self, schema: str | None, name: str) -> Relation | None:
         """The relation with this name. Without a schema, it is looked up on the session's search path."""
-        schemas = (PG_CATALOG, *search_path()) if schema is None else (real_schema(schema),)
+        schemas = full_path() if schema is None else (real_schema(schema),)
         return next((found for searched in schemas if (found := self._named(searched, name))), None)
 
     def is_visible(self, relation: Relation) -> bool:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import UndefinedTableError
-from mynode.relation.names import search_path
+from mynode.relation.names import full_path, schema_of
 from mynode.relation.roles import identity
 from mynode.sql import plan
 from mynode.sql.binding.late import extensions, partitions, policies, routines
@@ -94,13 +94,13 @@ _WITH_DEFINITIONS: Final = frozenset(
 def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> plan.CatalogRows | None:
     """The scan of the system table with this name, if there is one. Raises `UndefinedTableError`.
 
-    Tables of `pg_catalog` need no schema, unless there is a table with the same name on the search path.
+    The search path decides between it and a user's table of the same name.
     """
-    if name.schema is None and tables.has(name):
-        return None
-    path = (PG_CATALOG, *(schema for schema in search_path() if schema in VIRTUAL_SCHEMAS))
+    path = [schema for schema in full_path() if schema in VIRTUAL_SCHEMAS]
     names = [f"{schema}.{name.name}" for schema in (path if name.schema is None else (name.schema,))]
     full_name = next((candidate for candidate in names if candidate in system_tables()), names[0])
+    if name.schema is None and tables.has(name) and not _comes_first(full_name, name, tables):
+        return None
     found = system_tables().get(full_name)
     if found is None:
         if name.schema not in VIRTUAL_SCHEMAS:
@@ -111,6 +111,13 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
     # Joins make most of these columns nullable anyway; copying hundreds of them takes longer than the query.
     columns = tuple(ids.column(column.name, column.type, nullable=True) for column in found.columns)
     return plan.CatalogRows(full_name, columns)
+
+
+def _comes_first(full_name: str, name: ast.TableName, tables: TableNames) -> bool:
+    """Whether a system table hides the user's table of this name. One that PostgreSQL's catalog lacks never does."""
+    if full_name not in system_tables() or name.name in ("mynode_progress", "pg_stat_statements") or tables.bound(name):
+        return False
+    return full_path().index(full_name.partition(".")[0]) < full_path().index(schema_of(tables.key(name)))
 
 
 def filling_of(name: str) -> Filling | None:

@@ -7,7 +7,7 @@ from typing import Final
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, UndefinedObjectError
 from mynode.relation.extensions import Additions, Collation
-from mynode.relation.names import INTERNAL, real_schema, search_path
+from mynode.relation.names import INTERNAL, full_path, real_schema
 from mynode.sql.collations.locales import rules_of
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import current_additions
@@ -43,7 +43,7 @@ def all_collations(additions: Additions) -> tuple[Collation, ...]:
 
 def look_up(additions: Additions, name: ast.CollationName) -> Collation | None:
     """The collation with this name, if there is one in its schema or on the search path."""
-    schemas = (INTERNAL, *search_path()) if name.schema is None else (real_schema(name.schema),)
+    schemas = full_path() if name.schema is None else (real_schema(name.schema),)
     named = {each.schema: each for each in all_collations(additions) if each.name == name.name}
     return next(filter(None, map(named.get, schemas)), None)
 

@@ -19,6 +19,7 @@ class Function:
     """An operator, function or cast for one list of argument types.
 
     Attributes:
+        name: the optimizer knows built-in functions by it. So that of a routine is its id; users see `label`.
         inline: Python source that does the same as `implementation`, for speed: `({0} + {1})`. {0}, {1}, … are the
             arguments, {t} and {u} are unused local names, and {f} is the implementation.
         strict: if an argument is NULL, the result is NULL, and the implementation is not called.
@@ -52,6 +53,11 @@ class Function:
     routine: Routine | None = None
     extension: str | None = None
     is_query: bool = False
+
+    @property
+    def label(self) -> str:
+        """The name for results, messages and EXPLAIN."""
+        return self.name if self.routine is None else self.routine.name
 
     def parameters_for(self, count: int) -> tuple[SqlType, ...]:
         """The types of the parameters for a call with `count` arguments; fewer if it does not accept that many."""

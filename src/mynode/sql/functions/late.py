@@ -1,14 +1,13 @@
 """The functions and operators that a node imports on first use: rare ones, full-text search, and extensions.
 
 The registry asks for the `BUILT_IN` ones whenever it meets their names. The others share names such as `=` and `||`
-with everyday functions, so it asks for them only if nothing else fits a call, or if an argument has a late type. The
-members of an installed extension can be used even if its schema is not on the search path.
+with everyday functions, so it asks for them only if nothing else fits a call, or if an argument has a late type.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cache
@@ -117,10 +116,10 @@ def using(additions: Additions) -> Iterator[None]:
         _ADDITIONS.reset(token)
 
 
-def installed() -> tuple[str, ...]:
-    """The names of the extensions that the statement can use."""
+def installed(schemas: Container[str] | None = None) -> tuple[str, ...]:
+    """The names of the extensions in these schemas, or in any."""
     extensions = _ADDITIONS.get().extensions
-    return tuple([each.name for each in extensions]) if extensions else ()
+    return tuple([each.name for each in extensions if schemas is None or each.schema in schemas]) if extensions else ()
 
 
 @cache

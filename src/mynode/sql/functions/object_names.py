@@ -1,6 +1,6 @@
 """Converts names of catalog objects to numbers and back: `'city'::regclass`, `16384::regclass`, `to_regtype('int')`.
 
-Types are known without the catalog. All other objects are looked up in `ExecutionContext.facts`.
+Types named by keywords are known without the catalog. All other objects are looked up in `ExecutionContext.facts`.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ from mynode.values.types import (
     REGPROCEDURE,
     REGTYPE,
     TEXT,
+    TYPE_KEYWORDS,
     ObjectId,
     SqlType,
     extension_of,
-    is_later_name,
     type_from_text,
     type_of_oid,
 )
@@ -136,16 +136,16 @@ def _own_name(context: _Context, text: str) -> tuple[str | None, str]:
 def _find_type(context: _Context, text: str) -> ObjectId | None:
     """The type with this name in SQL, such as `double precision[]`, or in `pg_type`, such as `pg_catalog._float8`."""
     name, brackets = _ARRAY_BOUNDS.subn("", text.strip())
-    spelled = _PADDING.sub("", " ".join(name.split())).removeprefix("pg_catalog.")
-    found = type_from_text(spelled + "[]" * brackets)
-    can_be_hidden = is_later_name(name) and " " not in name
+    spelled = _PADDING.sub("", " ".join(name.split()))
+    found = type_from_text(spelled.removeprefix("pg_catalog.") + "[]" * brackets)
+    can_be_hidden = spelled.isidentifier() and spelled.lower() not in TYPE_KEYWORDS
     if found is not None and extension_of(found) is None and not can_be_hidden:
         return ObjectId(found.oid, _name_of_built_in(context, found.base))
     if read_name(name) is None and _WITH_DATABASE.fullmatch(name) is None:
         return None
     schema, own = _own_name(context, name)
     oid = context.facts().find(REGTYPE, schema, own)
-    if oid is None and found is not None and can_be_hidden:
+    if oid is None and found is not None and extension_of(found) is None:
         return ObjectId(found.oid, _name_of_built_in(context, found.base))
     if brackets and oid is not None:
         oid = context.facts().array_oid(oid)
@@ -163,8 +163,8 @@ def named_object(context: _Context, kind: SqlType, oid: int) -> ObjectId:
 
 
 def _name_of_built_in(context: _Context, type_: SqlType) -> str:
-    can_be_hidden = is_later_name((type_.element or type_).name)
-    return context.facts().format_type(type_.oid, None) if can_be_hidden else str(type_)
+    shown = context.facts().format_type(type_.oid, None)
+    return shown if shown.startswith("pg_catalog.") else str(type_)
 
 
 @cache

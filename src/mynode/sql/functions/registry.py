@@ -7,13 +7,15 @@ The rules are those of PostgreSQL (chapter 10 of its manual, "Type Conversion").
 3. Of these, keep those with the most preferred types, such as TEXT or DOUBLE PRECISION, where a cast is needed.
 4. For constants without a type, prefer TEXT, then a type category that all candidates share, then the type that all
    other arguments have.
-5. If several are left, the call is ambiguous, unless those with the types of d7b95e6 all do the same work.
+5. If several are left, the call is ambiguous, unless they all do the same work.
 
 For example, `abs` exists for SMALLINT, INTEGER, BIGINT, NUMERIC, REAL and FLOAT. `abs(1)` is an exact match. `abs('1')`
 chooses FLOAT, the preferred type of numbers.
 
 For operators, an operand without a type is first tried with the type of the other operand. A REAL with another number
 type is a FLOAT.
+
+If users have defined functions or operators of the name, `routines.resolution` first decides if one is meant.
 
 Two rules differ from PostgreSQL. If a parameter has no type yet, rule 3 does not apply, because its value will suggest
 a better type. And if nothing else fits, a BIGINT is accepted for an INTEGER, as in `substr(name, n)`: columns that old
@@ -27,10 +29,11 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial, reduce
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from mynode.base.process.imports import LateModule
-from mynode.base.sql_errors import AmbiguousFunctionError, IndeterminateCollationError, UndefinedFunctionError
+from mynode.base.sql_errors import AmbiguousFunctionError, IndeterminateCollationError, SqlError, UndefinedFunctionError
+from mynode.relation.names import SearchPath
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
 from mynode.sql.functions.aggregates import ORDERED_SETS, extreme_of
 from mynode.sql.functions.arithmetic import ARITHMETIC
@@ -153,29 +156,53 @@ _AGGREGATE_NAMES: Final = ORDERED_SETS | _RANGE_AGGREGATES | {aggregate.name for
 _OF_PAIRS: Final = frozenset(aggregate.name for aggregate in AGGREGATES if aggregate.second is not None)
 
 
+class Search(NamedTuple):
+    """Where a name is looked up.
+
+    Attributes:
+        schemas: None for all of them, as for the operator that belongs to a type.
+        untyped_parameter: whether an argument is a parameter without a type.
+    """
+
+    schemas: SearchPath | None = None
+    untyped_parameter: bool = False
+
+    def among(self, functions: Sequence[Function]) -> Sequence[Function]:
+        """The functions without the built-in ones, if only another schema is searched."""
+        if self.schemas is None or BUILT_IN in self.schemas:
+            return functions
+        return [each for each in functions if each.extension is not None]
+
+
+_EVERYWHERE: Final = Search()
+
+
 def all_functions() -> Sequence[Function]:
     """The built-in functions and operators, without those of full-text search. Raises `LoadError`."""
     return (*_LOADED, *members(BUILT_IN))
 
 
-def resolve_operator(
-    symbol: str, types: Sequence[SqlType], position: int, *, untyped_parameter: bool = False
-) -> Function:
+def resolve_operator(symbol: str, types: Sequence[SqlType], position: int, search: Search = _EVERYWHERE) -> Function:
     """The operator for one or two operand types. Raises `UndefinedFunctionError` or `AmbiguousFunctionError`."""
     if any(type_.collation for type_ in types):
         types = _of_one_collation(symbol, types, position)
-    chosen = _operators_for(symbol, tuple(types), untyped_parameter, installed())
+    chosen = search.among(_operators_for(symbol, tuple(types), search.untyped_parameter, installed(search.schemas)))
     if len(chosen) == 1:
         return chosen[0]
+    raise undefined_operator(symbol, types, position, is_ambiguous=bool(chosen))
+
+
+def undefined_operator(symbol: str, types: Sequence[SqlType], position: int, *, is_ambiguous: bool) -> SqlError:
+    """The error for operands that fit no operator, or several."""
     operands = f"{types[0]} {symbol} {types[1]}" if len(types) == 2 else f"{symbol} {types[0]}"
-    if chosen:
-        raise AmbiguousFunctionError(
+    if is_ambiguous:
+        return AmbiguousFunctionError(
             f"operator is not unique: {operands}",
             position=position,
             hint="Could not choose a best candidate operator. You might need to add explicit type casts.",
         )
     hint = "No operator matches the given name and argument types. You might need to add explicit type casts."
-    raise UndefinedFunctionError(
+    return UndefinedFunctionError(
         f"operator does not exist: {operands}",
         position=position,
         hint="Use AND." if symbol == "&&" and BOOLEAN in types else hint,
@@ -195,11 +222,9 @@ def _of_one_collation(symbol: str, types: Sequence[SqlType], position: int) -> S
     return [first if is_comparison and find_cast(type_, first, CastLevel.IMPLICIT) else type_ for type_ in types]
 
 
-def resolve_function(
-    name: str, types: Sequence[SqlType], position: int, *, untyped_parameter: bool = False
-) -> Function:
+def resolve_function(name: str, types: Sequence[SqlType], position: int, search: Search = _EVERYWHERE) -> Function:
     """The function for arguments of these types. Raises `UndefinedFunctionError` or `AmbiguousFunctionError`."""
-    chosen = _functions_for(name, tuple(types), untyped_parameter, installed())
+    chosen = search.among(_functions_for(name, tuple(types), search.untyped_parameter, installed(search.schemas)))
     if len(chosen) == 1:
         return chosen[0]
     if chosen:
@@ -306,7 +331,7 @@ def _functions_for(
     candidates = _candidates(_FUNCTIONS.get(name, ()), name, types)
     plain = tuple(map(_plain, types))
     chosen = _choose_or_narrow(candidates, plain, untyped_parameter)
-    if len(chosen) > 1:  # Later overloads must not make a call of d7b95e6 ambiguous.
+    if len(chosen) > 1:  # Those for the types that d7b95e6 lacked must not make its stored calls ambiguous.
         earlier = [each for each in chosen if not any(is_later_name(type_.name) for type_ in each.parameters)]
         earlier = choose(earlier, plain, untyped_parameter) if len(earlier) < len(chosen) else earlier
         if len({each.implementation for each in earlier}) == 1 and len({each.result for each in earlier}) == 1:
@@ -368,21 +393,31 @@ def _choose_or_narrow(
     return choose(candidates, [INTEGER if type_ is BIGINT else type_ for type_ in types], untyped_parameter)
 
 
-def choose(candidates: Iterable[Function], types: Sequence[SqlType], untyped_parameter: bool) -> list[Function]:
-    """The candidates that are left after rule 4: none if nothing fits, several if the call is ambiguous."""
-    best = [function for function in candidates if _accepts(function, types)]
-    ordinals = range(len(types))
+def choose(
+    candidates: Iterable[Function],
+    types: Sequence[SqlType],
+    untyped_parameter: bool,
+    accepts: Callable[[Function, Sequence[SqlType]], bool] | None = None,
+) -> list[Function]:
+    """The candidates that are left after rule 4: none if nothing fits, several if the call is ambiguous.
+
+    `accepts` stands for rule 1, if that must know more than the built-in casts.
+    """
+    accepts = accepts or _accepts
+    best = [function for function in candidates if accepts(function, types)]
+    types, ordinals = [each.base for each in types], range(len(types))
     best = _most(best, len(types), lambda wanted: sum(wanted[ordinal] is types[ordinal] for ordinal in ordinals))
     if not untyped_parameter:
         best = _most(
             best, len(types), lambda wanted: sum(_prefers(wanted[ordinal], types[ordinal]) for ordinal in ordinals)
         )
-    for ordinal in ordinals:
-        if types[ordinal] is UNKNOWN and len(best) > 1:
-            best = _of_best_category(best, ordinal, untyped_parameter)
+    if len(best) > 1 and UNKNOWN in types:
+        at_each = [_of_best_category(best, at, untyped_parameter) for at in ordinals if types[at] is UNKNOWN]
+        if all(at_each) or untyped_parameter:
+            best = [function for function in best if all(function in each for each in at_each if each)] or best
     known = set(types) - {UNKNOWN}
-    if len(best) > 1 and len(known) == 1 and not untyped_parameter:
-        fitting = [function for function in best if _accepts(function, [*known] * len(types))]
+    if len(best) > 1 and len(known) == 1 and UNKNOWN in types and not untyped_parameter:
+        fitting = [function for function in best if accepts(function, [*known] * len(types))]
         return fitting if len(fitting) == 1 else best
     return best
 
@@ -400,7 +435,10 @@ def _prefers(wanted: SqlType, given: SqlType) -> bool:
 
 
 def _of_best_category(candidates: list[Function], ordinal: int, untyped_parameter: bool) -> list[Function]:
-    """Rule 4 for an untyped argument: prefer TEXT, or else the preferred type of a category that all share."""
+    """Rule 4 for an untyped argument: prefer TEXT, or else the preferred type of a category that all share.
+
+    None is left if they have no such category.
+    """
     wanted = {function: function.parameters_for(ordinal + 1)[ordinal] for function in candidates}
     categories = {type_.category for type_ in wanted.values()}
     if Category.STRING in categories:
@@ -408,7 +446,7 @@ def _of_best_category(candidates: list[Function], ordinal: int, untyped_paramete
     elif len(categories) == 1 and not untyped_parameter:
         (category,) = categories
     else:
-        return candidates
+        return []
     fitting = [function for function in candidates if wanted[function].category is category]
     preferred = [function for function in fitting if wanted[function].preferred]
     return preferred or fitting

@@ -144,7 +144,7 @@ def _window_call(call: WindowCall) -> str:
 
 
 def _call(call: Call) -> str:
-    name, arguments = call.function.name, call.arguments
+    name, arguments = call.function.label, call.arguments
     if call.function.is_query:
         return name
     if name.startswith(CAST_SYMBOL):

@@ -5,6 +5,8 @@ For example, `price * 2` with an INTEGER column becomes
     Call(multiply, (ColumnValue(price), Constant(2, INTEGER)))          of type INTEGER
 
 Conditions have three values: TRUE, FALSE and NULL, which is None here. Expressions are immutable and compared by value.
+
+`type` has no modifiers and no domain. Those are in `declared`, which only `binding.whole_types` reads.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ class PlanColumn:
         source: the name or alias of its table; None for a computed column.
         nullable: False if it certainly holds no NULL.
         deferred: it can hold a `Deferred` error, which is raised only if the value is used.
-        declared: its type with modifiers, if it comes straight from a table's column or from a cast.
+        declared: its whole type, with modifiers and domain, if the binder knows more than `type`.
         in_branch: it is deferred because of CASE, OR or the like. After a mere AND, or at the start of CASE or
             COALESCE, its sub-query may become a join.
         origin: the table's column whose values it has, for PostgreSQL's clients.
@@ -56,7 +58,12 @@ class PlanColumn:
 
     @property
     def declared_type(self) -> SqlType:
-        """The type that clients see, and that a view or table made from the query gets: VARCHAR(20), for example."""
+        """The type that clients see: VARCHAR(20), for example."""
+        return self.whole_type.plain
+
+    @property
+    def whole_type(self) -> SqlType:
+        """The type that a view or table made from the query gets. It can be a domain."""
         return self.declared if self.declared is not None and self.declared.base is self.type else self.type
 
 
@@ -72,6 +79,7 @@ class Constant(_Leaf):
 
     value: Value
     type: SqlType
+    declared: SqlType | None = None
 
     def __eq__(self, other: object) -> bool:
         pause_if_due()
@@ -112,6 +120,7 @@ class ParameterValue(_Leaf):
 
     number: int
     type: SqlType
+    declared: SqlType | None = None
 
     def __eq__(self, other: object) -> bool:
         pause_if_due()
@@ -127,6 +136,7 @@ class Call(Frozen):
 
     function: Function
     arguments: tuple[Expression, ...]
+    declared: SqlType | None = None
 
     @property
     def type(self) -> SqlType:
@@ -382,7 +392,7 @@ def with_children(expression: Expression, parts: Sequence[Expression]) -> Expres
     """A copy of the expression with new children, given in the order of `children`."""
     match expression:
         case Call():
-            return Call(expression.function, tuple(parts))
+            return Call(expression.function, tuple(parts), expression.declared)
         case _Leaf() | CaseValue() | PreviousValue():
             return expression
         case Chain():

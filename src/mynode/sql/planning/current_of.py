@@ -18,7 +18,7 @@ from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
-from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import And, Call, ColumnValue, Expression
 from mynode.values.types import BYTEA, TEXT, Row, Value
@@ -37,7 +37,9 @@ def is_current(scan: plan.Scan, cursor: Expression, calls: TypedCalls, tables: T
     find = partial(_current_key, table, tuple(row_prefix(each.id) for each in stored))
     if table.primary_key is None or table.partitioning is not None:
         key = Function("current_key", (TEXT,), BYTEA, find, takes_context=True)
-        return calls.comparison("=", ColumnValue(replace(scan.columns[-1], type=BYTEA)), Call(key, (cursor,)), 0)
+        return calls.qualified(ANYWHERE).comparison(
+            "=", ColumnValue(replace(scan.columns[-1], type=BYTEA)), Call(key, (cursor,)), 0
+        )
     rows = TableRows(table)
 
     def value(ordinal: int, context: _Context, name: str) -> Value:
@@ -48,7 +50,7 @@ def is_current(scan: plan.Scan, cursor: Expression, calls: TypedCalls, tables: T
     for ordinal in table.primary_key.columns:
         column = scan.table_columns[ordinal]
         part = Function("current_of", (TEXT,), column.type, partial(value, ordinal), nullable=True, takes_context=True)
-        tests.append(calls.comparison("=", ColumnValue(column), Call(part, (cursor,)), 0))
+        tests.append(calls.qualified(ANYWHERE).comparison("=", ColumnValue(column), Call(part, (cursor,)), 0))
     return tests[0] if len(tests) == 1 else And(tuple(tests))
 
 

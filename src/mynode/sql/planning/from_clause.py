@@ -178,10 +178,10 @@ class FromPlanner:
         calls = _with_definitions(calls, reference)
         pending = binder.take_pending()
         columns: list[PlanColumn] = []
-        name = reference.alias or calls[0].function.name
+        name = reference.alias or calls[0].function.label
         for call in calls:
-            returned = call.function.columns or ((call.function.name, call.type),)
-            if len(returned) == 1 and len(calls) == 1 and returned[0][0] == call.function.name:
+            returned = call.function.columns or ((call.function.label, call.type),)
+            if len(returned) == 1 and len(calls) == 1 and returned[0][0] == call.function.label:
                 returned = ((name, returned[0][1]),)
             columns += [self._ids.column(column, type_, nullable=True) for column, type_ in returned]
         if reference.with_ordinality:
@@ -419,11 +419,11 @@ def _current_row(
 
 def _single_calls(call: ast.FunctionCall) -> Iterator[ast.FunctionCall]:
     """In FROM, `unnest(a, b)` means `ROWS FROM (unnest(a), unnest(b))`."""
-    if call.name != "unnest" or len(call.arguments) < 2:
+    if call.name != "unnest" or call.schema or len(call.arguments) < 2:
         yield call
         return
     for argument in call.arguments:
-        yield replace(call, arguments=(argument,), position=argument.position)
+        yield replace(call, arguments=(argument,), position=argument.position, is_built_in=True)
 
 
 def _with_definitions(calls: list[Call], reference: ast.FunctionTable) -> list[Call]:
@@ -440,7 +440,7 @@ def _with_definitions(calls: list[Call], reference: ast.FunctionTable) -> list[C
     columns = tuple(zip(names, map(resolve_type, reference.types), strict=True))
     if calls[0].function.routine:
         return [routines.with_columns(calls[0], columns)]
-    return [replace(calls[0], function=with_columns(calls[0].function.name, columns))]
+    return [replace(calls[0], function=with_columns(calls[0].function.label, columns))]
 
 
 def _all_outer(expression: Expression) -> Expression:

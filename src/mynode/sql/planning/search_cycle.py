@@ -21,6 +21,7 @@ from dataclasses import replace
 
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import DuplicateColumnError, FeatureNotSupportedError, SqlSyntaxError
+from mynode.sql.binding.typed_calls import ANYWHERE
 from mynode.sql.planning.select_list import HIDDEN
 from mynode.sql.syntax import ast
 
@@ -47,7 +48,7 @@ def with_tracks(table: ast.CommonTable, terms: ast.SetOperation, names: Sequence
     where = select.where
     if table.cycle is not None:
         mark = ast.ColumnReference(name, HIDDEN + table.cycle.mark.name, at)
-        goes_on: ast.Expression = ast.Binary(ast.BinaryOperator.NOT_EQUAL, mark, table.cycle.value, at)
+        goes_on: ast.Expression = ast.Binary(ast.BinaryOperator.NOT_EQUAL, mark, table.cycle.value, at, ANYWHERE)
         where = goes_on if where is None else ast.Logical(ast.LogicalOperator.AND, (where, goes_on), at)
     inner = replace(select, items=(*select.items, *passed), where=where)
     hidden = [track.name for track in tracks]
@@ -67,7 +68,7 @@ def _search(table: ast.CommonTable, names: Sequence[str]) -> Iterator[_Track]:
     _check(search.name, "search sequence", names)
     before, columns = ast.ColumnReference(None, HIDDEN + search.name.name, at), _columns(search.by, "search", names)
     if search.breadth_first:
-        depth = ast.Binary(ast.BinaryOperator.ADD, ast.Field(before, "f1", at), ast.IntegerLiteral(1, at), at)
+        depth = ast.Binary(ast.BinaryOperator.ADD, ast.Field(before, "f1", at), ast.IntegerLiteral(1, at), at, ANYWHERE)
         start: ast.Expression = ast.RowValue((ast.IntegerLiteral(0, at), *columns), at)
         yield _Track(before.column, start, ast.RowValue((depth, *columns), at))
     else:
@@ -94,7 +95,7 @@ def _cycle(table: ast.CommonTable, names: Sequence[str]) -> Iterator[_Track]:
 
 def _path(before: ast.ColumnReference, row: ast.RowValue) -> _Track:
     """An array of all rows that led to this one."""
-    following = ast.Binary(ast.BinaryOperator.CONCATENATE, before, row, row.position)
+    following = ast.Binary(ast.BinaryOperator.CONCATENATE, before, row, row.position, ANYWHERE)
     return _Track(before.column, ast.ArrayValue((row,), row.position), following)
 
 

@@ -17,12 +17,12 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.column_names import implied_name
-from mynode.sql.binding.names import resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending, operands, parted
 from mynode.sql.binding.twins import Twins
+from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, SortKey, columns_in, is_nullable
 from mynode.sql.plan.result import NO_ORIGIN
 from mynode.sql.planning.grouping import aggregate_calls
@@ -35,17 +35,16 @@ HIDDEN: Final = "\0"
 
 
 class Output(Frozen):
-    """One column of a select list. `cast` is the type with its modifiers, if the item is a cast."""
+    """One column of a select list. `whole` is the whole type of the value as it was bound, before any grouping."""
 
     name: str
     value: Expression
-    cast: SqlType | None = None
+    whole: SqlType | None = None
 
     def column(self, ids: ColumnIds) -> PlanColumn:
         """A new column for its values."""
-        value, declared, origin = self.value, self.cast, NO_ORIGIN
-        if isinstance(value, ColumnValue):
-            declared, origin = declared or value.column.declared, value.column.origin
+        value, declared = self.value, self.whole or whole_type(self.value)
+        origin = value.column.origin if isinstance(value, ColumnValue) else NO_ORIGIN
         return ids.column(self.name, value.type, nullable=is_nullable(value), declared=declared, origin=origin)
 
 
@@ -95,17 +94,16 @@ def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Outpu
         columns = [column for column in known if not column.name.startswith(HIDDEN)]
         binder.bare_columns.extend((column, item.position) for column in columns)
         note_columns(columns)
-        return [Output(column.name, ColumnValue(column)) for column in columns]
+        return [Output(column.name, ColumnValue(column), column.whole_type) for column in columns]
     if isinstance(item.expression, ast.Field) and item.expression.name is None:
         return _entries(binder.row_to_take_apart(item.expression), item.position)
     value = binder.bind(item.expression)
-    cast = resolve_type(item.expression.type) if isinstance(item.expression, ast.Cast) else None
-    return [Output(item.alias or implied_name(item.expression), value, cast)]
+    return [Output(item.alias or implied_name(item.expression), value, whole_type(value))]
 
 
 def _entries(row: Expression, position: int) -> list[Output]:
     note_columns(columns_in(row))
-    return [Output(name, entry) for name, entry in all_entries(row, position)]
+    return [Output(name, entry, whole_type(entry)) for name, entry in all_entries(row, position)]
 
 
 def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, clause: str = "ORDER BY") -> Expression:

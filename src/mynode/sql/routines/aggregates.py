@@ -14,9 +14,8 @@ from typing import Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
-from mynode.base.sql_errors import DatatypeMismatchError, InvalidFunctionDefinitionError, UndefinedFunctionError
+from mynode.base.sql_errors import DatatypeMismatchError, InvalidFunctionDefinitionError
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import INTERNAL, search_path
 from mynode.relation.routines import Aggregation, Routine, TypeReference
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import CALLED
@@ -25,12 +24,11 @@ from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import session_context
-from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Aggregate, Function
-from mynode.sql.functions.registry import is_aggregate, resolve_aggregate
-from mynode.sql.plan.expressions import Call, Expression
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression
 from mynode.sql.routines import syntax
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
@@ -40,17 +38,16 @@ from mynode.sql.routines.data_types import (
     referenced_type,
     type_text,
 )
-from mynode.sql.routines.resolution import Choice, arguments_of, candidates_for, chosen
+from mynode.sql.routines.resolution import Choice, argument_types, arguments_of, candidates_for, chosen
 from mynode.sql.syntax import ast
 from mynode.values.records import Record
 from mynode.values.text import parse_text
-from mynode.values.types import ANY_ARRAY, INET, Category, SqlType, Value, array_of
+from mynode.values.types import ANY_ARRAY, INET, SqlType, Value, array_of
 
 _NO_VALUE: Final = ()
 """The state before the first row, without INITCOND. Other states are tuples of one value."""
 _STAND_IN: Final = INET
 """Stands for `anyelement` while a definition is checked. Only a polymorphic function is likely to accept it."""
-_WITH_EXTREMES: Final = (Category.NUMBER, Category.STRING, Category.TIME, Category.INTERVAL, Category.NETWORK)
 
 
 def names_aggregate(node: ast.FunctionCall) -> bool:
@@ -58,41 +55,13 @@ def names_aggregate(node: ast.FunctionCall) -> bool:
     return any(each.aggregation is not None for each in candidates_for(node, current_catalog()))
 
 
-def _is_taken(name: str, given: Sequence[SqlType]) -> bool:
-    """Whether PostgreSQL has an aggregate for exactly these types. Only such an aggregate comes before a user's."""
-    if not given:
-        return name == "count"
-    if name in ("array_agg", "any_value") or (name in ("min", "max") and given[0].category not in _WITH_EXTREMES):
-        return False
-    try:
-        found = resolve_aggregate(name, given, 0)
-    except UndefinedFunctionError:
-        return False
-    return list(filter(None, (found.parameter, found.second))) == given
-
-
-def _precedes_built_in(node: ast.FunctionCall) -> bool:
-    """Whether the search path names pg_catalog, and a schema before it has a routine of this name."""
-    path = search_path()
-    earlier = path[: path.index(INTERNAL)] if INTERNAL in path else ()
-    return any(each.schema in earlier for each in candidates_for(node, current_catalog()))
-
-
 def bind_aggregate(
     node: ast.FunctionCall, arguments: Sequence[Expression], calls: TypedCalls
 ) -> tuple[Aggregate, Sequence[Expression]] | None:
     """The aggregate and its converted arguments; None if the call is for a built-in one. Raises `SqlError`."""
-    catalog, given = current_catalog(), [argument.type for argument in arguments]
-    has_namesake = node.schema is None and is_aggregate(node.name)  # such as max(uuid)
-    if has_namesake and _is_taken(node.name, given) and not _precedes_built_in(node):
-        return None
-    try:
-        choice = chosen(node, given, catalog, "aggregate") or unreachable("none is built in")
-    except UndefinedFunctionError:
-        if has_namesake:
-            return None
-        raise
-    if has_namesake and [choice.wanted(ordinal) for ordinal in choice.ordinals] != given:
+    catalog = current_catalog()
+    choice = chosen(node, argument_types(arguments), catalog, "aggregate")
+    if choice is None:
         return None
     values = arguments_of(choice, node, arguments, calls, catalog)
     CALLED.get([]).append((choice.routine, node))
@@ -158,7 +127,14 @@ class _Step:
         arguments = tuple(ast.ColumnReference(None, column.name, 0) for column in self._columns)
         node = ast.FunctionCall(name.name, arguments, False, False, None, (), 0, routine=routine)
         node = replace(node, is_built_in=True) if name.schema == "pg_catalog" else replace(node, schema=name.schema)
-        call = Binder(Scope((Source("", self._columns),)), ParameterTypes({}), ids, "aggregates").bind(node)
+        if name.schema == ANYWHERE:
+            call: Expression = (
+                TypedCalls(ParameterTypes({}))
+                .qualified(ANYWHERE)
+                .function(name.name, list(map(ColumnValue, self._columns)), (), 0)
+            )
+        else:
+            call = Binder(Scope((Source("", self._columns),)), ParameterTypes({}), ids, "aggregates").bind(node)
         if not isinstance(call, Call):
             raise InvalidFunctionDefinitionError(f"{name} cannot be a part of an aggregate")
         self.call, self.function = call, call.function
@@ -173,7 +149,7 @@ class _Step:
 
 def _stored_step(function: int | str, types: Sequence[SqlType], catalog: Catalog) -> _Step:
     if isinstance(function, str):
-        return _Step(ast.TableName("pg_catalog", function, 0), types)
+        return _Step(ast.TableName(ANYWHERE, function, 0), types)
     routine = catalog.routines[function]
     return _Step(ast.TableName(routine.schema, routine.name, 0), types, routine.id)
 

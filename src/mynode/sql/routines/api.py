@@ -22,12 +22,13 @@ from mynode.sql.routines.indexed import with_rebuilt_indexes as with_rebuilt_ind
 from mynode.sql.routines.inlining import inline as inline
 from mynode.sql.routines.operators import bind_cast as bind_cast
 from mynode.sql.routines.operators import bind_operator as bind_operator
-from mynode.sql.routines.operators import names_operator as names_operator
+from mynode.sql.routines.operators import older_operator as older_operator
 from mynode.sql.routines.operators import with_implicit_casts as with_implicit_casts
 from mynode.sql.routines.query_edits import with_column_names as with_column_names
 from mynode.sql.routines.resolution import bind_call as bind_call
 from mynode.sql.routines.resolution import candidates_for as candidates_for
-from mynode.sql.routines.resolution import is_visible as is_visible
+from mynode.sql.routines.resolution import is_built_in_call as is_built_in_call
+from mynode.sql.routines.resolution import kind_of_call as kind_of_call
 from mynode.sql.routines.resolution import takes_row as takes_row
 from mynode.sql.routines.resolution import with_columns as with_columns
 from mynode.sql.routines.row_uses import follow_columns as follow_columns

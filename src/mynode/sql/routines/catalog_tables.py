@@ -21,11 +21,11 @@ from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
 from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.types import facts_of
 from mynode.sql.routines import texts
+from mynode.sql.routines.built_ins import is_visible
 from mynode.sql.routines.data_types import PSEUDO_TYPES, referenced_type, type_text, user_type
 from mynode.sql.routines.definitions import find_routine
 from mynode.sql.routines.dependents import all_triggers
 from mynode.sql.routines.operator_definitions import cast_rows, operator_rows
-from mynode.sql.routines.resolution import named
 from mynode.sql.routines.settings import as_text
 from mynode.sql.routines.syntax import parse_signature_text
 from mynode.sql.routines.texts import default_text
@@ -95,7 +95,7 @@ def _routines(objects: CatalogObjects) -> Iterator[Row]:
 def _aggregates(objects: CatalogObjects) -> Iterator[Row]:
     def function(each: int | str | None) -> ObjectId:
         if isinstance(each, int):
-            return ObjectId(FIRST_ID + each, texts.name_text(objects.catalog.routines[each]))
+            return ObjectId(FIRST_ID + each, texts.name_text(objects.catalog.routines[each], objects.catalog))
         return ObjectId(0, "-") if each is None else ObjectId(built_in_oid(each, objects), each)
 
     for routine in objects.catalog.routines.values():
@@ -327,7 +327,7 @@ def described(what: str, oid: int, objects: CatalogObjects, *, pretty: bool = Fa
         case "function_result":
             return texts.result_text(routine, catalog)
         case "regproc":
-            return texts.name_text(routine)
+            return texts.name_text(routine, catalog)
         case "regprocedure":
             return texts.signature_text(routine, catalog)
     return texts.parameters_text(routine, catalog, with_defaults=what == "function_arguments")
@@ -336,17 +336,16 @@ def described(what: str, oid: int, objects: CatalogObjects, *, pretty: bool = Fa
 def routine_oid(text: str, catalog: Catalog) -> int | None:
     """The oid of the routine that a text such as `f` or `f(integer)` names, if there is one."""
     try:
-        return FIRST_ID + find_routine(parse_signature_text(text), "routine", catalog).id
+        written = parse_signature_text(text)
+        found = find_routine(written, "routine", catalog)
     except AmbiguousFunctionError:
         raise
     except SqlError:
         return None
+    return FIRST_ID + found.id if written.name.schema or is_visible(found, catalog) else None
 
 
 def is_visible_routine(oid: int, catalog: Catalog) -> bool:
     """Whether a call without a schema can reach the routine. Built-in functions always are."""
     routine = catalog.routines.get(oid - FIRST_ID)
-    if routine is None:
-        return True
-    same = (each for each in named(None, routine.name, catalog) if each.signature == routine.signature)
-    return next(same, None) is routine
+    return routine is None or is_visible(routine, catalog)

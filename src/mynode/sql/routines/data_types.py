@@ -30,17 +30,19 @@ from mynode.sql.binding.domains import in_domain
 from mynode.sql.binding.names import (
     TableNames,
     built_in_prefix,
-    can_be_hidden,
     domain_named,
     note_searched,
+    relation_of_type,
     resolve_type,
     shown,
     use_types,
     user_type_with_schema,
+    visible_type,
 )
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
+from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.catalog.types import format_type
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
@@ -48,7 +50,6 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import ColumnValue, Expression
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.keywords import quoted
 from mynode.values.arrays import change_elements, elements
 from mynode.values.casts import CastLevel
 from mynode.values.records import Record
@@ -104,17 +105,18 @@ class DataType:
 
     Attributes:
         declared: the type with its modifiers.
-        type: the type of expressions.
+        type, whole: the type of expressions, and their whole type.
         exact: values of this type are assigned as they are.
         names, fields: the names and the types of a row's entries.
     """
 
-    __slots__ = ("_converters", "declared", "domain", "exact", "fields", "names", "type")
+    __slots__ = ("_converters", "declared", "domain", "exact", "fields", "names", "type", "whole")
 
     def __init__(self, declared: SqlType, domain: UserType | None = None, fields: Sequence[DataType] = ()) -> None:
         self.declared = declared
         self.type = declared.base
         self.domain = domain
+        self.whole = whole_of(declared, domain)
         self.exact = declared if domain is None and declared is not RECORD else None
         self.names = tuple(name for name, _ in declared.fields)
         self.fields = fields or [DataType(field) for _, field in declared.fields]
@@ -299,23 +301,17 @@ def reference_to(written: WrittenType, catalog: Catalog) -> TypeReference:
             return row.oid if isinstance(row, UserType) else (row.key, False)
         column = _column(written, catalog)
         return column.domain.used_oid if column.domain else column.type.oid
-    is_hidden = can_be_hidden(written) and user_type_with_schema(written)
-    if written.schema is None and written.name in _PSEUDO_OIDS and not (written.is_array or is_hidden):
+    use_types(catalog)
+    if (relation := relation_of_type(written)) is not None:
+        return relation.key, written.is_array
+    is_plain = not (written.schema or written.is_array or user_type_with_schema(written))
+    if is_plain and written.name in _PSEUDO_OIDS:
         return _PSEUDO_OIDS[written.name]
     if (domain := domain_named(written)) is not None:
         return domain.used_oid
-    tables = TableNames(catalog)
-    key = tables.key(ast.TableName(written.schema, written.name, written.position))
-    is_relation = (key in catalog.tables or key in catalog.views) and user_type_with_schema(written) is None
-    try:
-        found = resolve_type(written)
-    except UndefinedTypeError:
-        if not is_relation:
-            raise
-        return key, written.is_array
-    if found is RECORD_ARRAY:
+    if (found := resolve_type(written)) is RECORD_ARRAY:
         raise FeatureNotSupportedError("routines cannot use the pseudo-type record[]", position=written.position)
-    return (key, written.is_array) if is_relation and (found.element or found).fields else found.oid
+    return found.oid
 
 
 def _relation(names: Sequence[str], catalog: Catalog) -> Table | View | UserType:
@@ -409,5 +405,4 @@ def type_text(reference: TypeReference, catalog: Catalog) -> str:
         prefix = built_in_prefix(known) if (known := type_of_oid(reference)) else ""
         return prefix + (PSEUDO_TYPES.get(reference) or format_type(reference, None))
     schema, type_ = found
-    prefix = "" if schema in search_path() else f"{quoted(schema)}."
-    return prefix + quoted(type_.name) + "[]" * (reference != type_.oid)
+    return visible_type(schema, type_.name, catalog) + "[]" * (reference != type_.oid)

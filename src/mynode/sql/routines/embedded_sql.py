@@ -236,7 +236,7 @@ class _Expansion:
                 raise FeatureNotSupportedError(f'relation "{name}" cannot be the target of a modifying statement')
             case ast.NamedTable(ast.TableName(None, name), alias, columns, position) if name in self._tables:
                 array = ast.Parameter(self._tables[name] + 1, position)
-                call = ast.FunctionCall("unnest", (array,), False, False, None, (), position)
+                call = ast.FunctionCall("unnest", (array,), False, False, None, (), position, is_built_in=True)
                 return ast.FunctionTable((call,), False, alias or name, columns, position)
             case Struct():
                 return type(node)(*map(self._rewritten, ast.parts(node)))

@@ -24,7 +24,7 @@ from mynode.relation.catalog import Catalog, new_id, put_object
 from mynode.relation.names import PUBLIC, is_temporary
 from mynode.relation.roles import EXECUTE, OWNERSHIP
 from mynode.relation.routines import Parameter, Routine, TypeReference
-from mynode.relation.schema import Check, Column, Database, UserType
+from mynode.relation.schema import Check, Column, UserType
 from mynode.sql.binding.dependencies import Definition, definitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import current_role, has_privilege
@@ -33,6 +33,7 @@ from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.registry import resolve_function
 from mynode.sql.routines import texts
+from mynode.sql.routines.built_ins import searched
 from mynode.sql.routines.data_types import POLYMORPHIC, reference_to, referenced_type, user_type
 from mynode.sql.routines.definitions import check_needs, with_new_owner
 from mynode.sql.routines.dependents import drop_routines, notes_of
@@ -45,7 +46,7 @@ from mynode.sql.syntax.tokens import OTHER_OPERATOR, STRING
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.types import TEXTS, ObjectId, Row, holds_the_same
 
-_INFIXES = {each.value for each in ast.BinaryOperator if not each.value.startswith(("?", "~~", "!~~"))}
+_INFIXES = {each.value for each in ast.BinaryOperator if not each.value.startswith("?")}
 _PREFIXES = {each.value for each in ast.UnaryOperator} - {"NOT"}
 
 
@@ -218,11 +219,12 @@ def _draft(statement: OperatorChange, catalog: Catalog) -> Routine:
 
 
 def _existing(draft: Routine, catalog: Catalog) -> Routine | None:
-    for each in catalog.of_kind(draft.kind):
-        is_same = each.result == draft.result if draft.kind == "cast" else draft.schema in ("", each.schema)
-        if is_same and (each.name, each.signature) == (draft.name, draft.signature):
-            return each
-    return None
+    alike = [
+        each for each in catalog.of_kind(draft.kind) if (each.name, each.signature) == (draft.name, draft.signature)
+    ]
+    if draft.kind == "cast":
+        return next((each for each in alike if each.result == draft.result), None)
+    return next((each for schema in searched(draft.schema or None) for each in alike if each.schema == schema), None)
 
 
 def _owned(statement: OperatorChange, tables: TableNames) -> Routine:
@@ -250,7 +252,6 @@ def _created(statement: OperatorChange, tables: TableNames) -> Routine:
     catalog, draft = tables.catalog, _draft(statement, tables.catalog)
     if draft.kind == "operator":
         draft = replace(draft, schema=tables.schema_for(statement.name), owner=current_role(catalog).id)
-        _check_may_overload(draft, catalog)
     else:
         _check_owns_type(draft, catalog)
         _check_cast(draft, catalog)
@@ -272,15 +273,6 @@ def _any_schema(catalog: Catalog) -> str:
     if not lasting:
         raise InvalidSchemaNameError("no schema has been selected to create in")
     return PUBLIC if PUBLIC in lasting else min(lasting)
-
-
-def _check_may_overload(operator: Routine, catalog: Catalog) -> None:
-    """It competes with the operators of other roles, whatever their search path is."""
-    role = current_role(catalog)
-    own = (user_type(each, catalog) for each in operator.signature if isinstance(each, int))
-    owned: list[Database | UserType] = [catalog.here, *(each[1] for each in own if each and not each[1].is_domain)]
-    if not any(has_privilege(catalog, role, each, OWNERSHIP) for each in owned):
-        raise InsufficientPrivilegeError("must be owner of the database, or of a type of the operator")
 
 
 def _check_cast(cast: Routine, catalog: Catalog) -> None:
@@ -321,7 +313,9 @@ def _with_function(draft: Routine, name: ast.TableName, tables: TableNames) -> R
 
 def _function_of(routine: Routine, objects: CatalogObjects) -> ObjectId:
     if isinstance(routine.function, int):
-        return ObjectId(FIRST_ID + routine.function, texts.name_text(objects.catalog.routines[routine.function]))
+        return ObjectId(
+            FIRST_ID + routine.function, texts.name_text(objects.catalog.routines[routine.function], objects.catalog)
+        )
     return ObjectId(built_in_oid(routine.function, objects), routine.function) if routine.function else ObjectId(0, "-")
 
 

@@ -1,10 +1,6 @@
 """User-defined operators and casts. Each is stored as a routine that stands for a function (`Routine.function`).
 
-A cast has no name. Like the operators of extensions, these can be used even if their schema is not on the search path.
-So an operator applies only where no built-in one fits, or where its schema is named. Otherwise it could take over the
-queries of other roles.
-No stored text names them, so what depends on them is found by binding it (`dependents`). For the same reason, a new
-operator or cast is refused if a definition would start to use it.
+An operator is found on the search path, like a function (`resolution`). A cast has no name, so it applies everywhere.
 """
 
 from __future__ import annotations
@@ -16,19 +12,26 @@ from typing import Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
-from mynode.base.sql_errors import AmbiguousFunctionError, UndefinedFunctionError
+from mynode.base.sql_errors import (
+    AmbiguousFunctionError,
+    DatatypeMismatchError,
+    FeatureNotSupportedError,
+    UndefinedFunctionError,
+)
 from mynode.relation.catalog import Catalog
+from mynode.relation.names import INTERNAL
 from mynode.relation.routines import Routine
+from mynode.relation.schema import NO_ID
 from mynode.sql.binding.names import current_catalog, is_in_index
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
 from mynode.sql.functions.conversions import cast_function
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.registry import choose, resolve_operator
+from mynode.sql.functions.registry import choose, undefined_operator
 from mynode.sql.plan.expressions import Call, Expression
-from mynode.sql.routines.data_types import referenced_type
-from mynode.sql.routines.resolution import arranged, call_of
+from mynode.sql.routines.built_ins import searched
+from mynode.sql.routines.resolution import argument_types, arranged, best_among, call_of, cast_types
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.types import CITEXT, TEXT, UNKNOWN, SqlType, is_user_defined
@@ -51,10 +54,10 @@ def _node(routine: Routine, count: int, position: int) -> ast.FunctionCall:
 def _called(routine: Routine, operands: Sequence[Expression], calls: TypedCalls, catalog: Catalog) -> Call:
     """The call of the function for which an operator or a cast stands."""
     if isinstance(routine.function, str):
-        return calls.function(routine.function, operands, (), 0)
+        return calls.qualified(ANYWHERE).function(routine.function, operands, (), 0)
     function = catalog.routines[routine.function or unreachable("it has a function")]
     node = _node(function, len(operands), 0)
-    choice = arranged(function, node, [each.type for each in operands], catalog)
+    choice = arranged(function, node, argument_types(operands), catalog)
     return call_of(choice or unreachable("its types were checked"), node, operands, calls, catalog, in_from=False)
 
 
@@ -67,8 +70,36 @@ def _adds_type(wanted: Sequence[SqlType], given: Sequence[SqlType]) -> bool:
 # --- operators --------------------------------------------------------------------------------------------------------
 
 
+def bind_operator(
+    symbol: str, schema: str | None, operands: Sequence[Expression], calls: TypedCalls, position: int, node: object
+) -> Call | None:
+    """The call of a user-defined operator; None if a built-in one fits best, or none. `node` is for the notes."""
+    catalog, given = current_catalog(), argument_types(operands)
+    own, path = [each for each in catalog.of_kind("operator") if each.name == symbol], searched(schema)
+    if calls.pinned is None or schema == INTERNAL:
+        own = [each for each in own if each.schema in path]
+    else:
+        own = [each for each in own if each.id in calls.pinned]
+        homes = dict.fromkeys((INTERNAL, *(each.schema for each in catalog.additions.extensions)))
+        path = [*(each.schema for each in own), *homes] if schema is None else path
+    written = ast.FunctionCall(symbol, (), False, False, None, (), position, schema=schema)
+    best = best_among(own, written, given, catalog, path)
+    if all(each.routine.id == NO_ID for each in best):
+        return None
+    if len(best) > 1:
+        raise undefined_operator(symbol, given, position, is_ambiguous=True)
+    (choice,) = best
+    if is_in_index():
+        raise FeatureNotSupportedError("an index cannot use a user-defined operator", position=position)
+    _note(choice.routine, node or choice.routine)
+    pairs = zip(operands, map(choice.wanted, choice.ordinals), strict=True)
+    return _called(
+        choice.routine, [calls.coerced(*pair, CastLevel.IMPLICIT, position) for pair in pairs], calls, catalog
+    )
+
+
 def _fitting(symbol: str, schema: str | None, types: Sequence[SqlType]) -> list[tuple[Function, Routine]]:
-    """The operators in this schema, or in any, that fit best. A stored text keeps the name of a renamed schema."""
+    """The operators in this schema, or in any, that fit best. An older text keeps the name of a renamed schema."""
     catalog, candidates = current_catalog(), dict[Function, Routine]()
     schema = schema if schema in catalog.schemas else None
     for routine in catalog.of_kind("operator"):
@@ -85,28 +116,19 @@ def _fitting(symbol: str, schema: str | None, types: Sequence[SqlType]) -> list[
     return [(each, candidates[each]) for each in choose(rivals, types, untyped_parameter=False)]
 
 
-def names_operator(
-    node: ast.Binary | ast.ArrayComparison | ast.QuantifiedComparison, operands: Sequence[Expression]
-) -> bool:
-    """Whether `OPERATOR(schema.symbol)` means a user-defined operator, rather than that of an extension.
-
-    An index cannot use one, and must keep the meaning with which it was created.
-    """
+def older_operator(node: ast.Unary | ast.Binary, operands: Sequence[Expression], calls: TypedCalls) -> Call | None:
+    """`bind_operator` by the older rules: a user's applies where no built-in one fits, or where its schema is named."""
     symbol, types = node.operator.value, [each.type for each in operands]
-    with suppress(UndefinedFunctionError, AmbiguousFunctionError):
-        if CITEXT in types or resolve_operator(symbol, types, 0).extension is not None:
-            return False
-    return not is_in_index() and bool(_fitting(symbol, node.schema, types))
-
-
-def bind_operator(node: ast.Unary | ast.Binary, operands: Sequence[Expression], calls: TypedCalls) -> Expression | None:
-    """The call of a user-defined operator; None if none fits."""
-    symbol, types = node.operator.value, [each.type for each in operands]
-    best = (isinstance(node, ast.Binary) and _fitting(symbol, node.schema, types)) or _fitting(symbol, None, types)
+    best = _fitting(symbol, node.schema, types) if node.schema not in (None, INTERNAL) else []
+    with suppress(UndefinedFunctionError, AmbiguousFunctionError, DatatypeMismatchError):
+        built_in = calls.operator(symbol, operands, (), node.position).function
+        if not best or is_in_index() or built_in.extension is not None or CITEXT in types:
+            return None
+    best = best or _fitting(symbol, None, types)
+    if len(best) > 1:
+        raise undefined_operator(symbol, types, node.position, is_ambiguous=True)
     if not best:
         return None
-    if len(best) > 1:
-        raise AmbiguousFunctionError(f"operator is not unique: {symbol}", position=node.position)
     function, routine = best[0]
     _note(routine, node)
     converted = calls.call_of(function, operands, (node.position,) * len(operands)).arguments
@@ -114,11 +136,6 @@ def bind_operator(node: ast.Unary | ast.Binary, operands: Sequence[Expression], 
 
 
 # --- casts ------------------------------------------------------------------------------------------------------------
-
-
-def cast_types(cast: Routine, catalog: Catalog) -> tuple[SqlType, SqlType]:
-    """The source and the target of a cast."""
-    return referenced_type(cast.signature[0], catalog).type, referenced_type(cast.result, catalog).type
 
 
 def _casts_from(source: SqlType, level: CastLevel, catalog: Catalog) -> Iterator[tuple[Routine, SqlType]]:

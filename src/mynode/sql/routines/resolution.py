@@ -1,15 +1,20 @@
-"""Chooses the routine for a call, by the same rules as for built-in functions (`functions.registry`).
+"""Chooses the function, aggregate or operator for a name that users have defined (PostgreSQL's manual, chapter 10).
 
-Each routine with the name becomes a candidate whose parameters are in the order of the call's arguments. So names,
-defaults, VARIADIC and polymorphic types are settled before the choice.
+1. The candidates are all that have the name in the schemas of the search path: those of users, of `pg_catalog` and of
+   extensions (`built_ins`). The temporary schema has none, unless the call names it.
+2. Each gets its parameters in the order of the call's arguments (`arranged`). Of equal ones, the first stays.
+3. One that has exactly the arguments' types, with their domains, is chosen. Otherwise `registry.choose` decides.
+
+If a built-in one is chosen, or none fits, the registry binds the call. So what only MyNode has never hides a user's.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from operator import attrgetter
 from typing import Any, Final, NoReturn
 
 from mynode.base.frozen import Frozen
@@ -25,24 +30,28 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import TEMPORARY, is_temporary, real_schema, search_path
+from mynode.relation.names import INTERNAL, TEMPORARY
 from mynode.relation.routines import Parameter, Routine, TypeReference
+from mynode.relation.schema import NO_ID
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import as_regtype, coerce, matching_type
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
+from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.whole_types import returning, whole_type
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions import ranges
 from mynode.sql.functions.function import Function, Implementation
-from mynode.sql.functions.registry import choose, is_aggregate, is_function, resolve_function, undefined_function
+from mynode.sql.functions.registry import choose, is_aggregate, is_function, undefined_function
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import Call, Constant, Expression
+from mynode.sql.routines.built_ins import built_ins, searched
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
     ANY_COMPATIBLES,
@@ -58,9 +67,12 @@ from mynode.sql.routines.inferred_volatility import with_inferred_volatility
 from mynode.sql.routines.invocation import Instance
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.casts import CastLevel
+from mynode.sql.syntax.parser.calls import listed_elements
+from mynode.values.casts import CastLevel, find_cast
 from mynode.values.records import Record
 from mynode.values.types import (
+    ANY,
+    CITEXT,
     NAME,
     RECORD,
     TEXT,
@@ -72,11 +84,16 @@ from mynode.values.types import (
     SqlType,
     Value,
     array_of,
+    is_composite,
     multirange_of,
     range_within,
+    uncollated,
 )
 
-_SYNTAX: Final = frozenset({"coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof"})
+_PSEUDO: Final = {oid: SqlType(name, oid, category=Category.UNKNOWN) for oid, name in POLYMORPHIC.items()}
+_ANY_ENUM: Final = 3500
+_ELEMENTS_OF: Final = {2277: 2283, 5078: 5077}
+_CITEXT: Final = replace(CITEXT, category=Category.STRING)
 _GIVE_NAMES: Final = ("current_user", "current_role", "session_user", "current_database", "current_catalog")
 """Elsewhere their results stay texts, because in a CASE or UNION, a `name` would cut the other values."""
 _COMPATIBLE: Final = (*ANY_COMPATIBLES, 5078)
@@ -84,19 +101,13 @@ _COMPATIBLE: Final = (*ANY_COMPATIBLES, 5078)
 
 def named(schema: str | None, name: str, catalog: Catalog) -> list[Routine]:
     """The routines with this name in a schema, or on the search path in its order."""
-    path = [each for each in search_path() if not is_temporary(each)] if schema is None else [real_schema(schema)]
-    return [routine for each in dict.fromkeys(path) for routine in catalog.overloads(each, name)]
+    return [routine for each in searched(schema) for routine in catalog.overloads(each, name)]
 
 
 def candidates_for(node: ast.FunctionCall, catalog: Catalog) -> list[Routine]:
     """The routines that a call can mean, whatever its arguments are."""
     found = [] if node.is_built_in else named(node.schema, node.name, catalog)
     return [each for each in found if node.routine in (None, each.id)]
-
-
-def is_visible(name: str, catalog: Catalog) -> bool:
-    """Whether a call without a schema can mean a routine."""
-    return bool(named(None, name, catalog)) and not (name in _SYNTAX or name in WINDOW_FUNCTIONS or is_aggregate(name))
 
 
 def takes_row(name: str, catalog: Catalog) -> bool:
@@ -125,7 +136,26 @@ class Choice(Frozen):
     def wanted(self, ordinal: int) -> SqlType:
         """The type of an argument for this parameter."""
         type_ = self.types[ordinal].type
-        return type_.element or type_ if self.gathers and self.routine.parameters[ordinal].mode == "v" else type_
+        return type_.element or type_ if self._is_gathered(ordinal) else type_
+
+    def declared(self, ordinal: int) -> SqlType:
+        """Like `wanted`, but with a domain, and with a polymorphic type as it is declared."""
+        reference, whole = self.routine.parameters[ordinal].type, self.types[ordinal].whole
+        if isinstance(reference, int) and reference in POLYMORPHIC:
+            return _PSEUDO[_ELEMENTS_OF.get(reference, reference) if self._is_gathered(ordinal) else reference]
+        return (
+            RECORD
+            if reference == RECORD.oid
+            else (whole.element or whole if self._is_gathered(ordinal) else whole).identity
+        )
+
+    def _is_gathered(self, ordinal: int) -> bool:
+        return self.gathers and self.routine.parameters[ordinal].mode == "v"
+
+
+def argument_types(arguments: Iterable[Expression]) -> list[SqlType]:
+    """The types by which arguments choose a routine."""
+    return [each.type if by_older_rules() else whole_type(each).identity for each in arguments]
 
 
 def bound_arguments(node: ast.FunctionCall, binder: Binder, catalog: Catalog, kind: str) -> list[Expression]:
@@ -136,7 +166,7 @@ def bound_arguments(node: ast.FunctionCall, binder: Binder, catalog: Catalog, ki
     ]
     if (typed := list(map(_as_in_postgresql, arguments, node.arguments))) != arguments:
         with suppress(UndefinedFunctionError):
-            return typed if chosen(node, [each.type for each in typed], catalog, kind) else arguments
+            return typed if chosen(node, argument_types(typed), catalog, kind) else arguments
     return arguments
 
 
@@ -155,11 +185,13 @@ def bind_call(node: ast.FunctionCall, binder: Binder, calls: TypedCalls, *, in_f
             f"{node.name} is not a window function nor an aggregate function", position=node.position
         )
     arguments = bound_arguments(node, binder, catalog, "function")
-    choice = chosen(node, [argument.type for argument in arguments], catalog, "function")
-    if choice is None and node.variadic:
+    choice = chosen(node, argument_types(arguments), catalog, "function")
+    calls = calls.qualified(INTERNAL if node.is_built_in else node.schema)
+    listed = listed_elements(node.arguments[-1]) if node.variadic else ()
+    if choice is None and node.variadic and not listed:
         return _spread(node, arguments, calls, catalog)
     if choice is None:
-        ordered = in_order(node)
+        ordered = in_order(replace(node, arguments=(*node.arguments[:-1], *listed)) if listed else node)
         bound = arguments if ordered is node else [binder.bind(argument) for argument in ordered.arguments]
         return calls.function(node.name, bound, [each.position for each in ordered.arguments], node.position)
     if choice.routine.result == TRIGGER:
@@ -193,24 +225,42 @@ def _spread(node: ast.FunctionCall, arguments: Sequence[Expression], calls: Type
     return Call(catalog.derived.setdefault((_spread, plain, parameters), new), (*call.arguments[:-1], array))
 
 
+def kind_of_call(
+    node: ast.FunctionCall, on_trial: Callable[[], Sequence[Expression]], *, has_rivals: bool
+) -> str | None:
+    """`function` if `bind_call` must bind the call, `aggregate` for a user's aggregate, and None for a built-in.
+
+    Args:
+        on_trial: binds the arguments, if their types are needed.
+        has_rivals: whether `pg_catalog` has something of this name that is no ordinary function.
+    """
+    catalog, has_rivals = current_catalog(), has_rivals and node.schema is None
+    kinds = {each.aggregation is None for each in candidates_for(node, catalog)}
+    if not has_rivals and False not in kinds:
+        return "function"
+    if not has_rivals and True not in kinds and not is_function(node.name):
+        return "aggregate"
+    choice = _best(node, argument_types(on_trial()), catalog, "function")
+    if choice is not None:
+        return "function" if choice.routine.aggregation is None else "aggregate"
+    return None if has_rivals else "function"
+
+
+def is_built_in_call(node: ast.FunctionCall, arguments: Sequence[Expression]) -> bool:
+    """Whether no user's routine is chosen for these arguments."""
+    return _best(node, argument_types(arguments), current_catalog(), "function") is None
+
+
 def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, kind: str) -> Choice | None:
-    """The function or procedure for arguments of these types; None if the call is for a built-in function."""
+    """The function, aggregate or procedure for arguments of these types; None if the call is for a built-in one."""
     if node.schema not in (None, TEMPORARY, *catalog.schemas):
         raise InvalidSchemaNameError(f'schema "{node.schema}" does not exist', position=node.position)
-    candidates: dict[Function, Choice] = {}
-    for routine in candidates_for(node, catalog):
-        if (choice := arranged(routine, node, given, catalog)) is not None:
-            _add_candidate(candidates, choice)
-    may_be_built_in = kind == "function" and is_function(node.name, node.schema)
-    built_in = _built_in(node, given) if may_be_built_in else []
-    best = choose([*built_in, *candidates], given, untyped_parameter=False)
-    if may_be_built_in and (not best or best[0] in built_in):
-        return None
-    if not best and node.routine:  # A column has changed its type.
+    choice = _best(node, given, catalog, kind)
+    if choice is None and node.routine:  # A column has changed its type.
         return chosen(replace(node, routine=None), given, catalog, kind)
-    if len(best) != 1:
-        _refuse(node, given, kind, is_ambiguous=bool(best))
-    choice = candidates[best[0]]
+    if choice is None:
+        is_known = is_function(node.name, node.schema) or (node.schema is None and is_aggregate(node.name))
+        return None if is_known and kind != "procedure" else _refuse(node, given, kind, is_ambiguous=False)
     if "aggregate" in (kind, choice.routine.kind) and choice.routine.kind != kind:
         raise WrongObjectTypeError(f"{_call_text(node, given)} is not a{'n' * (kind == 'aggregate')} {kind}")
     if choice.routine.kind != kind:
@@ -220,28 +270,113 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
     return choice
 
 
-def _built_in(node: ast.FunctionCall, given: Sequence[SqlType]) -> list[Function]:
-    try:
-        return [] if node.names or node.variadic else [resolve_function(node.name, given, node.position)]
-    except UndefinedFunctionError, AmbiguousFunctionError:
-        return []
+def _best(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, kind: str) -> Choice | None:
+    """The user's routine that fits best; None if a built-in one does, or none. Raises `AmbiguousFunctionError`."""
+    own = candidates_for(node, catalog)
+    if by_older_rules():
+        best = _by_older_rules(own, node, given, catalog)
+    else:
+        name = node.name  # A function that MyNode lacks must not hide a user's replacement.
+        exists = is_function(name) or is_aggregate(name) or name in WINDOW_FUNCTIONS or name == "pg_typeof"
+        has_rivals = exists and kind != "procedure" and node.routine is None
+        best = best_among(own, node, given, catalog, searched(node.schema) if has_rivals else ())
+    if all(each.routine.id == NO_ID for each in best):
+        return None
+    return best[0] if len(best) == 1 else _refuse(node, given, kind, is_ambiguous=True)
 
 
-def _add_candidate(candidates: dict[Function, Choice], choice: Choice) -> None:
-    """Of candidates with equal types, an earlier schema wins, and then one that needs no VARIADIC or polymorphism."""
-    wanted = tuple(map(choice.wanted, choice.ordinals))
+def best_among(
+    own: Sequence[Routine],
+    node: ast.FunctionCall,
+    given: Sequence[SqlType],
+    catalog: Catalog,
+    built_in_path: Sequence[str],
+) -> list[Choice]:
+    """Those that fit best of these routines or operators, and of the built-in ones that have the call's name.
+
+    A routine whose schema is not on `built_in_path` comes first: a stored definition has already chosen it.
+    """
+    candidates: dict[Function, Choice] = {}
+    for schema in dict.fromkeys((*(each.schema for each in own if each.schema not in built_in_path), *built_in_path)):
+        built_in = built_ins(node.name, schema) if own and schema in built_in_path else ()
+        for routine in (*built_in, *(each for each in own if each.schema == schema)):
+            if (choice := arranged(routine, node, given, catalog)) is not None:
+                _add_candidate(candidates, choice, tuple(_as_compared(choice.declared(at)) for at in choice.ordinals))
+    types = tuple(map(_as_compared, given))
+    for assumed in _exact_types(types, is_operator=not own or not own[0].is_called):
+        if exact := [choice for each, choice in candidates.items() if each.parameters == assumed]:
+            return exact
+
+    def accepts(candidate: Function, types: Sequence[SqlType]) -> bool:
+        return all(map(partial(_fits, catalog), types, candidate.parameters))
+
+    return [candidates[each] for each in choose(candidates, types, False, accepts)]
+
+
+def _exact_types(types: tuple[SqlType, ...], *, is_operator: bool) -> Iterator[tuple[SqlType, ...]]:
+    """The parameters that fit exactly. An operand without a type is assumed to have that of the other one."""
+    yield types
+    yield tuple(RECORD if each.oid == RECORD.oid else each for each in types)
+    if is_operator and len(types) == 2 and types.count(UNKNOWN) == 1:
+        known = types[1 - types.index(UNKNOWN)]
+        yield from ((each, each) for each in (known, known.base))
+
+
+def _as_compared(type_: SqlType) -> SqlType:
+    """A type as PostgreSQL has it: without a collation, and CITEXT as a string."""
+    return _CITEXT if type_ is CITEXT else uncollated(type_).base if type_.domain is None else type_
+
+
+def _fits(catalog: Catalog, given: SqlType, wanted: SqlType) -> bool:
+    """Whether an argument can be cast implicitly. `arranged` has checked the polymorphic types."""
+    source, target = (CITEXT if each is _CITEXT else uncollated(each.base).base for each in (given, wanted))
+    if source in (UNKNOWN, target) or target.category is Category.UNKNOWN:
+        return True
+    if is_composite(source) and target.fields:
+        return has_implicit_cast(source, target, catalog)
+    return find_cast(source, target, CastLevel.IMPLICIT) is not None or has_implicit_cast(source, target, catalog)
+
+
+def has_implicit_cast(source: SqlType, target: SqlType, catalog: Catalog) -> bool:
+    """Whether a user has defined such a cast."""
+    casts = (each for each in catalog.of_kind("cast") if each.body == "i")
+    return any((source, target) == cast_types(each, catalog) for each in casts)
+
+
+def cast_types(cast: Routine, catalog: Catalog) -> tuple[SqlType, SqlType]:
+    """The source and the target of a cast."""
+    return referenced_type(cast.signature[0], catalog).type, referenced_type(cast.result, catalog).type
+
+
+def _add_candidate(
+    candidates: dict[Function, Choice],
+    choice: Choice,
+    types: tuple[SqlType, ...],
+    vagueness: Callable[[Choice], Any] = attrgetter("gathers"),
+) -> None:
+    """Of candidates with equal types, an earlier schema wins, and then one that needs no VARIADIC."""
     for function, other in list(candidates.items()):
-        if function.parameters == wanted:
-            if other.routine.schema != choice.routine.schema or _vagueness(other) < _vagueness(choice):
+        if function.parameters == types:
+            if other.routine.schema != choice.routine.schema or vagueness(other) < vagueness(choice):
                 return
-            if _vagueness(other) > _vagueness(choice):
+            if vagueness(other) > vagueness(choice):
                 del candidates[function]
-    candidates[Function(choice.routine.name, wanted, UNKNOWN, unreachable)] = choice
+    candidates[Function(choice.routine.name, types, UNKNOWN, unreachable)] = choice
 
 
-def _vagueness(choice: Choice) -> tuple[int, bool]:
-    types = zip(choice.routine.parameters, choice.types, strict=True)
-    return sum(each.type in POLYMORPHIC or type_.domain is not None for each, type_ in types), choice.gathers
+def _by_older_rules(
+    own: Sequence[Routine], node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog
+) -> list[Choice]:
+    """Domains and polymorphic types counted as what they stand for. The call has the schema of its routine."""
+
+    def vagueness(choice: Choice) -> tuple[int, bool]:
+        types = zip(choice.routine.parameters, choice.types, strict=True)
+        return sum(each.type in POLYMORPHIC or type_.domain is not None for each, type_ in types), choice.gathers
+
+    candidates: dict[Function, Choice] = {}
+    for choice in filter(None, (arranged(each, node, given, catalog) for each in own)):
+        _add_candidate(candidates, choice, tuple(map(choice.wanted, choice.ordinals)), vagueness)
+    return [candidates[each] for each in choose(candidates, given, untyped_parameter=False)]
 
 
 def _call_text(node: ast.FunctionCall, given: Sequence[SqlType]) -> str:
@@ -280,28 +415,30 @@ def arranged(routine: Routine, node: ast.FunctionCall, given: Sequence[SqlType],
     actual = [(parameters[ordinal], type_) for ordinal, type_ in zip(ordinals, given, strict=True)]
     actual += [(each, _default(each).type) for each in missing if each.type in POLYMORPHIC]
     elements = _polymorphic(actual, gathers=gathers)
-    singles = {range_within(type_) for each, type_ in actual if each.type in ANY_RANGES and type_ is not UNKNOWN}
+    singles = {range_within(type_.base) for each, type_ in actual if each.type in ANY_RANGES and type_ is not UNKNOWN}
     if elements is None or len(singles) > 1:
         return None
 
     def type_of(reference: TypeReference) -> DataType | None:
         if reference not in POLYMORPHIC:
-            return referenced_type(reference, catalog)
+            return DataType(ANY) if reference == ANY.oid else referenced_type(reference, catalog)
         if reference in ANY_RANGES:
             single = next(iter(singles), None)
             is_multi = "multi" in PSEUDO_TYPES[reference]
             return None if single is None else DataType(multirange_of(single) if is_multi else single)
         element = elements.get(reference in _COMPATIBLE)
         found = element and (array_of(element) if reference in ANY_ARRAYS else element)
+        if found is not None and found.domain is not None:
+            return referenced_type(found.domain.oid, catalog)
         return None if found is None else DataType(found)
 
     known = [type_of(each.type) for each in parameters]
     for ordinal, type_ in zip(ordinals, given, strict=True):
         if parameters[ordinal].type == RECORD.oid and type_.fields:
-            known[ordinal] = DataType(type_)
+            known[ordinal] = DataType(type_.base)
     types = [each or DataType(TEXT) for each in known]
     result = result_type(routine, types, type_of(routine.result)) if all(known) else None
-    return Choice(routine, ordinals, gathers, types, result, next(iter(elements.values()), None))
+    return Choice(routine, ordinals, gathers, types, result, next((each.base for each in elements.values()), None))
 
 
 def result_type(routine: Routine, types: Sequence[DataType], declared: DataType | None) -> DataType | None:
@@ -324,21 +461,25 @@ def _polymorphic(actual: Sequence[tuple[Parameter, SqlType]], *, gathers: bool) 
         if type_ is not UNKNOWN and parameter.type in ANY_ARRAYS and not (gathers and parameter.mode == "v"):
             if type_.element is None:
                 return None
-            type_ = type_.element.base
+            type_ = type_.element.identity
         elif type_ is not UNKNOWN and parameter.type in ANY_RANGES:
-            single = range_within(type_)
+            single, type_ = range_within(type_.base), type_.base
             if single is None or single.subtype is None or type_.element or (single is type_) == ("multi" in name):
                 return None
             type_ = single.subtype
         elif (name.endswith("nonarray") and type_.element) or (
-            name == "anyenum" and type_.category is not Category.ENUM
+            name == "anyenum" and type_.category not in (Category.ENUM, Category.UNKNOWN)
         ):
             return None
         before = found.get(is_compatible, UNKNOWN)
-        common = matching_type((before, type_))
+        known = {before, type_} - {UNKNOWN}
+        is_one = len(known) == 1 and (before == type_ or parameter is actual[0][0] or not is_compatible)
+        common = known.pop() if is_one else matching_type((before.base, type_.base))
         if common is None or (not is_compatible and UNKNOWN not in (before, type_) and before != type_):
             return None
         found[is_compatible] = common
+    if found.get(False) is UNKNOWN and any(each.type == _ANY_ENUM for each, _ in actual):
+        return None
     if found.get(True) is UNKNOWN:
         found[True] = TEXT
     return {family: type_ for family, type_ in found.items() if type_ is not UNKNOWN}
@@ -374,13 +515,13 @@ def call_of(
     else:  # The parts of its body must not enter the notes.
         routine = with_inferred_volatility(routine, choice.types, catalog)
     CALLED.get([]).append((routine, node))
-    key = (Instance, routine.id, routine.volatility, in_from, *[each.type for each in choice.types])
+    key = (Instance, routine.id, routine.volatility, in_from, *[each.whole for each in choice.types])
     if key not in catalog.derived:  # Equal calls must have the same function, for GROUP BY.
         instance = Instance(routine, choice.types, choice.result or unreachable("checked with the arguments"))
         function = catalog.derived[key] = _function(instance, in_from=in_from)
         if instance.may_be_inlined and (in_from or not routine.returns_set):
             catalog.derived[Instance, function] = instance
-    return Call(catalog.derived[key], tuple(values))
+    return returning(Call(catalog.derived[key], tuple(values)), (choice.result or DataType(UNKNOWN)).whole)
 
 
 def arguments_of(
@@ -420,7 +561,7 @@ def _array_function(type_: SqlType, catalog: Catalog) -> Function:
 def _function(instance: Instance, *, in_from: bool) -> Function:
     routine, result = instance.routine, instance.result.type
     function = Function(
-        routine.name,
+        f"routine {routine.id}",
         tuple(each.type for each in instance.inputs),
         result,
         instance.call,
@@ -467,5 +608,5 @@ def with_columns(call: Call, columns: Sequence[tuple[str, SqlType]]) -> Call:
                 raise DatatypeMismatchError("function return row and query-specified return row do not match")
             yield wanted.convert(row, RECORD, context)
 
-    typed = replace(function, result=wanted.type, columns=((function.name, wanted.type),), rows=converted)
+    typed = replace(function, result=wanted.type, columns=((function.label, wanted.type),), rows=converted)
     return replace(call, function=typed)

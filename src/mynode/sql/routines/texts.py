@@ -16,6 +16,7 @@ from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.plan.expressions import ColumnValue
+from mynode.sql.routines.built_ins import is_visible
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import type_text
 from mynode.sql.syntax import ast
@@ -26,16 +27,15 @@ from mynode.sql.syntax.parser import parse_stored_expression
 _MODES: Final = {"i": "IN ", "o": "OUT ", "b": "INOUT ", "v": "VARIADIC ", "t": ""}
 
 
-def name_text(routine: Routine) -> str:
-    """The name, with its schema unless that is on the search path."""
-    return (
-        quoted(routine.name) if routine.schema in search_path() else f"{quoted(routine.schema)}.{quoted(routine.name)}"
-    )
+def name_text(routine: Routine, catalog: Catalog) -> str:
+    """The name, with its schema unless the search path finds the routine."""
+    is_found = is_visible(routine, catalog) if routine.is_called else routine.schema in search_path()
+    return quoted(routine.name) if is_found else f"{quoted(routine.schema)}.{quoted(routine.name)}"
 
 
 def signature_text(routine: Routine, catalog: Catalog) -> str:
     """`name(type,type)`."""
-    return f"{name_text(routine)}({','.join(type_text(each, catalog) for each in routine.signature)})"
+    return f"{name_text(routine, catalog)}({','.join(type_text(each, catalog) for each in routine.signature)})"
 
 
 def parameters_text(routine: Routine, catalog: Catalog, *, with_defaults: bool) -> str:
@@ -107,7 +107,7 @@ def routine_definition(routine: Routine, catalog: Catalog) -> str:
 
 def _aggregate_definition(name: str, routine: Routine, parts: Aggregation, catalog: Catalog) -> str:
     def function(each: int | str) -> str:
-        return quoted(each) if isinstance(each, str) else name_text(catalog.routines[each])
+        return quoted(each) if isinstance(each, str) else name_text(catalog.routines[each], catalog)
 
     options = [f"SFUNC = {function(parts.transition)}", f"STYPE = {type_text(parts.state, catalog)}"]
     options += [] if parts.initial is None else [f"INITCOND = {string_literal(parts.initial)}"]
@@ -139,7 +139,7 @@ def trigger_definition(trigger: Trigger, relation: Table | View, catalog: Catalo
 def action_text(trigger: Trigger, catalog: Catalog) -> str:
     """The end of a trigger's definition."""
     arguments = ", ".join(map(string_literal, trigger.arguments))
-    name = BUILT_IN_TRIGGERS.get(trigger.function) or name_text(catalog.routines[trigger.function])
+    name = BUILT_IN_TRIGGERS.get(trigger.function) or name_text(catalog.routines[trigger.function], catalog)
     return f"EXECUTE FUNCTION {name}({arguments})"
 
 

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from mynode.base.sql_errors import InvalidNameError, UndefinedObjectError
 from mynode.relation.extensions import NO_ADDITIONS, Additions, Configuration, Dictionary
-from mynode.relation.names import search_path
+from mynode.relation.names import full_path
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
@@ -81,7 +81,7 @@ def look_up[Object: (Configuration, Dictionary)](
 ) -> Object | None:
     """The object in this schema, or the first one on the search path."""
     named = [each for each in known if each.name == name]
-    path = (BUILT_IN, *search_path()) if schema is None else (schema,)
+    path = full_path() if schema is None else (schema,)
     return next((each for place in path for each in named if each.schema == place), None)
 
 

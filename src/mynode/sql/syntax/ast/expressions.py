@@ -58,7 +58,7 @@ class TypeName(Located):
         is_array: whether it is an array of this type, as in `INTEGER[]`.
         schema: given only for user-defined types.
         collation: after COLLATE in a definition, unless that is "C" or an alias of it.
-        is_built_in: it has `pg_catalog.`, or names an extension's type in a stored text. No user's type hides it.
+        is_built_in: it has `pg_catalog.`, is a keyword, or has no schema in a stored text. No user's type hides it.
     """
 
     name: str
@@ -236,16 +236,17 @@ class Parameter(Located):
 class Unary(Located):
     """`operator operand`."""
 
-    operator: UnaryOperator
+    operator: UnaryOperator | OtherOperator
     operand: Expression
     position: int
+    schema: str | None = None
 
 
 class Binary(Located):
     """`left operator right`. `a + b + c` is `(a + b) + c`; a long chain is a `Chain`.
 
     Attributes:
-        schema: that in `OPERATOR(schema.symbol)`, unless it is `pg_catalog`.
+        schema: that in `OPERATOR(schema.symbol)`.
     """
 
     operator: BinaryOperator | OtherOperator
@@ -341,6 +342,7 @@ class Like(Located):
     case_insensitive: bool
     negated: bool
     position: int
+    schema: str | None = None
 
 
 class SimilarTo(Located):
@@ -401,7 +403,8 @@ class FunctionCall(Located):
         within_group: the order comes from `WITHIN GROUP (ORDER BY order_by)`.
         schema: given only for user-defined functions.
         variadic: the last argument is an array with the values of a VARIADIC parameter.
-        is_built_in: it means a built-in function, because it has `pg_catalog.`, or no schema in a stored text.
+        is_built_in: it means a built-in function, because it has `pg_catalog.`, is a keyword, or has no schema in a
+            stored text.
         routine: the id of the only candidate, which a stored text can have in a comment: `public./*17*/f(x)`.
     """
 
@@ -472,7 +475,7 @@ class QuantifiedComparison(Located):
 class ArrayComparison(Located):
     """`left operator ANY (array)`, or ALL, where the operator is a comparison."""
 
-    operator: BinaryOperator
+    operator: BinaryOperator | OtherOperator
     quantifier: Quantifier
     left: Expression
     array: Expression

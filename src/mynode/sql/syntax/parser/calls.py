@@ -19,7 +19,7 @@ from mynode.sql.syntax.parser.literals import parse_string
 from mynode.sql.syntax.parser.names import (
     TIMES,
     TYPE_SCHEMAS,
-    is_of_extension,
+    is_built_in_type,
     parse_interval_fields,
     parse_time_zone,
     parse_type_arguments,
@@ -27,6 +27,7 @@ from mynode.sql.syntax.parser.names import (
 from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.tokens import STRING, Token
 
+_KEYWORD_CALLS: Final = frozenset(("coalesce", "greatest", "grouping", "least", "nullif"))
 _OF_ANY_LENGTH: Final = {"bit": '"bit"'}
 """Before a string, `bit` does not mean a length of 1. `char` does, since stored indexes may rely on that."""
 
@@ -48,15 +49,17 @@ def parse_name(cursor: Cursor) -> ast.Expression:
     if cursor.symbol == STRING and type_name == "n":
         return parse_string(cursor)  # N'...', the standard's text in a national character set
     if cursor.symbol == STRING:
-        return _typed_string(cursor, _OF_ANY_LENGTH.get(type_name, type_name), (), token.position)
+        return _typed_string(cursor, type_name, (), token)
     if token.symbol in FUNCTION_ONLY:
         raise cursor.error("(")
     return ast.ColumnReference(None, token.value, token.position)
 
 
-def _typed_string(cursor: Cursor, name: str, arguments: tuple[int, ...], position: int) -> ast.Cast:
-    type_ = ast.TypeName(name, arguments, position, is_built_in=is_of_extension(name, cursor))
-    return ast.Cast(parse_string(cursor), type_, position)
+def _typed_string(cursor: Cursor, name: str, arguments: tuple[int, ...], first: Token) -> ast.Cast:
+    is_built_in = is_built_in_type(name, first, cursor)
+    name = name if arguments else _OF_ANY_LENGTH.get(name, name)
+    type_ = ast.TypeName(name, arguments, first.position, is_built_in=is_built_in)
+    return ast.Cast(parse_string(cursor), type_, first.position)
 
 
 def parse_interval(cursor: Cursor) -> ast.Expression:
@@ -72,7 +75,7 @@ def parse_interval(cursor: Cursor) -> ast.Expression:
     if not arguments:
         name += parse_interval_fields(cursor)
         arguments = parse_type_arguments(cursor)
-    return ast.Cast(text, ast.TypeName(name, arguments, token.position), token.position)
+    return ast.Cast(text, ast.TypeName(name, arguments, token.position, is_built_in=True), token.position)
 
 
 def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = None) -> ast.Expression:
@@ -109,10 +112,12 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
     cursor.advance()
     is_built_in = cursor.is_stored if schema is None else schema in TYPE_SCHEMAS
     schema = None if is_built_in else schema
-    if name.value in _CALLS_WITH_WORDS and schema is None and name.text[0] != '"' and cursor.symbol != ")":
-        function, spelled = _CALLS_WITH_WORDS[name.value](cursor)
+    is_word = schema is None and name.text[0] != '"'
+    if is_word and name.value in _CALLS_WITH_WORDS and cursor.symbol != ")":
+        function, spelled, *as_any_call = _CALLS_WITH_WORDS[name.value](cursor)
         cursor.expect(")")
-        return replace(function_call(function, spelled, name.position), is_built_in=is_built_in)
+        return replace(function_call(function, spelled, name.position), is_built_in=is_built_in or not as_any_call)
+    is_built_in |= is_word and name.value in _KEYWORD_CALLS
     arguments: list[ast.Expression] = []
     names: list[str] = []
     distinct = star = variadic = False
@@ -126,10 +131,8 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
         while not arguments or (not variadic and cursor.accept(",")):
             variadic = cursor.symbol == "VARIADIC" and cursor.accept("VARIADIC")
             arguments.append(_parse_argument(cursor, names))
-        match arguments[-1]:
-            case ast.ArrayValue(elements) if variadic and elements and not names:
-                if not any(isinstance(element, ast.ArrayValue) for element in elements):
-                    arguments[-1:], variadic = elements, False
+        if variadic and (is_built_in or cursor.is_stored) and not names and (listed := listed_elements(arguments[-1])):
+            arguments[-1:], variadic = listed, False
     order_by = parse_order_by(cursor) if arguments and cursor.accept_words("ORDER", "BY") else ()
     cursor.expect(")")
     type_name = name.value
@@ -137,7 +140,7 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
         type_name += parse_time_zone(cursor)
     if cursor.symbol == STRING and all(isinstance(argument, ast.IntegerLiteral) for argument in arguments):
         modifiers = tuple(argument.value for argument in arguments if isinstance(argument, ast.IntegerLiteral))
-        return _typed_string(cursor, type_name, modifiers, name.position)
+        return _typed_string(cursor, type_name, modifiers, name)
     within_group = cursor.token.text.lower() == "within" and cursor.following.symbol == "GROUP"
     if within_group:
         if order_by:
@@ -161,6 +164,12 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
         is_built_in,
         _routine_before(name, cursor.text) if schema and cursor.is_stored else None,
     )
+
+
+def listed_elements(array: ast.Expression) -> tuple[ast.Expression, ...]:
+    """The values in `VARIADIC ARRAY[…]`, which a built-in function takes one by one; none for other arrays."""
+    elements = array.elements if isinstance(array, ast.ArrayValue) else ()
+    return () if any(isinstance(element, ast.ArrayValue) for element in elements) else elements
 
 
 def _routine_before(name: Token, text: str) -> int | None:
@@ -210,7 +219,9 @@ def parse_bare_call(cursor: Cursor) -> ast.Expression:
         return called
     if token.symbol not in _WITH_PRECISION:
         raise cursor.unsupported(f"a precision of {token.symbol} is")
-    type_name = ast.TypeName(_WITH_PRECISION[token.symbol], parse_type_arguments(cursor), token.position)
+    type_name = ast.TypeName(
+        _WITH_PRECISION[token.symbol], parse_type_arguments(cursor), token.position, is_built_in=True
+    )
     return ast.Cast(called, type_name, token.position)
 
 
@@ -230,8 +241,8 @@ def function_call(name: str, arguments: tuple[ast.Expression, ...], position: in
 
 # --- calls with words between their arguments -----------------------------------------------------------------------
 
-_Call: TypeAlias = tuple[str, tuple[ast.Expression, ...]]
-"""The name of the function, and its arguments in the order of an ordinary call."""
+_Call: TypeAlias = tuple[str, tuple[ast.Expression, ...], *tuple[bool, ...]]
+"""The name of the function, its arguments in the order of an ordinary call, and True if it is written as one."""
 
 
 def _rest_of_arguments(cursor: Cursor, *first: ast.Expression) -> tuple[ast.Expression, ...]:
@@ -269,10 +280,10 @@ def _substring(cursor: Cursor) -> _Call:
         return "substring", (
             text,
             pattern,
-            ast.Cast(escape, ast.TypeName("text", (), escape.position), escape.position),
+            ast.Cast(escape, ast.TypeName("text", (), escape.position, is_built_in=True), escape.position),
         )
     if cursor.symbol not in ("FROM", "FOR"):
-        return "substring", _rest_of_arguments(cursor, text)
+        return "substring", _rest_of_arguments(cursor, text), True
     return "substring", (text, *_from_and_for(cursor))
 
 
@@ -280,7 +291,7 @@ def _overlay(cursor: Cursor) -> _Call:
     """`overlay(text PLACING part FROM start FOR count)` is `overlay(text, part, start, count)`."""
     text = cursor.expression_parser(cursor)
     if not cursor.accept("PLACING"):
-        return "overlay", _rest_of_arguments(cursor, text)
+        return "overlay", _rest_of_arguments(cursor, text), True
     part = cursor.expression_parser(cursor)
     if cursor.symbol != "FROM":
         raise cursor.error("FROM")

@@ -232,6 +232,26 @@ def _prefixed(operator: ast.UnaryOperator) -> _Prefix:
     return parse
 
 
+def _named_prefix(cursor: Cursor) -> ast.Expression:
+    """`OPERATOR(schema.symbol) operand`, or a column with this name."""
+    if cursor.following.symbol != "(":
+        return parse_name(cursor)
+    position, schema, symbol = cursor.advance().position, _schema_of_operator(cursor), cursor.advance().value
+    cursor.expect(")")
+    operator = ast.UnaryOperator(symbol) if symbol in ast.UnaryOperator else ast.OtherOperator(symbol)
+    return ast.Unary(operator, parse_expression(cursor, precedence.OTHER), position, schema)
+
+
+def _schema_of_operator(cursor: Cursor) -> str | None:
+    """`([schema.]` after OPERATOR."""
+    schema = None
+    cursor.expect("(")
+    while cursor.following.symbol == ".":
+        schema = cursor.word("a schema").value
+        cursor.advance()
+    return schema
+
+
 def _not(cursor: Cursor) -> ast.Expression:
     position = cursor.advance().position
     return ast.Unary(ast.UnaryOperator.NOT, parse_expression(cursor, precedence.NOT), position)
@@ -320,6 +340,7 @@ _PREFIXES: Final[dict[str, _Prefix]] = {
             ast.UnaryOperator.AS_MATRIX,
         )
     },
+    "OPERATOR": _named_prefix,
     "NOT": _not,
     "CASE": _case,
     "CAST": _cast,
@@ -355,6 +376,8 @@ def _binary(operator: ast.BinaryOperator, power: int) -> _Infix:
 
 def _other_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     token = cursor.advance()
+    if cursor.symbol in _QUANTIFIERS:
+        return _quantified(cursor, ast.OtherOperator(token.value), left, token.position)
     return ast.Binary(ast.OtherOperator(token.value), left, parse_expression(cursor, precedence.OTHER), token.position)
 
 
@@ -363,13 +386,8 @@ _Operation: TypeAlias = ast.Binary | ast.Like | ast.QuantifiedComparison | ast.A
 
 def _named_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
     """`left OPERATOR(schema.symbol) right`, with the binding power OTHER."""
-    position, schema = cursor.advance().position, None
-    cursor.expect("(")
-    while cursor.following.symbol == ".":
-        schema = cursor.word("a schema").value
-        cursor.advance()
-    node = _operator_in_parentheses(cursor, left, position)
-    return node if isinstance(node, ast.Like) or schema in (None, "pg_catalog") else replace(node, schema=schema)
+    position, schema = cursor.advance().position, _schema_of_operator(cursor)
+    return replace(_operator_in_parentheses(cursor, left, position), schema=schema)
 
 
 def _operator_in_parentheses(cursor: Cursor, left: ast.Expression, position: int) -> _Operation:
@@ -380,11 +398,9 @@ def _operator_in_parentheses(cursor: Cursor, left: ast.Expression, position: int
     cursor.expect(")")
     if symbol in _LIKES:
         return _like_by_symbol(cursor, left, symbol, position)
-    if symbol == OTHER_OPERATOR:
-        return ast.Binary(ast.OtherOperator(token.value), left, parse_expression(cursor, precedence.OTHER), position)
-    if symbol not in _BINARY_SYMBOLS:
+    if symbol != OTHER_OPERATOR and symbol not in _BINARY_SYMBOLS:
         raise UndefinedFunctionError(f"operator does not exist: {symbol}", position=position)
-    operator = ast.BinaryOperator(symbol)
+    operator = ast.OtherOperator(token.value) if symbol == OTHER_OPERATOR else ast.BinaryOperator(symbol)
     if cursor.symbol in _QUANTIFIERS:
         return _quantified(cursor, operator, left, position)
     return ast.Binary(operator, left, parse_expression(cursor, precedence.OTHER), position)
@@ -422,7 +438,7 @@ _QUANTIFIERS: Final = {"ALL": ast.Quantifier.ALL, "ANY": ast.Quantifier.ANY, "SO
 
 
 def _quantified(
-    cursor: Cursor, operator: ast.BinaryOperator, left: ast.Expression, position: int
+    cursor: Cursor, operator: ast.BinaryOperator | ast.OtherOperator, left: ast.Expression, position: int
 ) -> ast.QuantifiedComparison | ast.ArrayComparison:
     """`ANY | SOME | ALL (query or array)` after `left operator`."""
     quantifier = _QUANTIFIERS[cursor.advance().symbol]
@@ -430,7 +446,7 @@ def _quantified(
     array = None if at_query(cursor) else parse_expression(cursor)
     if array is None or (isinstance(array, ast.ScalarSubquery) and cursor.symbol != ")"):  # `((SELECT 1) UNION …)`
         query = _rest_of_subquery(cursor, None if array is None else array.query)
-        if operator.value in ("=", "<>", "<", "<=", ">", ">="):
+        if isinstance(operator, ast.BinaryOperator) and operator.value in ("=", "<>", "<", "<=", ">", ">="):
             return ast.QuantifiedComparison(operator, quantifier, left, query, position)
         return ast.ArrayComparison(operator, quantifier, left, ast.ArrayQuery(query, position), position)
     cursor.expect(")")

@@ -14,9 +14,9 @@ from mynode.base.sql_errors import (
 from mynode.sql.syntax import ast, other_databases
 from mynode.sql.syntax.keywords import FUNCTION_ONLY, UNRESERVED
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER
+from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER, Token
 from mynode.values.intervals import FIELDS
-from mynode.values.types import EXTENSION_TYPES
+from mynode.values.types import EXTENSION_TYPES, TYPE_KEYWORDS, TYPE_NAMES, is_later_name
 
 ROLE_WORDS: Final = frozenset({"role", "user", "group"})
 _TYPE_NAMES: Final = UNRESERVED | FUNCTION_ONLY | {IDENTIFIER, "INTERVAL"}
@@ -191,13 +191,18 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
         arguments = parse_type_arguments(cursor)
     if name in TIMES and cursor.symbol in ("WITH", "WITHOUT") and cursor.following.symbol == "TIME":
         name += parse_time_zone(cursor)
-    is_built_in = is_qualified or is_of_extension(name, cursor)
+    is_built_in = is_qualified or is_built_in_type(name, token, cursor)
     return ast.TypeName(name, arguments, token.position, _parse_brackets(cursor), is_built_in=is_built_in)
 
 
-def is_of_extension(name: str, cursor: Cursor) -> bool:
-    """Whether a stored text means the type of an extension. It has no schema there, because extensions can move."""
-    return cursor.is_stored and name in EXTENSION_TYPES
+def is_built_in_type(name: str, first: Token, cursor: Cursor) -> bool:
+    """Whether a name without a schema means the built-in type on any search path.
+
+    A stored text has the schema of each user's type, but not of an extension's, because extensions can move.
+    """
+    if cursor.is_stored and (name in EXTENSION_TYPES or name.upper() in TYPE_NAMES):
+        return not is_later_name(name)
+    return first.text[0] != '"' and (name in TYPE_KEYWORDS or " " in name)
 
 
 def _parse_brackets(cursor: Cursor) -> bool:

@@ -13,7 +13,6 @@ from mynode.sql.syntax.parser.calls import parse_call
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import QUERY_TAILS, at_query, parse_expression
 from mynode.sql.syntax.parser.names import (
-    TYPE_SCHEMAS,
     parse_alias,
     parse_column,
     parse_columns,
@@ -160,8 +159,7 @@ def _parse_rows_from(cursor: Cursor) -> ast.FunctionTable:
 
 def _parse_call(cursor: Cursor, name: ast.TableName) -> ast.FunctionCall:
     """Parse the arguments of the function `name`, which was the last token."""
-    schema = None if name.schema in TYPE_SCHEMAS else name.schema
-    found = parse_call(cursor, Token(IDENTIFIER, name.name, name.name, cursor.previous_position), schema)
+    found = parse_call(cursor, Token(IDENTIFIER, name.name, name.name, cursor.previous_position), name.schema)
     if not isinstance(found, ast.FunctionCall):
         raise SqlSyntaxError("FROM takes only tables, queries and functions", position=name.position)
     return found
@@ -169,9 +167,9 @@ def _parse_call(cursor: Cursor, name: ast.TableName) -> ast.FunctionCall:
 
 def _one_for_each_array(call: ast.FunctionCall) -> list[ast.FunctionCall]:
     """In FROM, `unnest(a, b)` means `ROWS FROM (unnest(a), unnest(b))`. Other calls stay as they are."""
-    if call.name != "unnest":
+    if call.name != "unnest" or call.schema or len(call.arguments) < 2:
         return [call]
-    return [replace(call, arguments=(argument,)) for argument in call.arguments] or [call]
+    return [replace(call, arguments=(argument,), is_built_in=True) for argument in call.arguments]
 
 
 def _parse_function_table(cursor: Cursor, calls: Sequence[ast.FunctionCall], position: int) -> ast.FunctionTable:

@@ -1,0 +1,55 @@
+"""The switch for binding a definition that a release before 0.4.0 stored as text, so that it keeps its meaning.
+
+| | now | by the older rules |
+|---|---|---|
+| operators | chosen on the search path | built-in ones first, then users' in any schema; none in `IN` or `CASE` |
+| extensions | only on the search path | everywhere |
+| a type such as `cidr`, which d7b95e6 lacked | `pg_catalog` comes first | a user's type comes first |
+| a domain | helps to choose a function | counts as its underlying type |
+| `CHAR(n)` | has its padding | has none |
+| `nullif` | has the type of its first argument | has the type in which it compares |
+| `X'41'` | bits | bytes |
+| `pg_typeof` | a `regtype` | a text |
+| `substring` and `@@` without types | take texts | take numbers; a document and a path |
+
+The parser does its part for any stored text (`Cursor.is_stored`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Final
+
+from mynode.base.sql_errors import SqlError
+from mynode.sql.plan.expressions import Constant, Expression
+from mynode.values.text import parse_text
+from mynode.values.types import UNKNOWN, SqlType
+
+_OLDER: Final = ContextVar("whether an older text is being bound", default=False)
+by_older_rules: Final = _OLDER.get
+
+
+@contextmanager
+def older_rules(*, apply: bool = True) -> Iterator[None]:
+    """In this block, everything is bound as f7b6e3a bound it; or as now, without `apply`."""
+    token = _OLDER.set(apply)
+    try:
+        yield
+    finally:
+        _OLDER.reset(token)
+
+
+def with_older_types(operands: Sequence[Expression], types: Sequence[SqlType]) -> Sequence[Expression]:
+    """The operands with these types, if all are constants without a type that can be read so."""
+    untyped = [each.value for each in operands if isinstance(each, Constant) and each.type is UNKNOWN]
+    if not len(untyped) == len(operands) == len(types):
+        return operands
+    try:
+        return [
+            Constant(value if value is None else parse_text(str(value), type_), type_)
+            for value, type_ in zip(untyped, types, strict=True)
+        ]
+    except SqlError:
+        return operands

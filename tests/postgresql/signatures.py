@@ -1,0 +1,42 @@
+"""Writes the signatures of PostgreSQL's functions and operators to the file that `routines.built_ins` reads.
+
+python -m tests.postgresql.signatures
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import defaultdict
+
+from mynode.sql.functions.late import BUILT_IN, MEMBERS
+from mynode.sql.routines.built_ins import SIGNATURES, oid_of
+from tests.support.postgres_comparison import own_postgres
+
+_OWNER = f"""coalesce((SELECT extname FROM pg_depend JOIN pg_extension e ON e.oid = refobjid
+    WHERE deptype = 'e' AND objid = o.oid), '{BUILT_IN}')"""
+_TYPES = "ARRAY(SELECT typname FROM unnest({}) WITH ORDINALITY u (id, n) JOIN pg_type t ON t.oid = id ORDER BY n)"
+_FUNCTIONS = f"""SELECT {_OWNER}, proname, {_TYPES.format("proargtypes")}, proargnames, pronargdefaults,
+    provariadic <> 0 FROM pg_proc o WHERE pronamespace <> 'information_schema'::regnamespace
+    AND (proname !~ '^(pg_stat_get|binary_upgrade)_' AND prorettype <> 'cstring'::regtype)"""
+_OPERATORS = f"SELECT {_OWNER}, oprname, {_TYPES.format('ARRAY[oprleft, oprright]')}, NULL, 0, false FROM pg_operator o"
+
+
+def main():
+    found = defaultdict(set)
+    with own_postgres() as server:
+        if server is None:
+            sys.exit("`postgres` is not installed")
+        for extension in {owner for owner, _ in MEMBERS.values()} - {BUILT_IN, None}:
+            server.execute(f'CREATE EXTENSION "{extension}"')
+        for owner, name, types, names, defaults, variadic in server.execute(f"{_FUNCTIONS} UNION ALL {_OPERATORS}"):
+            if all(map(oid_of, types)):
+                parameters = [
+                    (f"{names[at]}:" if names else "") + type_ + "=" * (at >= len(types) - defaults)
+                    for at, type_ in enumerate(types)
+                ]
+                found[name, owner].add(f"({','.join(parameters)}{'*' * variadic})")
+    SIGNATURES.write_text("".join(f"{' '.join((*key, *sorted(found[key])))}\n" for key in sorted(found)))
+
+
+if __name__ == "__main__":
+    main()
