@@ -136,7 +136,11 @@ async def test_deferred_duplicate_whose_other_row_is_deleted(nursery, autojump_c
     async with users(nursery, table, "INSERT INTO t VALUES (1, 5)") as (_, (user, other, _)):
         assert await user("BEGIN", "INSERT INTO t VALUES (2, 5)") == []
         assert await other("BEGIN", "DELETE FROM t WHERE id = 1", *["COMMIT"] * deletes_first) == []
-        assert await user("COMMIT") == ([] if deletes_first else "23505")
+        committing = user.begins("COMMIT")
+        if not deletes_first:
+            await committing.goes_on()
+            await other("ROLLBACK")
+        assert await committing.result() == ([] if deletes_first else "23505")
         assert await user("SELECT id FROM t") == [1 + deletes_first]
 
 

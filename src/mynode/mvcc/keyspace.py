@@ -23,6 +23,8 @@ REVOCATIONS: Final = b"\x07"
 """An empty record for each node whose advisory locks were ever taken away; see `transactions.advisory`."""
 ASKED: Final = b"\x08"
 """Keys that name locks in the read set of a batch; see `transactions.gate`. Nothing is stored under them."""
+LOADS: Final = b"\x09"
+"""The keys of the locks of loads; see `transactions.load_probes`. Nothing is stored under them."""
 NOTIFICATIONS: Final = b"\xef"
 """Writes that the state machine hands to its node instead of storing them. They sort after all other writes."""
 MACHINE: Final = b"\xf0"
@@ -69,6 +71,11 @@ def crowded(counts: Counter[bytes], most: int) -> set[bytes]:
 def table_of(key: bytes) -> bytes:
     """For the key of a row or an index entry: the prefix of its table's rows, which is also the key of its lock."""
     return ROWS + key[1:TABLE_BYTES]
+
+
+def load_key(table: bytes, pid: int) -> bytes:
+    """The key of the lock that stands for a session's unlocked new keys in a table. `table_of` finds the table."""
+    return LOADS + table[len(ROWS) :] + pack(">Q", pid)
 
 
 def advisory_prefix(database: DatabaseId, created: int) -> bytes:

@@ -3,6 +3,14 @@
 The modes are PostgreSQL's, four for rows and eight for tables, with the same conflicts. Each mode is one bit, so a set
 of modes is an integer. A statement never waits while it runs: it only notes locks, and `mynode.transactions` acquires
 them afterwards.
+
+A statement also waits for whatever else decides its answer, although it does not keep others from changing that later:
+
+| its answer depends on                                    | it waits for                   | noted in           |
+|----------------------------------------------------------|--------------------------------|--------------------|
+| a row that is in its way, as for ON CONFLICT DO NOTHING  | whoever has written that row   | `awaited`          |
+| a table in which it would change rows, but changes none  | the table's lock               | `intents`, `uses`  |
+| a table that it reads                                    | an explicit LOCK TABLE         | `uses`             |
 """
 
 from __future__ import annotations
@@ -49,6 +57,13 @@ EXCLUSIVE_ROW_MODES: Final = FOR_NO_KEY_UPDATE | FOR_UPDATE
 ALL_MODES: Final = (1 << 14) - 1
 NOWAIT: Final = 1 << 14
 """Not a mode: added to the modes of a request that must not wait."""
+CHANGING: Final = 1 << 15
+"""Added to the modes of a row that its holder has written, and of a table from which it has removed a key."""
+AWAIT: Final = 1 << 16
+"""Granted when nobody else is `CHANGING` the key. It is never held, so it keeps nobody out afterwards."""
+NOT_HELD: Final = NOWAIT | AWAIT
+BY_NAME: Final = 1 << 17
+"""Added to the modes of LOCK TABLE. It conflicts with nothing; see `transactions.locked_tables`."""
 
 _MOST_STEPS: Final = 1_000
 _NO_LOCKS: Final[Mapping[bytes, Modes]] = frozendict()
@@ -76,6 +91,8 @@ _CONFLICTS: Final[Mapping[Modes, Modes]] = {
     FOR_SHARE: FOR_NO_KEY_UPDATE | FOR_UPDATE,
     FOR_NO_KEY_UPDATE: FOR_SHARE | FOR_NO_KEY_UPDATE | FOR_UPDATE,
     FOR_UPDATE: FOR_KEY_SHARE | FOR_SHARE | FOR_NO_KEY_UPDATE | FOR_UPDATE,
+    CHANGING: AWAIT,
+    AWAIT: CHANGING,
     ACCESS_SHARE: ACCESS_EXCLUSIVE,
     ROW_SHARE: EXCLUSIVE | ACCESS_EXCLUSIVE,
     ROW_EXCLUSIVE: SHARE | _STRONGEST,
@@ -164,6 +181,9 @@ class LockNotes(Struct):
         open_newest: at REPEATABLE READ, returns a view that is no older than the statement.
         keeps_view: whether the statement fails if what it has read changes, instead of running again.
         intents: the tables in which it looks for rows to change or to lock, with the modes that this needs.
+        uses: tables with modes: ACCESS SHARE if it reads them, ROW EXCLUSIVE if it may insert rows, and ROW SHARE if
+            the parent of a foreign key is missing there.
+        awaited: the rows on whose existence its answer depends. Beyond `limits.MAX_ROW_LOCKS`, their tables.
         wanted: the locks that it needs beyond those on the rows that it writes.
         whole: the tables in which it needs more than `limits.MAX_ROW_LOCKS` allows, with the modes of these rows.
         is_explicit: whether some of them cannot be derived from its reads and writes, as with FOR UPDATE.
@@ -190,6 +210,8 @@ class LockNotes(Struct):
     recheck: Recheck | None = None
     open_newest: Callable[[], ReadView] | None = None
     intents: Mapping[bytes, Modes] = _NO_LOCKS
+    uses: frozenset[tuple[bytes, Modes]] = frozenset()
+    awaited: dict[bytes, None] | None = None
     wanted: Locks = {}
     whole: Locks = {}
     keeps_view: bool = False
@@ -238,6 +260,12 @@ class LockNotes(Struct):
         else:
             for key in keys:
                 self.need(key, modes)
+
+    def wait_for(self, key: bytes) -> None:
+        """Note that the answer is not final while another transaction has changed this row."""
+        if (awaited := self.awaited) is None:
+            awaited = self.awaited = {}
+        awaited[key if len(awaited) < MAX_ROW_LOCKS else table_of(key)] = None
 
     def need_whole(self, table: bytes, modes: Modes) -> None:
         """Note that too many rows of the table need these modes."""

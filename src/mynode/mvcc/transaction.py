@@ -251,6 +251,11 @@ class Transaction:
         if self.writes.find(key) is None:
             self.notes.need(key, FOR_KEY_SHARE)
 
+    def is_in_the_way(self, row_key: bytes) -> None:
+        """Note that the statement skips or refuses something because this row exists. It waits for the row's writer."""
+        if self.writes.find(row_key) is None:
+            self.notes.wait_for(row_key)
+
     def has_written_in(self, low: bytes, high: bytes) -> bool:
         """Whether it may have written a key with low <= key < high."""
         return self.writes.chunks(low, high) is not None

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence, Set
 from itertools import chain, filterfalse, repeat
 from typing import Final, TypeAlias
 
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_ROW_LOCKS, MAX_UNDO_BYTES, MAX_WRITES_BYTES, SPILLED_WRITES_BYTES, UNSTAGED_WRITES
-from mynode.base.pausing import pause_if_due, portions_of, sorted_with_pauses
+from mynode.base.pausing import pause_if_due, portions_of, sorted_with_pauses, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc import spill as spilling
 from mynode.mvcc.chunks import Part, WriteChunk, bytes_of, in_parts, is_ascending, merged
@@ -115,6 +115,14 @@ class WriteSet:
     def has_any(self, keys: Sequence[bytes]) -> bool:
         """Whether one of these keys of one table was written."""
         return not self._lacks_all(keys) or (self.spill is not None and self.spill.has_any(keys))
+
+    def search(self, keys: Sequence[bytes]) -> Callable[[], list[bytes]]:
+        """A function that returns those of the keys that are written now. It can pause, and raise a `DiskError`.
+
+        Unlike all other methods, this may be called while the owner of the write set is paused.
+        """
+        held, spill = self.values.keys() & keys, self.spill and self.spill.copy()
+        return lambda: [key for key in with_pauses(keys) if key in held or (spill and spill.find(key))]
 
     def _lacks_all(self, keys: Sequence[bytes]) -> bool:
         return not self.values or self.values.keys().isdisjoint(keys)

@@ -382,6 +382,7 @@ class Node:
             links=self._links,
             alarms=self._alarms,
             gate=self._gate,
+            shared=self.registry.locks,
             lose_advisory_locks=self.registry.backends.lose_advisory_locks,
             random=self._surroundings.random,
         )

@@ -188,13 +188,16 @@ class IndexEntries:
     def has(self, transaction: Transaction, row: Row, *, locks: bool = False) -> bool:
         """For a unique index: whether there is a row with the same values, none of them NULL.
 
-        With `locks`, that row and its entry must stay until the transaction ends.
+        With `locks`, that row and its entry must stay until the transaction ends. Otherwise it only `is_in_the_way`.
         """
         if self._has_null(row) or not transaction.exists(key := self._key(row, b"")):
             return False
+        row_key = transaction.read_again(key) or key
         if locks:
             transaction.must_stay(key)
-            transaction.must_stay(transaction.read_again(key) or key)
+            transaction.must_stay(row_key)
+        else:
+            transaction.is_in_the_way(row_key)
         return True
 
     def add(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
@@ -376,7 +379,10 @@ class DeferrableEntries(IndexEntries):
         transaction.notes.ask(low, FOR_NO_KEY_UPDATE)
         if not is_final:
             transaction = transaction.for_search_in(low, low + ABOVE, lambda _, entry: entry is not None)
-        return len(list(islice(transaction.scan(low, low + ABOVE), 2)))
+        found = list(islice(transaction.scan(low, low + ABOVE), 2))
+        for _, row_key in found if is_final else ():
+            transaction.is_in_the_way(row_key)
+        return len(found)
 
 
 class _InvertedEntries(IndexEntries):

@@ -21,7 +21,7 @@ from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import ForeignKeyViolationError
-from mynode.mvcc.locks import Among
+from mynode.mvcc.locks import ROW_SHARE, Among
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.indexes import IndexEntries, shown_columns
 from mynode.relation.paths import AccessPath, access_paths, path_of
@@ -184,14 +184,24 @@ class Reference:
         """
         if self._index is None:
             key = self.parent.encode_key([values[number] for number in self._key_order])
-            found = transaction.exists(key)
-            if found:
+            if found := transaction.exists(key):
                 transaction.must_stay(key)
-            return found
-        row: list[Value] = [None] * len(self.parent.table.columns)
-        for ordinal, value in zip(self.parent_columns, values, strict=True):
-            row[ordinal] = value
-        return self._index.has(transaction, tuple(row), locks=True)
+        else:
+            row: list[Value] = [None] * len(self.parent.table.columns)
+            for ordinal, value in zip(self.parent_columns, values, strict=True):
+                row[ordinal] = value
+            found = self._index.has(transaction, tuple(row), locks=True)
+        if not found:  # Whoever has locked the whole table may be adding the row.
+            transaction.notes.uses |= {(self.parent.low, ROW_SHARE)}
+        return found
+
+    def first_child(self, transaction: Transaction, wanted: Mapping[Row, object]) -> Row | None:
+        """One of the `children`, for an error. It is locked, so the error waits for whoever is deleting that row."""
+        for key, row in self.children(transaction, wanted):
+            transaction.rely_on((key,))
+            transaction.must_stay(key)
+            return row
+        return None
 
     def children(self, transaction: Transaction, wanted: Mapping[Row, object]) -> Iterator[tuple[bytes, Row]]:
         """The keys and rows of the children that refer to a parent with one of the `wanted` values."""

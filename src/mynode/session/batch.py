@@ -17,6 +17,9 @@ that fails in any way, each job runs by itself, and that decides what it means.
 **Row locks.** A statement with FOR UPDATE takes no locks here: the gate turns the batch away if somebody holds the rows
 that it asks for. So workers that take jobs with SKIP LOCKED get one each, without meeting.
 
+**Other waits.** The gate sees only what a batch writes and asks for. So the leader's lock table is also consulted for
+whatever else decides a statement's answer (`mvcc.locks`). If the statement would have to wait, it runs alone.
+
 **No writes.** If no member writes, as when workers poll an empty queue, a fresh view confirms the batch instead of an
 entry. Nothing is stored then, and a retry just runs again.
 
@@ -56,7 +59,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
 from mynode.mvcc.keyspace import ROWS, TABLE_BYTES
-from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, LockNotes, Locks
+from mynode.mvcc.locks import ACCESS_SHARE, AWAIT, NOWAIT, ROW_EXCLUSIVE, LockNotes, Locks
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
 from mynode.mvcc.transaction import Transaction
@@ -77,6 +80,7 @@ from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.masking import without_literals
 from mynode.transactions.gate import implied_locks, keys_for_asked, locks_are_implied, with_asked
 from mynode.transactions.guards import Guard
+from mynode.transactions.lock_manager import MustWait
 from mynode.transactions.lock_table import Held
 from mynode.values.packing import unpack_value
 
@@ -94,8 +98,8 @@ _request_of: Final = attrgetter("request")
 _session_of: Final = attrgetter("session")
 
 
-class _OnlyReadError(NeedsSessionError):
-    """Similar statements may well write, so they should still come to a batch."""
+class _NotThisTimeError(NeedsSessionError):
+    """The statement has only read, or must wait. Similar ones should still come to a batch."""
 
 
 class Member(Frozen):
@@ -129,9 +133,9 @@ class Batches:
         self._shortcut = Shortcut(engine, Shared(), now, random)
         self._contexts: RecentlyUsed[bytes, SessionData] = RecentlyUsed(BATCH_CONTEXTS)
 
-    def begin(self, view: ReadView, held: Held | None = None) -> Batch:
+    def begin(self, view: ReadView, held: Held | None = None, must_wait: MustWait | None = None) -> Batch:
         """An empty batch on this view. `held` returns the modes in which others than a session lock a row."""
-        return Batch(Transaction(view), self._now(), self._shortcut, self._engine, self._data, held)
+        return Batch(Transaction(view), self._now(), self._shortcut, self._engine, self._data, held, must_wait)
 
     def _data(self, context: bytes) -> SessionData:
         data = self._contexts.get(context)
@@ -155,8 +159,9 @@ class Batch:
         engine: SqlEngine,
         data_of: Callable[[bytes], SessionData],
         held: Held | None,
+        must_wait: MustWait | None,
     ) -> None:
-        self._held = held
+        self._held, self._must_wait = held, must_wait
         self._may_pause = False
         self._shortcut = shortcut
         self._engine = engine
@@ -209,7 +214,7 @@ class Batch:
             return self._commit(job, is_again) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
         except TooLongError:
             return TOO_LONG
-        except _OnlyReadError:
+        except _NotThisTimeError:
             return Returned(is_unsure=False)
         except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
             return _UNFIT
@@ -364,6 +369,8 @@ class Batch:
         savepoint = writes.savepoint()
         try:
             result = self._result(job, numbers, savepoint)
+            if self._must_wait is not None:
+                self._check_free(self._must_wait, job.session, has_written=bool(writes.written_since(savepoint)))
             asked = (
                 _asked(transaction.notes, SHORT_RESULT_BYTES - len(result)) if transaction.notes.is_explicit else None
             )
@@ -379,6 +386,17 @@ class Batch:
         return self._join(
             Member(Request(job.session, job.sequence, job.floor, result), written, relied_on, numbers, asked)
         )
+
+    def _check_free(self, must_wait: MustWait, session: SessionId, *, has_written: bool) -> None:
+        """Give up a statement that must wait for locks which the gate may not derive from its writes."""
+        notes = self._transaction.notes
+        locks = [*notes.intents.items(), *notes.uses]
+        for key in notes.awaited or ():
+            locks += (key, AWAIT), (key[:TABLE_BYTES], ROW_EXCLUSIVE)
+        if not has_written:
+            locks += [(key, modes) for key, modes in notes.wanted.items() if not modes & NOWAIT]
+        if must_wait(session, self._members, self._transaction.view, locks, has_written):
+            raise _NotThisTimeError("it must wait for another transaction")
 
     def _result(self, job: BatchedStatement, numbers: Numbers, savepoint: int) -> bytes:
         """The encoded result of the statement, or its error if that is due to nothing but the data."""
@@ -402,7 +420,7 @@ class Batch:
                 may_pause=self._may_pause,
             )
             if answer.completion.tag.startswith(("SELECT", "CALL")) and not transaction.writes.written_since(savepoint):
-                raise _OnlyReadError("its routines have only read, so it needs no batch")
+                raise _NotThisTimeError("its routines have only read, so it needs no batch")
             if any(notice.hint for notice in answer.completion.notices):
                 raise NeedsSessionError("a stored notice has no hint")
             result, has_inserted = encode_result(answer), answer.completion == INSERTED

@@ -79,7 +79,7 @@ from mynode.sql.execution.context import Memory
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
-from mynode.transactions.held_locks import HeldLocks
+from mynode.transactions.held_locks import HeldLocks, NodeLocks
 from mynode.values.interval_texts import use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
@@ -110,7 +110,7 @@ class SessionRegistry:
         self.statistics = Statistics(measures or Measures())
         self.shared = Shared()
         self.fence_queues = FenceQueues()
-        self.claims: dict[bytes, HeldLocks] = {}
+        self.locks = NodeLocks()
         self._all: set[SessionData] = set()
         self.backends = Backends(node_id, self.statistics)
 
@@ -205,7 +205,7 @@ class SessionData:
         self.backend = others.backends.new(self)
         self.number = self.backend.pid
         self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user, user_id)
-        self.locks = HeldLocks(self.number, others.claims)
+        self.locks = HeldLocks(self.number, others.locks)
         self.advisory = AdvisoryLocks(others.backends.node_id, self.locks)
         self._context: tuple[Settings | None, bytes] = None, b""
         self.block: TransactionBlock | None = None

@@ -20,6 +20,7 @@ from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import MAX_STORED_RESULT_BYTES
+from mynode.base.pausing import in_place
 from mynode.base.sql_errors import (
     ActiveTransactionError,
     FeatureNotSupportedError,
@@ -28,11 +29,12 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.outcomes import Committed, Refused
 from mynode.mvcc.keyspace import CATALOG
+from mynode.mvcc.locks import Locks
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import FIRST_NAME, read_catalog
 from mynode.relation.counters import Numbers
-from mynode.relation.databases import find_database
+from mynode.relation.databases import find_database, was_dropped
 from mynode.relation.keys import CATALOG_END
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
@@ -154,6 +156,7 @@ class Runner:
             view = yield from self.data.advisory.view_of_grant()
             if coordinator.level is Level.SERIALIZABLE and not coordinator.keeps_view and coordinator.move_to(view):
                 block.see(view)
+        block.is_first_query = not block.has_snapshot
         block.has_snapshot |= takes_snapshot
         return coordinator
 
@@ -477,12 +480,26 @@ class Runner:
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction
     ) -> PreparedStatement:
         prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
+        block = self.data.block
+        if block is not None and (locks := block.note_run(prepared)) and self._moves_after(block, locks, transaction):
+            prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
+            block.note_run(prepared)
         if request.known_columns and request.known_columns != prepared.columns:
             read_catalog(transaction)  # The view may be older than the description.
             check_columns(request.known_columns, prepared.columns)
-        if self.data.block is not None:
-            self.data.block.note_run(prepared)
         return prepared
+
+    def _moves_after(self, block: TransactionBlock, locks: Locks, transaction: Transaction) -> bool:
+        """Let a query wait for LOCK TABLE. Returns whether it then has a newer view, which its level may forbid."""
+        view, coordinator = in_place(self.data.locks.acquire(locks)), block.coordinator
+        if not isinstance(view, ReadView) or coordinator is None or transaction is not coordinator.transaction:
+            return False
+        if coordinator.keeps_view or view.version <= transaction.version:
+            return False
+        if coordinator.level is Level.READ_COMMITTED or block.is_first_query:
+            self.move_to(block, view)
+            return True
+        return not was_dropped(view, transaction.database, transaction.version) and coordinator.move_to(view)
 
     def _started(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime

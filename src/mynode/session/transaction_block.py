@@ -17,6 +17,7 @@ from mynode.base.sql_errors import (
     ReadOnlyTransactionError,
     SerializationFailureError,
 )
+from mynode.mvcc.locks import Locks
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.session.api import Notice, TransactionStatus
@@ -47,6 +48,7 @@ class TransactionBlock:
         status: whether it has failed.
         can_time_out: whether it has not timed out yet.
         has_snapshot: whether a statement has relied on its view. LOCK TABLE and SAVEPOINT do not.
+        is_first_query: whether the running statement is the first of these.
         deferral: the deferred constraints that must be checked before COMMIT.
         notices: what its deferred triggers have raised at COMMIT.
         holds_view: whether it has a view of the data. It can release the view between two statements.
@@ -64,6 +66,7 @@ class TransactionBlock:
         "deferral",
         "has_snapshot",
         "holds_view",
+        "is_first_query",
         "is_read_only",
         "isolation",
         "notices",
@@ -81,7 +84,7 @@ class TransactionBlock:
         self.now = now
         self.settings = settings
         self.coordinator: Coordinator | None = None
-        self.has_snapshot = False
+        self.has_snapshot = self.is_first_query = False
         self.deferral = Deferral()
         self.notices: tuple[Notice, ...] = ()
         self.holds_view = False
@@ -127,14 +130,20 @@ class TransactionBlock:
 
     def open(self, coordinator: Coordinator) -> Coordinator:
         """Use this coordinator, whose transaction has a view, for the first statement and all later ones."""
-        self.coordinator, self.transaction = coordinator, coordinator.transaction
+        self.coordinator, self.transaction, coordinator.is_explicit = coordinator, coordinator.transaction, True
         self.holds_view = coordinator.transaction.notes.are_ignored = True  # `Coordinator.run` makes its own notes.
         return coordinator
 
-    def note_run(self, prepared: PreparedStatement) -> None:
-        """The statement runs next. A query keeps its tables from being dropped until the transaction ends."""
-        if prepared.is_read_only and self.coordinator is not None:
-            self.coordinator.has_queried(prepared.table_ids)
+    def note_run(self, prepared: PreparedStatement) -> Locks | None:
+        """The statement runs next. A query keeps its tables from being dropped until the transaction ends.
+
+        Returns the locks for which a query must wait first, if somebody may have said LOCK TABLE.
+        """
+        coordinator = self.coordinator
+        if not prepared.is_read_only or coordinator is None:
+            return None
+        coordinator.has_queried(prepared.table_ids)
+        return coordinator.locked_among(prepared.uses)
 
     def let_go_of_view(self) -> None:
         """Release the view, if there is one."""

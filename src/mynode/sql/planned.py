@@ -11,16 +11,17 @@ from typing import Final, NamedTuple, TypeAlias
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import StatementTooComplexError, UndefinedColumnError
-from mynode.mvcc.locks import Locks
+from mynode.mvcc.locks import ACCESS_SHARE, ROW_EXCLUSIVE, Locks, Modes
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
-from mynode.relation.keys import routine_record_key, table_record_key
+from mynode.relation.keys import routine_record_key, row_prefix, table_record_key
 from mynode.relation.names import RelationKey
+from mynode.relation.roles import INSERT, SELECT
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows, rows_in
-from mynode.relation.schema import View
+from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.late import CALLED, collations, extensions, held_queries, partitions, routines
 from mynode.sql.binding.names import SEARCHED, TableNames, mentions_ctid, use_types
@@ -81,7 +82,7 @@ class Planned(Frozen):
         needs: the privileges that it needs.
         export, insert_all, copy_all, uses_routines: see `Builder`.
         is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
-        intents: see `LockNotes`.
+        intents, uses: see `LockNotes`.
         reliance: the catalogs in which it is valid.
         column_types: the types of `columns`, as a routine sees them.
         needs_types: whether a run must call `use_types`. Partition keys and the expressions of indexes are bound when
@@ -103,6 +104,7 @@ class Planned(Frozen):
     is_read_only: bool
     may_only_read: bool
     intents: Locks
+    uses: frozenset[tuple[bytes, Modes]]
     reliance: Reliance
     column_types: tuple[SqlType, ...]
     literal_checks: Callable[[bool], tuple[literal_casts.Check, ...]]
@@ -238,10 +240,21 @@ def plan_statement(
         is_read_only=parsed.is_read_only and may_only_read and not calls_writer,
         may_only_read=may_only_read,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
+        uses=_uses(tables, may_insert=not only_explains and not isinstance(node, plan.SchemaPlan)),
         reliance=reliance_of(text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
         needs_types=has_own_names or catalog.has_partitions or has_expressions or not isinstance(node, plan.DataPlan),
+    )
+
+
+def _uses(tables: TableNames, *, may_insert: bool) -> frozenset[tuple[bytes, Modes]]:
+    """The privileges tell the tables that a statement names from those that only its foreign keys lead to."""
+    named = [(need.object, need.privilege) for need in tables.needs.values() if isinstance(need.object, Table)]
+    named += [(table, SELECT) for table in tables.used.values() if table.partition is not None]
+    return frozenset(
+        (row_prefix(table.id), ROW_EXCLUSIVE if may_insert and privilege == INSERT else ACCESS_SHARE)
+        for table, privilege in named
     )
 
 

@@ -48,6 +48,7 @@ class PreparedStatement:
         reliance: see `Planned`.
         signature, leeway: the types of the parameters, and how those of a run may differ (`binding.signatures`).
         table_ids: the ids of the tables that it uses.
+        uses: see `LockNotes`.
         uses_routines: whether it calls user-defined functions or fires triggers, which can use other tables.
     """
 
@@ -75,6 +76,7 @@ class PreparedStatement:
         "reliance",
         "signature",
         "table_ids",
+        "uses",
         "uses_routines",
     )
 
@@ -90,7 +92,7 @@ class PreparedStatement:
         self.needs_literals, self.literal_checks = planned.needs_literals, planned.literal_checks
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
         self._tables = planned.tables
-        self._intents = planned.intents
+        self._intents, self.uses = planned.intents, planned.uses
         self._expanded = planned.expanded
         self._convert = convert
         self._execute = planned.execute
@@ -152,6 +154,8 @@ class PreparedStatement:
         notes.statements += 1
         if self._intents and notes.intents is not self._intents:
             notes.intents = {**notes.intents, **self._intents} if notes.intents else self._intents
+        if not self.uses <= notes.uses:
+            notes.uses = notes.uses | self.uses if notes.uses else self.uses
         self._enter(context)
         context.parameters = self._convert(context.parameters)
         return self._execute(context) if identity() is FIRST_IDENTITY else _discreetly(self._execute, context)

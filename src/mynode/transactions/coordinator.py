@@ -50,8 +50,8 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.commands import Staged, TransactionCommand
 from mynode.machine.outcomes import Committed, Outcome, may_commit_later, stored_outcome
-from mynode.mvcc.keyspace import CATALOG, COUNTERS, ROWS, TABLE_BYTES
-from mynode.mvcc.locks import NOWAIT
+from mynode.mvcc.keyspace import CATALOG, COUNTERS, ROWS, TABLE_BYTES, table_of
+from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, Locks, Modes, Predicate
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.recheck import Recheck
 from mynode.mvcc.retention import watermark
@@ -82,6 +82,7 @@ _OF_VALUES: Final = "22", "23"
 _GUARDS_COMPARED: Final = 16
 """A guard of whole tables is not kept if one of so many before it says the same."""
 _KEEP_STEP: Final = KeepStep()
+_NO_TABLES: Final = frozenset[bytes]()
 
 
 class Level(Enum):
@@ -129,6 +130,7 @@ class Coordinator:
         keeps_view: whether a statement fails rather than run again on a newer view; see the table above.
         may_move: false while open cursors read the view of a SERIALIZABLE transaction.
         skips_locks: whether small plain writes leave their locks to the gate. Only at SERIALIZABLE.
+        is_explicit: whether it began with BEGIN. Otherwise a statement that only reads waits for no LOCK TABLE.
 
     Invariant: a statement that raises leaves no writes and no locks behind.
     """
@@ -144,6 +146,7 @@ class Coordinator:
         "_room",
         "_schema",
         "_unlocked",
+        "is_explicit",
         "keeps_view",
         "level",
         "locks",
@@ -165,6 +168,7 @@ class Coordinator:
         self.locks = locks
         self._advisory = advisory
         self.keeps_view, self.may_move, self.skips_locks = level is Level.REPEATABLE_READ, True, False
+        self.is_explicit = False
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
         self._large: Set[bytes] = frozenset()
@@ -306,6 +310,7 @@ class Coordinator:
                 large=self._large,
                 loaded=self._loaded,
                 room=self._room,
+                locked=self._locked_for(statement) if locks.node.locked_tables else _NO_TABLES,
             )
             needs, only_tries = routines.with_undone(kept), routines.is_scoped and not is_eager
             if in_step:
@@ -363,6 +368,16 @@ class Coordinator:
         if not self.is_lenient:
             self.locks.announce(map(row_prefix, table_ids))
 
+    def locked_among(self, uses: Iterable[tuple[bytes, Modes]]) -> Locks:
+        """The locks for which a query of these tables must ask, because of LOCK TABLE. See `LockNotes.uses`."""
+        locked = self.locks.node.locked_tables
+        return {table: ACCESS_SHARE for table, _ in sorted(uses) if table in locked} if locked else {}
+
+    def _locked_for(self, statement: Transaction) -> Set[bytes]:
+        notes = statement.notes
+        only_reads = not (notes.intents or statement.writes) and all(modes == ACCESS_SHARE for _, modes in notes.uses)
+        return _NO_TABLES if only_reads and not self.is_explicit else self.locks.node.locked_tables
+
     @property
     def is_lenient(self) -> bool:
         """Whether this is SERIALIZABLE as the session's default."""
@@ -372,12 +387,23 @@ class Coordinator:
         """Whether the statement can do without locks: its reads are validated, and the gate can derive its locks."""
         return self.is_lenient and not (statement.notes.is_explicit or min(written, default=ROWS)[:1] == CATALOG)
 
-    def _gains_from_locks(self, statement: Transaction, written: Collection[bytes]) -> bool:
-        """Whether a plain statement asks for locks. They cannot save a write of a row that was read before."""
-        if len(written) > OPTIMISTIC_WRITES or self.transaction.writes.spill is not None:
+    def _gains_from_locks(self, statement: Transaction, written: Mapping[bytes, bytes | None]) -> bool:
+        """Whether a plain statement asks for locks. They cannot save an update of a row that was read before.
+
+        It must ask if it may have to wait for more than the rows that it writes, which is all that the gate sees.
+        """
+        notes = statement.notes
+        if not 0 < len(written) <= OPTIMISTIC_WRITES or self.transaction.writes.spill is not None:
             return True
+        if notes.awaited or self.locked_among(notes.uses):
+            return True
+        if (loaded := self.locks.node.loaded_tables) and not loaded.isdisjoint(map(table_of, written)):
+            return True
+        if self.skips_locks:
+            return False
         is_unread = self.transaction.reads.keys.keys().isdisjoint(written)
-        return not self.skips_locks and (is_unread or bool(self.locks.held) or not locks_are_implied(statement))
+        deletes = None in written.values() and any(value is None and key[:1] == ROWS for key, value in written.items())
+        return is_unread or deletes or bool(self.locks.held) or not locks_are_implied(statement)
 
     def _acquire(self, statement: Transaction, needs: Needs, waits: bool) -> Steps[ReadView | Busy | None]:
         """Get the statement's locks. The view has all that their earlier holders committed; None if none was new."""
@@ -389,6 +415,9 @@ class Coordinator:
             granted = yield from lock_order.acquire_in_either_order(self.locks, wanted, needs.other_order)
         else:
             granted = yield from self.locks.acquire(wanted if waits else {key: wanted[key] | NOWAIT for key in wanted})
+        if needs.unlocked and not isinstance(granted, Busy):  # A COPY does not wait for the leader after each portion.
+            again = not statement.notes.is_copy
+            granted = (yield from self.locks.load(needs.unlocked, statement.writes, again=again)) or granted
         if self._advisory is not None and self._advisory.is_granted and not isinstance(granted, Busy):
             granted = yield from self._advisory.view_of_grant()
         return self._in_same_database(granted) if statement.database else granted
@@ -430,9 +459,19 @@ class Coordinator:
             return False
         if needs.changes_schema and (self._schema or SchemaGuard(statement.view)).at(newest, statement.writes) is None:
             return False
-        if restarts >= _THOROUGH_RUNS or self.keeps_view:
+        if restarts >= _THOROUGH_RUNS:
             return True
-        if self.level is Level.READ_COMMITTED:  # A function may have searched for something after it locked a row.
+        if needs.awaited is not None and not needs.awaited.holds(newest):
+            return False
+        unlocked = self._own_keys(needs.loaded, statement) if needs.loaded else ()
+        if unlocked and not Guard(statement.version, ReadSet(), unlocked).holds(newest):
+            return False
+        if self.keeps_view:
+            return True
+        if self.level is Level.READ_COMMITTED:
+            if needs.reads_locked and not restarts:  # The holder of a table may have committed just now.
+                return False
+            # A function may have searched for something after it locked a row.
             return statement.notes.statements <= 1 or not newest.newest_exceeds(CATALOG, COUNTERS, statement.version)
         return self._all_reads(statement).holds(newest) or not self._may_restart(needs, newest)
 
@@ -483,13 +522,15 @@ class Coordinator:
 
     def _load(self, tables: Set[bytes], statement: Transaction) -> None:
         """A loaded table can get another unique index, once a rollback to a savepoint has released its lock."""
-        known = shared_tables(self._committed_catalog(statement))
         before = self._loads or Guard(statement.version, ReadSet())
         guarded = {each.low for each in before.predicates}
-        needed = (each for table in sorted(tables) for each in loads.own_keys(known[table][0], statement.writes))
-        if added := [each for each in needed if each.low not in guarded]:
+        if added := [each for each in self._own_keys(tables, statement) if each.low not in guarded]:
             self._loads = replace(before, predicates=[*before.predicates, *added])
             self._loaded, self._room = self._loaded | tables, max(self._room, MAX_ROW_LOCKS // 16)
+
+    def _own_keys(self, tables: Set[bytes], statement: Transaction) -> list[Predicate]:
+        known = shared_tables(self._committed_catalog(statement))
+        return [each for table in sorted(tables) for each in loads.own_keys(known[table][0], statement.writes)]
 
     def _why_not[T](self, work: Callable[[Transaction], T], needs: Needs, newest: ReadView) -> SqlError:
         """The error of a statement whose rows have changed: a violated constraint if a new row explains it."""
@@ -580,6 +621,7 @@ class Coordinator:
         """
         writes = self.transaction.writes
         staged: Staged | Outcome | None = None
+        yield from self.locks.finish_loads()
         if needs_staging(writes):  # The gate will not see these keys.
             implied = implied_locks(sorted(self._unlocked.items()), ())
             yield from self.locks.acquire({key: modes for key, modes in implied.items() if key[:1] != FENCE})
@@ -635,7 +677,7 @@ def _recheck(statement: Transaction, needs: Needs, newest: ReadView, *, has_fail
     """
     notes, reads = statement.notes, needs.guard.reads
     snapshot = statement.view if notes.recheck is None else notes.recheck.snapshot
-    if notes.statements > 1 or needs.changes_schema or needs.has_whole_tables():
+    if notes.statements > 1 or needs.changes_schema or needs.reads_locked or needs.has_whole_tables():
         return None
     if newest.newest_exceeds(CATALOG, CATALOG_END, snapshot.version):
         return None

@@ -22,13 +22,16 @@ from itertools import islice, takewhile
 from typing import Final
 
 from mynode.base.errors import ProtocolViolationError
-from mynode.base.ids import LogIndex, NodeId, SessionId
+from mynode.base.ids import LogIndex, NodeId, SessionId, Version
 from mynode.base.limits import BUSY_KEYS_TOLD
 from mynode.machine.commands import BatchCommand, TransactionCommand, decode_command, is_staging
 from mynode.machine.outcomes import stored_outcome
 from mynode.mvcc.keyspace import ADVISORY, ASKED, CATALOG, INDEXES, ROWS, TABLE_BYTES, revocation_key, table_of
 from mynode.mvcc.locks import (
     ACCESS_SHARE,
+    BY_NAME,
+    CHANGING,
+    CONFLICTS,
     FOR_KEY_SHARE,
     FOR_NO_KEY_UPDATE,
     FOR_UPDATE,
@@ -38,6 +41,7 @@ from mynode.mvcc.locks import (
     SHARE,
     SHARE_ROW_EXCLUSIVE,
     Locks,
+    Modes,
     covers,
 )
 from mynode.mvcc.transaction import Transaction
@@ -48,7 +52,7 @@ from mynode.transactions.lock_table import LockTable, Owner
 
 FENCE: Final = b"\xff"
 """The first byte of a fence's key. Fences sort last, and their holders wait for nothing but other fences."""
-_WEAK: Final = ACCESS_SHARE | ROW_SHARE | ROW_EXCLUSIVE | NOWAIT
+_WEAK: Final = ACCESS_SHARE | ROW_SHARE | ROW_EXCLUSIVE | NOWAIT | CHANGING | BY_NAME
 """A holder of only these table modes depends on the table's definition, but not on all its rows."""
 
 Commit = TransactionCommand | BatchCommand
@@ -146,12 +150,12 @@ def in_the_way(table: LockTable, command: Commit, origin: NodeId, owners: Collec
 class _Entry:
     """An entry that is not applied yet. It is decoded only if somebody is granted a lock meanwhile."""
 
-    __slots__ = ("_changes_all", "_keys", "_payload", "_released", "index")
+    __slots__ = ("_changes_all", "_keys", "_payload", "index", "released")
 
     def __init__(self, index: LogIndex, payload: bytes | Commit, released: Sequence[Locks]) -> None:
         self.index = index
         self._payload: bytes | Commit | None = payload
-        self._released = released
+        self.released = released
         self._keys: set[bytes] | None = None
         self._changes_all = False
 
@@ -166,9 +170,9 @@ class _Entry:
             command, self._keys = self.command(), set()
             if command is not None:
                 self._keys.update(dict(command.writes), command.reads.present, _asked_by(command))
-            held_tables = (modes & ~_WEAK for locks in self._released for key, modes in locks.items() if _is_table(key))
+            held_tables = (modes & ~_WEAK for locks in self.released for key, modes in locks.items() if _is_table(key))
             self._changes_all = any(held_tables) or (command is not None and _changes_catalog(command))
-            self._keys.update(*self._released)
+            self._keys.update(*self.released)
         return self._changes_all or not self._keys.isdisjoint(keys)
 
 
@@ -207,6 +211,16 @@ class Unapplied:
         self._settled = max(self._settled, index)
         while self._entries and self._entries[0].index <= index:
             self._entries.popleft()
+
+    @property
+    def has_released(self) -> bool:
+        """Whether one of the entries has released any locks."""
+        return any(entry.released for entry in self._entries)
+
+    def held_after(self, version: Version, key: bytes, modes: Modes) -> bool:
+        """Whether an entry after this version has released a lock that conflicts with this one."""
+        released = (locks for entry in self._entries if entry.index > version for locks in entry.released)
+        return any(locks.get(key, 0) & CONFLICTS[modes] for locks in released)
 
     def may_overtake(self, batch: BatchCommand, applied: ReadView) -> bool:
         """Whether an earlier entry may make the batch fail. Those of this term's batcher never do.

@@ -3,18 +3,53 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Set
+from dataclasses import dataclass, field
 from itertools import islice
+from typing import Final
 
 from mynode.base.ids import SessionId
 from mynode.base.invariant import unreachable
 from mynode.base.limits import LOCK_REQUEST_BYTES, LOCKS_PER_REQUEST
 from mynode.base.pausing import pause_if_due
-from mynode.mvcc.keyspace import TABLE_BYTES
-from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, SESSION_MODES, Locks, Modes, covers
+from mynode.mvcc.keyspace import LOADS, TABLE_BYTES, load_key
+from mynode.mvcc.locks import (
+    ACCESS_SHARE,
+    AWAIT,
+    BY_NAME,
+    CHANGING,
+    FOR_NO_KEY_UPDATE,
+    FOR_UPDATE,
+    NOT_HELD,
+    NOWAIT,
+    SESSION_MODES,
+    Locks,
+    Modes,
+    covers,
+)
 from mynode.mvcc.view import ReadView
+from mynode.mvcc.writeset import WriteSet
 from mynode.transactions.effects import Lock, Steps
 from mynode.transactions.gate import FENCE
 from mynode.transactions.lock_messages import Announce, Busy, Holder, Release
+
+_KEPT: Final = FENCE, LOADS
+_LOADING: Final = FOR_NO_KEY_UPDATE | CHANGING
+
+
+@dataclass(slots=True)
+class NodeLocks:
+    """What the sessions of a node share with each other and with its lock client.
+
+    Attributes:
+        claims: who has asked for a row with NOWAIT, and still holds it.
+        locked_tables, loaded_tables: the leader's last `TablesLocked`.
+        loads: the write sets of the loads, by the keys of their locks; see `transactions.load_probes`.
+    """
+
+    claims: dict[bytes, HeldLocks] = field(default_factory=dict)
+    locked_tables: Set[bytes] = frozenset()
+    loaded_tables: Set[bytes] = frozenset()
+    loads: dict[bytes, WriteSet] = field(default_factory=dict)
 
 
 class HeldLocks:
@@ -22,9 +57,6 @@ class HeldLocks:
 
     A lock counts as held from the moment it is requested. So releasing it also withdraws the request, whatever the
     leader has done with it meanwhile. ACCESS SHARE alone may only have been announced, so `acquire` asks for it again.
-
-    Args:
-        claims: shared by the sessions of a node: who has asked for a row with NOWAIT, and still holds it.
 
     Attributes:
         session, sequence: the current statement; see `Holder`.
@@ -37,9 +69,11 @@ class HeldLocks:
     __slots__ = (
         "_claims",
         "_fences",
+        "_loads",
         "_own_claims",
         "_undo",
         "held",
+        "node",
         "pid",
         "releases",
         "sequence",
@@ -47,9 +81,9 @@ class HeldLocks:
         "timeout_ms",
     )
 
-    def __init__(self, pid: int, claims: dict[bytes, HeldLocks]) -> None:
-        self.pid = pid
-        self._claims = claims
+    def __init__(self, pid: int, node: NodeLocks) -> None:
+        self.pid, self.node = pid, node
+        self._claims = node.claims
         self._own_claims: set[bytes] = set()
         self.session: SessionId = b""
         self.sequence = 0
@@ -59,6 +93,8 @@ class HeldLocks:
         self._undo: list[tuple[bytes, Modes]] = []
         """Keys, each with the modes that it had before."""
         self._fences: list[bytes] = []
+        self._loads: list[bytes] = []
+        """Its keys in `NodeLocks.loads`."""
 
     def holder(self, *, is_batched: bool = False) -> Holder:
         """The session with its current statement."""
@@ -92,9 +128,14 @@ class HeldLocks:
         held, missing = self.held, wanted.copy()
         for key in () if again else held.keys() & wanted.keys():
             pause_if_due()
-            if held[key] != ACCESS_SHARE and covers(held[key], wanted[key]):
+            if held[key] != ACCESS_SHARE and covers(held[key], wanted[key]) and not wanted[key] & BY_NAME:
                 del missing[key]
         if not missing:
+            return None
+        if all(modes & CHANGING and covers(held.get(key, 0) | CHANGING, modes) for key, modes in missing.items()):
+            # Nobody can be in its way. Only a removed key changes the answers of those who would wait.
+            is_urgent = any(modes & FOR_UPDATE for modes in missing.values())
+            self._announce(dict.fromkeys(missing, CHANGING), is_urgent=is_urgent)
             return None
         holder = self.holder(is_batched=is_batched)
         if self._fences:  # Commits wait for a fence, so its holder must not wait for their locks.
@@ -103,6 +144,25 @@ class HeldLocks:
                 return answer  # It does not wait. SKIP LOCKED still needs the fence for the row that it takes instead.
             self._reduce(dict.fromkeys(self._fences, 0))
         return (yield from self._request(holder, missing))
+
+    def load(self, tables: Iterable[bytes], writes: WriteSet, *, again: bool) -> Steps[ReadView | None]:
+        """Get the locks of loads into these tables, and wait for the holders of the keys that are written there.
+
+        Args:
+            again: also for the tables whose locks are held already.
+        """
+        keys = [key for table in sorted(tables) if (key := load_key(table, self.pid)) not in self.held or again]
+        self._loads += [key for key in keys if key not in self._loads]
+        self.node.loads.update(dict.fromkeys(keys, writes))
+        return (yield from self._ask_for_loads(keys))
+
+    def finish_loads(self) -> Steps[None]:
+        """Before COMMIT: wait for those who have locked keys of its loads since these began."""
+        yield from self._ask_for_loads([key for key in self._loads if key in self.held])
+
+    def _ask_for_loads(self, keys: list[bytes]) -> Steps[ReadView | None]:
+        view = (yield from self._request(self.holder(), dict.fromkeys(keys, _LOADING))) if keys else None
+        return unreachable("a load has no NOWAIT") if isinstance(view, Busy) else view
 
     def view_of_log(self) -> Steps[ReadView]:
         """A view with every entry that the leader has appended, even if it is not committed yet.
@@ -117,23 +177,29 @@ class HeldLocks:
 
     def announce(self, tables: Iterable[bytes]) -> None:
         """Take ACCESS SHARE on these tables, without waiting for an answer; see `Announce`."""
+        if new := {table: ACCESS_SHARE for table in tables if table not in self.held}:
+            self._announce(new, is_urgent=True)
+
+    def _announce(self, locks: Locks, *, is_urgent: bool) -> None:
         held = self.held
-        if new := {table: ACCESS_SHARE for table in tables if table not in held}:
-            held.update(new)
-            self._undo += [(table, 0) for table in new]
-            self.releases.append((Announce(self.holder(), new), True))
+        for part in _parts(locks):
+            for key, modes in part.items():
+                self._undo.append((key, before := held.get(key, 0)))
+                held[key] = before | modes
+            self.releases.append((Announce(self.holder(), part), is_urgent))
 
     def _request(self, holder: Holder, locks: Locks) -> Steps[ReadView | Busy]:
-        mark, answer = self.mark(), None
+        mark, answer, asked = self.mark(), None, 0
         try:
             for part in _parts(locks):
                 pause_if_due()
                 for key, modes in part.items():
                     before = self.held.get(key, 0)
                     self._undo.append((key, before))
-                    self.held[key] = before | modes & ~NOWAIT
-                    if modes & NOWAIT and len(key) > TABLE_BYTES and self._claims.setdefault(key, self) is self:
-                        self._own_claims.add(key)
+                    self.held[key] = before | modes & ~NOT_HELD
+                    asked |= modes
+                    if modes & NOT_HELD == NOWAIT and len(key) > TABLE_BYTES:
+                        self._claim(key)
                     if key >= FENCE:  # No prefix is higher.
                         self._fences.append(key)
                 answer = None
@@ -143,7 +209,21 @@ class HeldLocks:
         finally:
             if not isinstance(answer, ReadView):
                 self.release_to(mark)
+            elif asked & AWAIT:
+                self._forget_awaited(mark)
         return answer if isinstance(answer, (ReadView, Busy)) else unreachable(f"a lock was answered with {answer}")
+
+    def _claim(self, key: bytes) -> None:
+        if self._claims.setdefault(key, self) is self:
+            self._own_claims.add(key)
+
+    def _forget_awaited(self, mark: int) -> None:
+        """Keys without modes were listed only so that a release would withdraw their request."""
+        held, asked = self.held, self._undo[mark:]
+        self._undo[mark:] = [each for each in asked if held[each[0]]]
+        for key, _ in asked:
+            if not held[key]:
+                del held[key]
 
     def release_to(self, mark: int) -> None:
         """Release what was acquired after the mark."""
@@ -154,15 +234,15 @@ class HeldLocks:
             del self._undo[mark:]
 
     def release_surplus(self, mark: int, needed: Mapping[bytes, Modes], *, in_modes: bool = False) -> None:
-        """Release the keys that were acquired after the mark, but are not needed. Fences stay.
+        """Release the keys that were acquired after the mark, but are not needed. Fences and loads stay.
 
         Args:
             in_modes: also release the modes of the other keys that are not needed, unless they cover one that is.
         """
         before = dict(reversed(self._undo[mark:]))
-        surplus = {key: modes for key, modes in before.items() if key not in needed and key[:1] != FENCE}
+        surplus = {key: modes for key, modes in before.items() if key not in needed and key[:1] not in _KEPT}
         for key in before.keys() & needed.keys() if in_modes else ():
-            held, kept = self.held.get(key, 0), before[key] | needed[key] & ~NOWAIT
+            held, kept = self.held.get(key, 0), before[key] | needed[key] & ~NOT_HELD
             if held != kept and held & kept == kept:
                 surplus[key] = kept
         if surplus:
@@ -170,6 +250,8 @@ class HeldLocks:
 
     def release_all(self, *, is_committed: bool = False) -> None:
         """Release everything. After a commit nobody waits for the message, since the entry has released the locks."""
+        while self._loads:
+            del self.node.loads[self._loads.pop()]
         if self._undo:
             while self._own_claims:
                 del self._claims[self._own_claims.pop()]

@@ -6,12 +6,16 @@ declares everything again. So sessions notice neither.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 
+from mynode.base.errors import DiskError
 from mynode.base.ids import Term
 from mynode.base.limits import MAX_DECLARED_BYTES
 from mynode.mvcc.keyspace import ADVISORY, TABLE_BYTES
-from mynode.mvcc.locks import NOWAIT, SESSION_MODES, Locks
+from mynode.mvcc.locks import NOT_HELD, SESSION_MODES, Locks
+from mynode.transactions.held_locks import NodeLocks
 from mynode.transactions.lock_messages import (
     Acquire,
     Announce,
@@ -24,7 +28,10 @@ from mynode.transactions.lock_messages import (
     LockAnswers,
     LockRequests,
     Operation,
+    Probe,
+    Probed,
     Release,
+    TablesLocked,
 )
 
 
@@ -40,10 +47,18 @@ class _Session:
         if self.is_granted and self.request is not None:
             held = self.held
             for key, modes in self.request.locks.items():
-                held[key] = held.get(key, 0) | modes & ~NOWAIT
+                if modes := modes & ~NOT_HELD:
+                    held[key] = held.get(key, 0) | modes
                 if key >= ADVISORY and key[:1] == ADVISORY:  # The first test is faster, and rules out rows.
                     self.advisory.add(key)
         self.is_granted = False
+
+
+def _probed(probe: Probe, search: Callable[[], list[bytes]]) -> Probed:
+    try:
+        return Probed(probe.pid, probe.number, search())
+    except DiskError:  # The load cannot commit either, so nobody needs to wait for it.
+        return Probed(probe.pid, probe.number, [])
 
 
 class LockClient:
@@ -51,6 +66,7 @@ class LockClient:
 
     Args:
         epoch: a number that no earlier process of this node has used.
+        shared: what it shares with the sessions.
 
     Attributes:
         is_due: whether `flush` has a message.
@@ -61,12 +77,14 @@ class LockClient:
     then its locks are not `held`, or they would be declared beside those of the holder whose entry was lost.
     """
 
-    def __init__(self, epoch: int) -> None:
+    def __init__(self, epoch: int, shared: NodeLocks) -> None:
+        self._shared = shared
         self._epoch = epoch
         self._term: Term | None = None
         self._sessions: dict[int, _Session] = {}
         self._pending: dict[int, _Session] = {}
         self._operations: list[Operation] = []
+        self._probes: list[Probe] = []
         self.is_due = False
         self.silence = 0
         self._sent = self._acknowledged = self._received = 0
@@ -86,11 +104,12 @@ class LockClient:
 
     def acquire(self, request: Acquire) -> None:
         """Ask for locks."""
-        session = self._send_for(request)
+        session, self.is_due = self._send_for(request), True
         session.request, self._pending[request.number] = request, session
 
-    def announce(self, announcement: Announce) -> None:
+    def announce(self, announcement: Announce, *, is_urgent: bool) -> None:
         """Tell the leader of locks that need no grant."""
+        self.is_due |= is_urgent
         held = self._send_for(announcement).held
         for key, modes in announcement.locks.items():
             held[key] = held.get(key, 0) | modes
@@ -100,7 +119,7 @@ class LockClient:
         session = self._sessions.get(holder.pid)
         if session is None:
             session = self._sessions[holder.pid] = _Session(holder)
-        session.holder, self.is_due = holder, True
+        session.holder = holder
         self._operations.append(operation)
         return session
 
@@ -162,13 +181,35 @@ class LockClient:
             return []
         self._received += 1
         self._acknowledged, self.silence = message.received, 0
-        answers = [answer for answer in message.answers if answer.number in self._pending]
+        answers: list[LockAnswer] = []
+        for each in message.answers:
+            if isinstance(each, TablesLocked):
+                self._shared.locked_tables, self._shared.loaded_tables = each.by_name, each.loaded
+            elif isinstance(each, Probe):
+                self._probes.append(each)
+            elif each.number in self._pending:
+                answers.append(each)
         for answer in answers:
             if isinstance(answer, Granted):
                 self._pending[answer.number].is_granted = True
             elif isinstance(answer, (Busy, Deadlocked)):
                 self.done(answer.number)
         return answers
+
+    def probes(self) -> list[tuple[int, Callable[[], Probed]]]:
+        """Take the probes: for each, the epoch, and a function that finds the answer for `probed`. It can pause."""
+        probes, self._probes = self._probes, []
+        loads = self._shared.loads
+        return [
+            (self._epoch, partial(_probed, each, loads[each.load].search(each.keys) if each.load in loads else list))
+            for each in probes
+        ]
+
+    def probed(self, epoch: int, answer: Probed) -> None:
+        """Answer a probe, unless the leader has forgotten it."""
+        if epoch == self._epoch:
+            self._operations.append(answer)
+            self.is_due = True
 
     def flush(self) -> LockRequests | None:
         """The next message for the leader, if one is due."""

@@ -17,19 +17,21 @@ node that has not declared its locks may have any, so no advisory lock is grante
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Final, assert_never
+from typing import Final, TypeAlias, assert_never
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.machine.commands import BatchCommand
-from mynode.mvcc.keyspace import ADVISORY
-from mynode.mvcc.locks import CONFLICTS, NOWAIT, Locks
+from mynode.mvcc.cluster_version import cluster_version
+from mynode.mvcc.keyspace import ADVISORY, LOADS, TABLE_BYTES
+from mynode.mvcc.locks import ACCESS_SHARE, CONFLICTS, NOWAIT, ROW_EXCLUSIVE, Locks, Modes
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Offered
 from mynode.raft.messages import Proposal
 from mynode.transactions.gate import Commit, Unapplied, commit_of, in_the_way, statements_of
+from mynode.transactions.load_probes import LoadProbes
 from mynode.transactions.lock_messages import (
     Acquire,
     Announce,
@@ -41,16 +43,23 @@ from mynode.transactions.lock_messages import (
     LockMessage,
     LockRequests,
     Operation,
+    Probe,
+    Probed,
     Queued,
     Release,
+    TablesLocked,
     TurnedAway,
     is_later,
 )
 from mynode.transactions.lock_table import LockTable, Owner
+from mynode.transactions.locked_tables import LockedTables
 
 GRACE_TICKS: Final = 2
 BROKEN_TICKS: Final = 4
 SILENCE_TICKS: Final = 20
+
+MustWait: TypeAlias = Callable[[SessionId, Container[SessionId], ReadView, Iterable[tuple[bytes, Modes]], bool], bool]
+"""`LockManager.must_wait`."""
 
 
 class Revocation(Frozen):
@@ -68,6 +77,7 @@ class _Client:
         received, sent: how many messages have come and gone.
         owners: its sessions that hold locks or wait, by process id.
         answers: those that are not sent yet. With `is_due`, a message is sent even if there are none.
+        is_told: whether it has been sent the `LockedTables`.
         silence: for how many ticks it has been silent while it had locks.
         is_cut_off: whether its link has broken since.
     """
@@ -76,8 +86,9 @@ class _Client:
     received: int = 0
     sent: int = 0
     owners: dict[int, Owner] = field(default_factory=dict)
-    answers: list[LockAnswer] = field(default_factory=list)
+    answers: list[LockAnswer | TablesLocked | Probe] = field(default_factory=list)
     is_due: bool = False
+    is_told: bool = False
     silence: int = 0
     is_cut_off: bool = False
 
@@ -106,6 +117,11 @@ class LockManager:
     ) -> None:
         self.term = term
         self.table = LockTable()
+        self._locked = LockedTables(self.table)
+        self._probes = LoadProbes(self.table)
+        self._loaded = frozenset[bytes]()
+        self._is_newest = False
+        """Whether all nodes know `TablesLocked` and `Probe`."""
         self._unapplied = Unapplied(last_index)
         self._awaited = set(awaited)
         self._undeclared = set(members)
@@ -132,7 +148,8 @@ class LockManager:
     def needs_ticks(self) -> bool:
         """Whether anything can expire."""
         is_counting = self._undeclared and self._ticks < SILENCE_TICKS
-        return bool(self._awaited or self._by_session or self._postponed or self._held_back or is_counting)
+        has_requests = self._by_session or self._postponed or self._held_back
+        return bool(self._awaited or has_requests or self._locked.keys or is_counting)
 
     def owners(self) -> list[Owner]:
         """All sessions that hold locks or wait."""
@@ -151,6 +168,38 @@ class LockManager:
     def is_clear(self) -> bool:
         """Whether `admit` would let every proposal pass, and no other is on its way through the gate."""
         return not (self._awaited or self.table or self._admitted or self._offered)
+
+    @property
+    def has_holders(self) -> bool:
+        """False if `must_wait` is certainly false."""
+        return bool(self.table) or self._unapplied.has_released
+
+    def must_wait(
+        self,
+        session: SessionId,
+        members: Container[SessionId],
+        view: ReadView,
+        locks: Iterable[tuple[bytes, Modes]],
+        has_written: bool,
+    ) -> bool:
+        """Whether a job of a batch would have to wait for one of these locks.
+
+        Unless it `has_written`, the log may not validate it. Then it also waits until the last holder's entry applies.
+        For the arguments, see `LockTable.held_against_batches`. ACCESS SHARE counts only for `LockedTables`.
+        ROW EXCLUSIVE on a loaded table always counts, since only a request for its keys would be probed.
+        """
+        table = self.table
+        for key, modes in locks:
+            if modes == ROW_EXCLUSIVE and key in self._loaded:
+                return True
+            if modes == ACCESS_SHARE and key not in self._locked.keys:
+                continue
+            if (not has_written and self._unapplied.held_after(view.version, key, modes)) or (
+                table.may_conflict(key, modes)
+                and table.held_against_batches(session, members, view, key) & CONFLICTS[modes]
+            ):
+                return True
+        return False
 
     # --- lock clients -------------------------------------------------------------------------------------------------
 
@@ -185,17 +234,27 @@ class LockManager:
                 self._postponed[holder.pid] = node, client, operation
             case Acquire(holder, _, locks) if self.table.in_doubt and self._is_refused_in_doubt(locks):
                 self._held_back[holder.pid] = node, client, operation
-            case Acquire(holder):
-                self.table.acquire(self._owner(node, client, holder), operation)
+            case Acquire(holder, _, locks):
+                self._locked.note(locks)
+                owner = self._owner(node, client, holder)
+                if self._is_newest and next(iter(locks))[:1] == LOADS:
+                    self._probes.note(owner, locks)
+                if not (self._probes and self._is_newest and self._probes.holds_back(owner, operation)):
+                    self.table.acquire(owner, operation)
+            case Probed():
+                self._probes.receive(operation)
             case Release(pid, kept):
                 self._postponed.pop(pid, None)
                 self._held_back.pop(pid, None)
+                self._probes.withdraw(pid)
                 if (owner := client.owners.get(pid)) is not None:
                     self.table.release(owner, kept)
                     if not owner.held:
                         self._forget(client, owner)
             case Hold(holder, locks):
+                self._locked.note({key: modes for key, modes in locks.items() if len(key) == TABLE_BYTES})
                 self.table.hold(owner := self._owner(node, client, holder), locks)
+                self._probes.note(owner, locks)
                 self._doubt([owner], self._unapplied.last_index)
             case Announce(holder, locks):
                 self.table.take_if_free(self._owner(node, client, holder), locks)
@@ -233,6 +292,7 @@ class LockManager:
         client = self._clients.pop(node, None)
         if client is not None:
             for owner in list(client.owners.values()):
+                self._probes.withdraw(owner.holder.pid)
                 self.table.release(owner, dict.fromkeys(owner.held, 0))
                 self._forget(client, owner)
             self.table.granted = [each for each in self.table.granted if each[0].node != node]
@@ -258,6 +318,7 @@ class LockManager:
     def tick(self) -> None:
         """Count the time for declarations, and the silence of nodes with locks."""
         self._ticks += 1
+        self._locked.tick()
         if self._ticks >= GRACE_TICKS:
             self._stop_awaiting(self._awaited)
         silent = set(self._undeclared) if self._postponed and self._ticks >= SILENCE_TICKS else set()
@@ -356,7 +417,7 @@ class LockManager:
 
     def _release(self, owners: Iterable[Owner]) -> None:
         for owner in owners:
-            if owner.request is None:
+            if owner.request is None and not self._probes.is_waiting(owner):
                 self.table.release(owner)
                 if not owner.held:
                     self._forget(self._clients[owner.node], owner)
@@ -372,6 +433,17 @@ class LockManager:
 
     # --- answers ------------------------------------------------------------------------------------------------------
 
+    def _follow_loads(self) -> None:
+        probes = self._probes
+        for owner, request in probes.answered():
+            self.table.acquire(owner, request)
+        for node, probe in probes.outbox:
+            if node in self._clients:
+                self._clients[node].answers.append(probe)
+        probes.outbox.clear()
+        if (loaded := probes.tables()) != self._loaded:
+            self._loaded, self._locked.is_news = loaded, True
+
     def newly_waiting(self) -> list[SessionId]:
         """Take the sessions that `flush` has told to wait."""
         sessions, self._newly_waiting = self._newly_waiting, []
@@ -381,6 +453,9 @@ class LockManager:
         """The messages to send. `applied` is the newest view of this node."""
         if self.table.in_doubt or self._held_back:
             self._decide(applied)
+        self._is_newest = self._is_newest or cluster_version(applied) >= 4
+        if self._probes or self._loaded:
+            self._follow_loads()
         table = self.table
         table.wake()
         self._unapplied.applied(applied.version)
@@ -395,7 +470,11 @@ class LockManager:
             if isinstance(answer, Queued):
                 self._newly_waiting.append(owner.holder.session)
         outbox, self._outbox = self._outbox, []
+        is_news, self._locked.is_news = self._locked.is_news, False
         for node, client in self._clients.items():
+            if (is_news or not client.is_told) and self._is_newest:
+                client.answers.append(TablesLocked(frozenset(self._locked.keys), self._loaded))
+            client.is_told = True
             if client.answers or client.is_due:
                 outbox.append((node, LockAnswers(client.epoch, client.sent, client.received, client.answers)))
                 client.sent, client.answers, client.is_due = client.sent + 1, [], False

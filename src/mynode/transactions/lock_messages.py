@@ -65,13 +65,24 @@ class Hold(Frozen, tag=3):
 
 
 class Announce(Frozen, tag=4):
-    """A query reads these tables. It does not wait, so it gets only the locks that are free, and no answer."""
+    """A query reads these tables, or a statement has changed rows that it had locked before.
+
+    It does not wait, so it gets only the locks that are free, and no answer.
+    """
 
     holder: Holder
     locks: Locks
 
 
-Operation: TypeAlias = Acquire | Release | Hold | Announce
+class Probed(Frozen, tag=5):
+    """The answer to a `Probe`: the load has written these of its keys."""
+
+    pid: int
+    number: int
+    keys: list[bytes]
+
+
+Operation: TypeAlias = Acquire | Release | Hold | Announce | Probed
 
 
 class LockRequests(Frozen, tag=80):
@@ -113,6 +124,26 @@ class Deadlocked(Frozen, tag=4):
 LockAnswer: TypeAlias = Granted | Busy | Queued | Deadlocked
 
 
+class TablesLocked(Frozen, tag=5):
+    """All the tables of `locked_tables.LockedTables`, and all that are being loaded. From cluster version 4 on."""
+
+    by_name: frozenset[bytes]
+    loaded: frozenset[bytes]
+
+
+class Probe(Frozen, tag=6):
+    """Which of these keys has the holder of the lock `load` written? See `load_probes`. From cluster version 4 on.
+
+    Attributes:
+        pid: the session whose request waits for the answer.
+    """
+
+    pid: int
+    number: int
+    load: bytes
+    keys: list[bytes]
+
+
 class LockAnswers(Frozen, tag=81):
     """From the leader to a node.
 
@@ -124,7 +155,7 @@ class LockAnswers(Frozen, tag=81):
     epoch: int
     number: int | None
     received: int
-    answers: list[LockAnswer]
+    answers: list[LockAnswer | TablesLocked | Probe]
 
 
 class TurnedAway(Frozen, tag=82):

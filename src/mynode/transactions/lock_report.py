@@ -9,7 +9,7 @@ from typing import Final
 
 from mynode.base.limits import MAX_LISTED_LOCKS
 from mynode.mvcc import locks
-from mynode.mvcc.keyspace import ADVISORY, INDEXES, ROWS, TABLE_BYTES
+from mynode.mvcc.keyspace import ADVISORY, INDEXES, LOADS, ROWS, TABLE_BYTES
 from mynode.mvcc.locks import Locks, Modes
 from mynode.sql.functions.lock_questions import (
     Blockers,
@@ -28,7 +28,7 @@ _MODE_NAMES: Final[Mapping[str, Modes]] = {
     "RowShareLock": locks.ROW_SHARE | locks.FOR_SHARE,
     "RowExclusiveLock": locks.ROW_EXCLUSIVE,
     "ShareUpdateExclusiveLock": locks.SHARE_UPDATE_EXCLUSIVE,
-    "ShareLock": locks.SHARE | locks.SESSION_SHARE,
+    "ShareLock": locks.SHARE | locks.SESSION_SHARE | locks.AWAIT,
     "ShareRowExclusiveLock": locks.SHARE_ROW_EXCLUSIVE,
     "ExclusiveLock": locks.EXCLUSIVE | locks.SESSION_EXCLUSIVE | locks.FOR_NO_KEY_UPDATE,
     "AccessExclusiveLock": locks.ACCESS_EXCLUSIVE | locks.FOR_UPDATE,
@@ -73,7 +73,7 @@ def _subject(start: bytes) -> tuple[LockType, int | None]:
     """The type and the table of the locks whose keys begin like this."""
     if start[:1] == FENCE:
         return "fence", _subject(start[1:])[1]
-    if start[:1] in (ROWS, INDEXES):
+    if start[:1] in (ROWS, INDEXES, LOADS):
         return "relation" if len(start) == TABLE_BYTES else "tuple", int.from_bytes(start[1:TABLE_BYTES])
     return "object", None
 

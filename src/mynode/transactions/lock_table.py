@@ -4,7 +4,7 @@ Each key has a queue, first come first served. There are four exceptions, all as
 
 - A holder that wants a stronger mode goes to the front, since the others wait for it anyway. A holder of only
   ACCESS SHARE goes before the first who waits for it.
-- FOR KEY SHARE waits only for holders, so that a check of a foreign key does not wait for a queue.
+- FOR KEY SHARE and AWAIT wait only for holders, so that a check of a key does not wait for a queue.
 - FOR SHARE on a row overtakes waiting writers. Unlike in PostgreSQL, only `_OVERTAKERS` pass one, so it cannot starve.
 - If a cycle of waits exists only because of the order of a queue, that order changes.
 
@@ -17,7 +17,9 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Collection, Container, Iterator
+from functools import reduce
 from itertools import chain, islice, pairwise
+from operator import or_
 from typing import Final
 
 from mynode.base.ids import LogIndex, NodeId, SessionId
@@ -26,10 +28,12 @@ from mynode.base.limits import BUSY_KEYS_TOLD
 from mynode.mvcc.keyspace import ROWS, TABLE_BYTES
 from mynode.mvcc.locks import (
     ACCESS_SHARE,
+    CHANGING,
     CONFLICTS,
     EXCLUSIVE_ROW_MODES,
     FOR_KEY_SHARE,
     FOR_SHARE,
+    NOT_HELD,
     NOWAIT,
     SESSION_MODES,
     SHARED_ROW_MODES,
@@ -124,9 +128,9 @@ class LockTable:
             self._take(owner, key, modes)
 
     def take_if_free(self, owner: Owner, locks: Locks) -> None:
-        """Take those locks for which the owner would not have to wait."""
+        """Take those locks for which the owner would not have to wait. `CHANGING` needs a lock that it still holds."""
         for key, modes in locks.items():
-            if not self._is_taken(owner, key, modes):
+            if key in owner.held if modes == CHANGING else not self._is_taken(owner, key, modes):
                 self._take(owner, key, modes)
 
     def release(self, owner: Owner, kept: Locks | None = None) -> None:
@@ -175,6 +179,19 @@ class LockTable:
                 found |= 0 if other.holder.is_batched or other.holder.session == session else held
         return found
 
+    def may_conflict(self, key: bytes, modes: Modes) -> bool:
+        """False if certainly nobody holds a lock that conflicts with this one."""
+        return bool(CONFLICTS[modes] & self._modes.get(key, 0))
+
+    def holders_of(self, key: bytes) -> Collection[Owner]:
+        """Who holds the key in any mode."""
+        return self._holders.get(key, ())
+
+    def modes_in_use(self, key: bytes) -> Modes:
+        """The modes in which anybody holds the key, or waits for it."""
+        waiting = (owner.steps[0][1] for owner in self._queues.get(key, ()))
+        return reduce(or_, chain(self._holders.get(key, {}).values(), waiting), 0)
+
     def is_in_the_way(self, key: bytes, modes: Modes, owners: Collection[Owner], *, is_batch: bool) -> bool:
         """Whether somebody else holds a lock that keeps these owners from committing with these modes."""
         conflicts, found = CONFLICTS[modes], False
@@ -205,8 +222,9 @@ class LockTable:
         while steps:
             key, modes = steps[0]
             if key not in held and key not in queues:
-                owner.held[key] = held[key] = modes = modes & ~NOWAIT
-                self._holders[key] = alone = alone if alone[owner] == modes else {owner: modes}
+                if modes := modes & ~NOT_HELD:
+                    owner.held[key] = held[key] = modes
+                    self._holders[key] = alone = alone if alone[owner] == modes else {owner: modes}
                 steps.popleft()
                 continue
             if (key in queues or CONFLICTS[modes] & held.get(key, 0)) and self._is_taken(owner, key, modes):
@@ -253,13 +271,15 @@ class LockTable:
         for other, held in self._holders.get(key, {}).items():
             if held & conflicts and other is not owner and not (is_batched and other.holder.is_batched):
                 yield other
-        if modes & ~NOWAIT != FOR_KEY_SHARE:
+        if modes & ~(NOT_HELD | FOR_KEY_SHARE):
             for other in ahead:
                 if other.steps[0][1] & conflicts and not (is_batched and other.holder.is_batched):
                     yield other
 
     def _take(self, owner: Owner, key: bytes, modes: Modes) -> None:
-        held = owner.held[key] = owner.held.get(key, 0) | modes & ~NOWAIT
+        if not modes & ~NOT_HELD:
+            return
+        held = owner.held[key] = owner.held.get(key, 0) | modes & ~NOT_HELD
         holders = self._holders.get(key)
         if holders is None:
             self._holders[key], self._modes[key] = {owner: held}, held

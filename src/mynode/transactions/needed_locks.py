@@ -8,10 +8,14 @@
 | any other guarded read of a key     | FOR SHARE                | ROW SHARE         |
 | FOR UPDATE and the like             | as it says               | ROW SHARE         |
 | looked for rows to change or lock   | none                     | as if it had some |
+| found a row in its way              | AWAIT                    | ROW EXCLUSIVE     |
+| read a table of `locked_tables`     | none                     | ACCESS SHARE      |
 | added a trigger, index or reference | see `schema_locks`       | SHARE ROW EXCL.   |
 | changed a table's name, columns, id | likewise                 | ACCESS EXCLUSIVE  |
 | changed a table in another way      | likewise                 | EXCLUSIVE         |
 | written a view of a table           | likewise                 | ACCESS SHARE      |
+
+A written row is also CHANGING, and so is a table that loses a key. AWAIT waits for that, but not for FOR UPDATE.
 
 A writer relies on the whole definition of its table until COMMIT. Everybody else relies only on the table's rows and
 indexes not becoming garbage, and so survives a new index. Two new indexes of one table take turns, unlike in
@@ -31,16 +35,19 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Mapping, Set
 from dataclasses import replace
-from typing import TypeAlias
+from itertools import chain
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_COPIED_LOCKS, MAX_ROW_LOCKS
 from mynode.base.pausing import in_portions, pause_if_due, with_pauses
 from mynode.mvcc.garbage import notes_within
-from mynode.mvcc.keyspace import CATALOG, INDEXES, ROWS, TABLE_BYTES, crowded, is_of_table, table_of
+from mynode.mvcc.keyspace import CATALOG, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, is_of_table, table_of
 from mynode.mvcc.locks import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
+    AWAIT,
+    CHANGING,
     CONFLICTS,
     EXCLUSIVE,
     FOR_KEY_SHARE,
@@ -55,6 +62,7 @@ from mynode.mvcc.locks import (
     SHARED_ROW_MODES,
     Locks,
     Modes,
+    Predicate,
     covers,
 )
 from mynode.mvcc.readset import ReadSet
@@ -70,6 +78,8 @@ from mynode.transactions.guards import Guard
 from mynode.transactions.schema_locks import schema_locks_of
 
 _TablesByLock: TypeAlias = Mapping[bytes, tuple[Table, ...]]
+_DELETED: Final = FOR_UPDATE | CHANGING
+_WRITTEN: Final = FOR_NO_KEY_UPDATE | CHANGING
 
 
 class Needs(Frozen):
@@ -81,9 +91,12 @@ class Needs(Frozen):
         other_order: the keys of the rows in the order to try after a deadlock, if there is one; see `lock_order`.
         guard: what must be unchanged when they are granted, and until COMMIT.
         definitions: what must be unchanged only when they are granted.
+        awaited: the rows that were in its way. If they have changed by then, it should run again.
+        reads_locked: whether it reads a table only because LOCK TABLE has not stopped it yet.
         changes_schema: whether it changes the schema in a way that concerns others.
         large: the large tables that it uses, by the keys of their locks.
         loaded: the loaded tables into which it inserts, likewise.
+        unlocked: the tables in which its new keys have no locks: those, or at SERIALIZABLE those of a long COPY.
         rows: how many keys and ranges of the other tables the guard has.
     """
 
@@ -91,9 +104,12 @@ class Needs(Frozen):
     other_order: list[bytes]
     guard: Guard
     definitions: Guard
+    awaited: Guard | None
+    reads_locked: bool
     changes_schema: bool
     large: Set[bytes]
     loaded: Set[bytes]
+    unlocked: Set[bytes]
     rows: int
 
     def has_whole_tables(self) -> bool:
@@ -106,7 +122,7 @@ class Needs(Frozen):
         for key, modes in self.locks.items():
             if len(key) != TABLE_BYTES:
                 break
-            if not modes & ~(ROW_SHARE | ROW_EXCLUSIVE):
+            if not modes & ~(ACCESS_SHARE | ROW_SHARE | ROW_EXCLUSIVE | CHANGING):
                 locks[key] |= NOWAIT
         return locks
 
@@ -139,6 +155,7 @@ def needs_of(
     large: Set[bytes] = frozenset(),
     loaded: Set[bytes] = frozenset(),
     room: int = MAX_ROW_LOCKS,
+    locked: Set[bytes] = frozenset(),
 ) -> Needs:
     """The locks and the guard of a statement that has run.
 
@@ -149,17 +166,21 @@ def needs_of(
         escalates: lock whole tables instead of rows.
         large, loaded: the tables that are large, or loaded, already.
         room: for how many more rows the transaction may have locks and guards.
+        locked: the tables for which even a reader must wait; see `locked_tables`.
     """
     known, notes = shared_tables(committed), statement.notes
     rows, in_whole = notes.wanted.copy(), notes.whole.copy()
     records: dict[bytes, bytes | None] = {}
     tables: Locks = {}
+    shrunk: set[bytes] = set()
     for portion in in_portions(written.items()):
         for key, value in portion:
             if ROWS <= key < INDEXES:
                 noted = in_whole if len(key) == TABLE_BYTES else rows
-                noted[key] = noted.get(key, 0) | (FOR_UPDATE if value is None else FOR_NO_KEY_UPDATE)
+                modes = noted[key] = noted.get(key, 0) | (_DELETED if value is None else _WRITTEN)
                 tables[key[:TABLE_BYTES]] = ROW_EXCLUSIVE
+                if modes & FOR_UPDATE:
+                    shrunk.add(key[:TABLE_BYTES])
             elif CATALOG <= key < ROWS:
                 records[key] = value
     guarded = None if statement.records_searches else statement.reads
@@ -169,16 +190,23 @@ def needs_of(
             if is_of_table(low):
                 tables.setdefault(table_of(low), ROW_SHARE)
         in_whole = dict.fromkeys(guarded.whole, FOR_SHARE) | in_whole
-        for table, modes in notes.intents.items():
-            if table in known and known[table][0].partitioning is None:
-                tables[table] = tables.get(table, 0) | modes
+    reads_locked = False
+    for table, modes in chain(notes.intents.items(), notes.uses):
+        if table in locked:
+            reads_locked = True
+        elif modes == ACCESS_SHARE or table not in known or known[table][0].partitioning is not None:
+            continue
+        tables[table] = tables.get(table, 0) | modes
+    for table in {table_of(key) for key in with_pauses(notes.awaited)} if notes.awaited else ():
+        tables[table] = tables.get(table, 0) | ROW_EXCLUSIVE
     on_schema = schema_locks_of(statement.view, records.items()) if records else {}
     checked = set()  # Nobody can write these tables, and the statement has only read their rows.
     for table, modes in _changed_tables(records, committed).items() if on_schema else ():
-        if modes != ACCESS_SHARE and tables.get(table) != ROW_EXCLUSIVE and not notes.is_explicit:
+        if modes != ACCESS_SHARE and not tables.get(table, 0) & ROW_EXCLUSIVE and not notes.is_explicit:
             checked.add(table)
         tables[table] = tables.get(table, 0) | modes
     loads: Set[bytes] = frozenset()
+    unlocked = loads
     spared = 0
     is_load = notes.is_copy and len(statement.writes) > MAX_COPIED_LOCKS
     if loaded or in_whole or is_load or len(rows) > room:
@@ -214,6 +242,8 @@ def needs_of(
     for table, modes in tables.items():
         (definition,) = known[table]
         record = table_record_key(definition.key, committed.database)
+        if table in shrunk:
+            tables[table] |= CHANGING
         if modes & ROW_EXCLUSIVE:
             reads.add_key(record)
         else:
@@ -230,8 +260,24 @@ def needs_of(
     for some in in_portions(keys):
         for key in some:
             locks[key] = rows[key]
-    guard = Guard(statement.version, reads, predicates)
-    return Needs(locks, other, guard, Guard(statement.version, definitions), bool(on_schema), large, loads, count)
+    awaited = _awaited(statement, tables.keys() - whole, locks) if notes.awaited else None
+    guard, of_tables = Guard(statement.version, reads, predicates), Guard(statement.version, definitions)
+    return Needs(locks, other, guard, of_tables, awaited, reads_locked, bool(on_schema), large, loads, unlocked, count)
+
+
+def _awaited(statement: Transaction, shared: Set[bytes], locks: Locks) -> Guard:
+    """Add AWAIT to the locks, for the rows in the statement's way that are in tables which others can write.
+
+    Of too many rows, only the table is known. Then the statement waits for all who have removed a key from it.
+    """
+    keys = statement.notes.awaited or {}
+    crowded_tables = shared & keys.keys()
+    rows = [key for key in with_pauses(keys) if (table := table_of(key)) in shared and table not in crowded_tables]
+    for key in with_pauses([*sorted(crowded_tables), *rows]):
+        locks[key] = locks.get(key, 0) | AWAIT
+    prefixes = (space + table[1:] for table in sorted(crowded_tables) for space in (ROWS, INDEXES))
+    removals = [Predicate(low, after_prefix(low), lambda _, value: value is None) for low in prefixes]
+    return Guard(statement.version, ReadSet(dict.fromkeys(rows)), removals)
 
 
 def rows_of_locked_tables(statement: Transaction) -> ReadSet:

@@ -9,7 +9,7 @@ import pytest
 from mynode.mvcc.locks import FOR_UPDATE, NOWAIT
 from mynode.relation.keys import row_prefix
 from mynode.transactions.gate import fences
-from mynode.transactions.held_locks import HeldLocks
+from mynode.transactions.held_locks import HeldLocks, NodeLocks
 from mynode.transactions.lock_messages import Busy
 from tests.support.sql_database import SqlDatabase
 
@@ -26,7 +26,7 @@ FENCES = fences([ROW])
     ],
 )
 def test_it_gives_up_the_fence_only_to_wait(wanted, waits):
-    locks = HeldLocks(1, {})
+    locks = HeldLocks(1, NodeLocks())
     steps = locks.acquire(FENCES)
     next(steps)
     with suppress(StopIteration):

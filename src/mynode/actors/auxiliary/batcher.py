@@ -213,7 +213,7 @@ class BatcherActor:
         return change.term if change is not None and change.leader == self._node_id else None
 
     async def _run_batch(self) -> None:
-        batch = self._batches.begin(self._access.newest_view, self._gate.held)
+        batch = self._batches.begin(self._access.newest_view, self._gate.held, self._gate.must_wait)
         earlier = [each.batch for each in self._proposed]
         # COMMITs come first: their entry releases their locks, so the statements may then change the same rows.
         members = await self._fill(batch, self._commits) + await self._fill(batch, self._statements)

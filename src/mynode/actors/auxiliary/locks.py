@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from math import inf
 from random import Random
@@ -12,6 +12,7 @@ import trio
 
 from mynode.actors.plumbing.alarms import Alarms
 from mynode.actors.plumbing.clear_gate import ClearGate
+from mynode.actors.plumbing.driving import drive
 from mynode.actors.plumbing.errand_messages import NotHere
 from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
@@ -38,6 +39,7 @@ from mynode.actors.protocol import (
 from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_ADVISORY_LOCKS
+from mynode.base.pausing import Pause, paced
 from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, ProgramLimitExceededError
 from mynode.machine.commands import TransactionCommand
 from mynode.machine.outcomes import Committed
@@ -45,6 +47,7 @@ from mynode.mvcc.keyspace import ADVISORY, revocation_key
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.raft.events import PeerIntroduced
+from mynode.transactions.held_locks import NodeLocks
 from mynode.transactions.lock_client import LockClient
 from mynode.transactions.lock_manager import LockManager, Revocation
 from mynode.transactions.lock_messages import (
@@ -58,6 +61,7 @@ from mynode.transactions.lock_messages import (
     LockAnswers,
     LockMessage,
     LockRequests,
+    Probed,
     Queued,
     TurnedAway,
 )
@@ -106,6 +110,7 @@ class LocksActor:
         links: PeerLinks,
         alarms: Alarms,
         gate: ClearGate,
+        shared: NodeLocks,
         lose_advisory_locks: Callable[[float, ReadView], None],
         random: Random,
     ) -> None:
@@ -119,7 +124,7 @@ class LocksActor:
         self._gate = gate
         self._lose_advisory_locks = lose_advisory_locks
         self._random = random
-        self._client = LockClient(random.getrandbits(40) << EPOCH_BITS)
+        self._client = LockClient(random.getrandbits(40) << EPOCH_BITS, shared)
         self._manager: LockManager | None = None
         self._leader: NodeId | None = None
         self._unreachable: set[NodeId] = set()
@@ -141,6 +146,9 @@ class LocksActor:
                     manager = self._manager
                     self._gate.term = manager.term if manager is not None and manager.is_clear else None
                     self._gate.held = None if manager is None else manager.table.held_against_batches
+                    self._gate.must_wait = manager.must_wait if manager is not None and manager.has_holders else None
+                    for epoch, search in self._client.probes():
+                        nursery.start_soon(self._answer_probe, epoch, search)
                     if manager is not None:
                         for revocation in manager.revocations():
                             nursery.start_soon(self._revoke, manager, revocation)
@@ -176,7 +184,7 @@ class LocksActor:
             case Unlock(releases):
                 for release, is_urgent in releases:
                     if isinstance(release, Announce):
-                        self._client.announce(release)
+                        self._client.announce(release, is_urgent=is_urgent)
                     else:
                         self._asks.pop(self._client.release(release, is_urgent=is_urgent) or 0, None)
             case LookAtLocks(question, answer):
@@ -189,6 +197,8 @@ class LocksActor:
                     self._answer(number, message.outcome())
             case Forwarded(subject=(LockManager() as asker, Revocation() as revocation)):
                 asker.revoked(revocation, is_committed=message.outcome() is True)
+            case Forwarded(subject=(int() as epoch, Probed() as probed)):
+                self._client.probed(epoch, probed)
             case NewLeader():
                 self._follow(message)
             case LinkBroken(peer):
@@ -253,6 +263,19 @@ class LocksActor:
         for ask in self._asks.values():
             if ask.view is not None:
                 ask.view.abandoned, ask.view = True, None
+
+    async def _answer_probe(self, epoch: int, search: Callable[[], Probed]) -> None:
+        """Search the write set of a load, with pauses."""
+
+        def steps() -> Generator[Pause, None, Probed]:
+            yield from ()
+            return search()
+
+        async def pause(_: object) -> None:
+            await trio.lowlevel.checkpoint()
+
+        probed = await drive(paced(steps()), pause)
+        Forwarded[None](self._inbox.post, (epoch, probed)).answer(None)
 
     async def _revoke(self, manager: LockManager, revocation: Revocation) -> None:
         """Write a node's revocation record. If that fails, the manager asks again."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mynode.base.ids import Term
+from mynode.transactions.lock_manager import MustWait
 from mynode.transactions.lock_table import Held
 
 
@@ -16,10 +17,12 @@ class ClearGate:
         term: the term in which this node leads, if the gate would let every proposal pass; otherwise None.
         held: while this node leads, `LockTable.held_against_batches`. It lets a batch skip the rows for which the gate
             would turn it away.
+        must_wait: `LockManager.must_wait`, unless it is certainly false.
     """
 
-    __slots__ = ("held", "term")
+    __slots__ = ("held", "must_wait", "term")
 
     def __init__(self) -> None:
         self.term: Term | None = None
         self.held: Held | None = None
+        self.must_wait: MustWait | None = None

@@ -210,5 +210,5 @@ def _check_reference(transaction: Transaction, reference: Reference, values: Row
         return
     if not reference.has_parent(Transaction(transaction.view), values):  # Then new children come with a new parent.
         transaction = transaction.for_search()
-    if any(reference.children(transaction, {values: 0})):
+    if reference.first_child(transaction, {values: 0}) is not None:
         raise nothing_referred_to(reference, values)

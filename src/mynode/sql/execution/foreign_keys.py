@@ -343,7 +343,7 @@ class Consequences:
 
     def _refuse(self, reference: Reference, moves: Mapping[Row, object]) -> None:
         """Raises `ForeignKeyViolationError` if a row still refers to one of these values."""
-        for _, row in reference.children(self._transaction, moves):
+        if (row := reference.first_child(self._transaction, moves)) is not None:
             parent, (name, child) = reference.parent.table.name, reference.names
             shown = reference.shown_parent(reference.of_child(row) or ())
             raise ForeignKeyViolationError(
@@ -377,9 +377,9 @@ class Consequences:
     def _check_displaced(self, reference: Reference, noted: Iterable[Row]) -> None:
         """Check new references whose rows are not at their keys any more."""
         missing = {values: None for values in with_pauses(noted) if not reference.has_parent(self._transaction, values)}
-        if missing and not self._deferred(reference, missing):
-            for _, row in reference.children(self._transaction, missing):
-                raise nothing_referred_to(reference, reference.of_child(row) or ())
+        is_due = missing and not self._deferred(reference, missing)
+        if is_due and (row := reference.first_child(self._transaction, missing)) is not None:
+            raise nothing_referred_to(reference, reference.of_child(row) or ())
 
 
 def _portions(deleted: Backlog) -> Iterator[_Moves]:

@@ -151,8 +151,10 @@ def conflict_finder(rows: TableRows, constraints: Sequence[str], *, only_whether
 
     def is_there(transaction: Transaction, row: Row) -> bytes | None:
         search = transaction.for_search()
-        found = by_key and search.exists(rows.key_of(row))
-        return b"" if found or any(index.has(search, row) for index in indexes) else None
+        if by_key and search.exists(key := rows.key_of(row)):
+            transaction.is_in_the_way(key)
+            return b""
+        return b"" if any(index.has(search, row) for index in indexes) else None
 
     def find(transaction: Transaction, row: Row) -> bytes | None:
         if by_key:

@@ -7,7 +7,7 @@ from typing import assert_never
 
 from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError
-from mynode.mvcc.locks import NOWAIT
+from mynode.mvcc.locks import BY_NAME, NOWAIT
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
     FIRST_OID,
@@ -381,7 +381,7 @@ def lock_tables(node: plan.LockTables) -> Execute:
         for table in node.tables:
             if node.modes & NOWAIT and row_prefix(table.id) in notes.busy:
                 raise LockNotAvailableError(f'could not obtain lock on relation "{table.name}"')
-            notes.ask(row_prefix(table.id), node.modes)
+            notes.ask(row_prefix(table.id), node.modes | BY_NAME)
         return Completion("LOCK TABLE", -1)
 
     return without_rows(run)

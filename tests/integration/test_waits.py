@@ -1,0 +1,171 @@
+"""A statement waits for whoever is changing what its answer depends on. Each answer is PostgreSQL's."""
+
+import pytest
+import trio
+
+from mynode.transactions import needed_locks
+from tests.support.waiting import users
+
+TABLES = (
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER UNIQUE, note TEXT)",
+    "INSERT INTO t VALUES (1, 10), (2, 20)",
+    "CREATE TABLE child (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES t)",
+    "CREATE TABLE late (parent INTEGER REFERENCES t DEFERRABLE INITIALLY DEFERRED, n INTEGER UNIQUE DEFERRABLE)",
+    "INSERT INTO t VALUES (8, 80), (9, 90)",
+    "INSERT INTO child VALUES (1, 8)",
+    "INSERT INTO late VALUES (9, 1)",
+    "CREATE FUNCTION total() RETURNS BIGINT LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT sum(n) FROM t); END'",
+)
+LEVELS = "read committed", "serializable"
+SKIPPING = "INSERT INTO t VALUES (1, 11) ON CONFLICT DO NOTHING RETURNING n"
+
+WAITS = [
+    ("DELETE FROM t WHERE id = 1", SKIPPING, [11]),
+    ("SELECT FROM t WHERE id = 1; DELETE FROM t WHERE id = 1", SKIPPING, [11]),
+    ("SELECT FROM t FOR UPDATE; DELETE FROM t WHERE id = 2; DELETE FROM t WHERE id = 1", SKIPPING, [11]),
+    ("UPDATE t SET id = 5 WHERE id = 1", SKIPPING, [11]),
+    ("UPDATE t SET note = 'x' WHERE id = 1", SKIPPING, []),
+    ("TRUNCATE t CASCADE", SKIPPING, [11]),
+    ("UPDATE t SET n = 11 WHERE id = 1", "INSERT INTO t VALUES (3, 10) ON CONFLICT DO NOTHING RETURNING id", [3]),
+    ("DELETE FROM t WHERE id = 1", "INSERT INTO t VALUES (3, 3), (1, 1) ON CONFLICT DO NOTHING RETURNING id", [3, 1]),
+    (
+        "UPDATE t SET n = 11 WHERE id = 1",
+        "INSERT INTO t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET n = 12 WHERE t.n = 11 RETURNING n",
+        [12],
+    ),
+    ("DELETE FROM child", "DELETE FROM t WHERE id = 8 RETURNING id", [8]),
+    ("DELETE FROM child", "UPDATE t SET id = 7 WHERE id = 8 RETURNING id", [7]),
+    ("DELETE FROM late", "SET CONSTRAINTS ALL IMMEDIATE; DELETE FROM t WHERE id = 9 RETURNING id", [9]),
+    ("DELETE FROM late", "INSERT INTO late VALUES (1, 1) RETURNING n", [1]),
+    ("TRUNCATE child; INSERT INTO child VALUES (2, 1)", "DELETE FROM child WHERE id = 2 RETURNING id", [2]),
+    ("LOCK t IN SHARE MODE; INSERT INTO t VALUES (3, 30)", "UPDATE t SET n = 31 WHERE id = 3 RETURNING n", [31]),
+    ("LOCK t IN EXCLUSIVE MODE; INSERT INTO t VALUES (3, 30)", "INSERT INTO child VALUES (2, 3) RETURNING id", [2]),
+    (
+        "LOCK t IN SHARE MODE; DELETE FROM t WHERE id = 1",
+        "INSERT INTO t SELECT 1, 11 WHERE NOT EXISTS (SELECT FROM t WHERE id = 1) RETURNING n",
+        [11],
+    ),
+    ("LOCK t; UPDATE t SET n = n + 1", "INSERT INTO late (n) SELECT sum(n) FROM t RETURNING n", [204]),
+    ("LOCK t; UPDATE t SET n = n + 1", "INSERT INTO late (n) VALUES (total()) RETURNING n", [204]),
+]
+RESET = "TRUNCATE t, child, late", *(sql for sql in TABLES if sql.startswith("INSERT"))
+
+
+@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize("begin", [(), ("BEGIN",)])
+async def test_an_answer_waits_for_the_transaction_that_changes_it(nursery, autojump_clock, level, begin):
+    async with users(nursery, *TABLES, level=level) as (_, (a, b, c)):
+        for first, second, answer in WAITS:
+            await b("BEGIN", *first.split("; "))
+            waiting = await c.waits(*begin, *second.split("; ")[0 if begin else -1 :])
+            assert await b("COMMIT") == []
+            assert (first, second, await waiting.result()) == (first, second, answer)
+            assert await c("ROLLBACK") == await a(*RESET) == []
+
+
+@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize("begin", [(), ("BEGIN",)])
+async def test_a_skipped_row_neither_waits_for_its_locks_nor_gets_one(nursery, autojump_clock, level, begin):
+    async with users(nursery, *TABLES, level=level) as (_, (a, b, _)):
+        await a("BEGIN", "SELECT FROM t FOR UPDATE")
+        assert await b(*begin, SKIPPING, within_s=1) == []
+        assert await a("DELETE FROM t WHERE id = 1", "COMMIT", within_s=1) == []
+
+
+async def test_after_a_rollback_the_row_is_still_in_the_way(nursery, autojump_clock):
+    async with users(nursery, *TABLES) as (_, (a, b, c)):
+        await a("BEGIN", "SAVEPOINT s", "DELETE FROM t WHERE id = 1", "DELETE FROM child")
+        assert await b("SET lock_timeout = 100", SKIPPING) == "55P03"
+        skipping = await b.waits("RESET lock_timeout", SKIPPING)
+        deleting = await c.waits("DELETE FROM t WHERE id = 8")
+        await a("ROLLBACK TO s")
+        assert (await skipping.result(), await deleting.result()) == ([], "23503")
+
+
+async def test_too_many_skipped_rows_wait_for_all_who_delete(nursery, autojump_clock, monkeypatch):
+    monkeypatch.setattr("mynode.mvcc.locks.MAX_ROW_LOCKS", 2)
+    skipping = "INSERT INTO t (id) VALUES (9), (8), (2), (1) ON CONFLICT DO NOTHING RETURNING id"
+    async with users(nursery, *TABLES) as (_, (a, b, _)):
+        await a("BEGIN", "INSERT INTO t VALUES (3, 30)")
+        assert await b("BEGIN", skipping, within_s=1) == []
+        await a("DELETE FROM t WHERE id = 1")
+        waiting = await b.waits(skipping)
+        await a("COMMIT")
+        assert await waiting.result() == [1]
+
+
+@pytest.mark.parametrize(
+    ("level", "begin", "sees"),
+    [
+        ("read committed", "BEGIN", [11]),
+        ("read committed", "BEGIN; SELECT FROM child", [11]),
+        ("repeatable read", "BEGIN", [10]),
+        ("serializable", "BEGIN", [11]),
+        ("serializable", "BEGIN READ ONLY", [11]),
+        ("serializable", "BEGIN; SELECT FROM child", [11]),
+        ("serializable", "BEGIN READ ONLY; SELECT FROM child", [10]),
+    ],
+)
+async def test_lock_table_stops_the_queries_of_transactions(nursery, autojump_clock, level, begin, sees):
+    query = "SELECT n FROM t WHERE id = 1"
+    async with users(nursery, *TABLES, level=level) as (_, (a, b, c)):
+        await c(query, *begin.split("; "))
+        await b("BEGIN", "LOCK TABLE t", "UPDATE t SET n = 11 WHERE id = 1")
+        waiting = await c.waits(query)
+        assert await a(query, within_s=1) == [10]
+        assert await a("SELECT total()", within_s=1) == [200]
+        assert await a("BEGIN", "SELECT id FROM child", "COMMIT", within_s=1) == []
+        await b("COMMIT")
+        assert await waiting.result() == sees
+
+
+async def test_lock_table_stops_a_cursor_and_a_write_of_a_row_that_was_read(nursery, autojump_clock):
+    async with users(nursery, *TABLES, level="serializable") as (cluster, (a, b, c)):
+        await a("BEGIN", "SELECT FROM t WHERE id = 1")
+        await b("BEGIN", "LOCK TABLE t IN SHARE MODE", "LOCK TABLE child", "DELETE FROM child")
+        writing = await a.waits("UPDATE t SET note = 'x' WHERE id = 1")
+        reading = await c.waits("BEGIN", "DECLARE c CURSOR FOR SELECT id FROM child", "FETCH c")
+        await b("COMMIT")
+        assert await writing.result() == await reading.result() == await a("COMMIT") == await c("COMMIT") == []
+        await trio.sleep(2)
+        assert not any(node.registry.locks.locked_tables for node in cluster.nodes.values())
+
+
+@pytest.fixture
+def short_loads(monkeypatch):
+    monkeypatch.setattr("mynode.transactions.coordinator.MAX_ROW_LOCKS", 64)
+    monkeypatch.setattr(needed_locks, "MAX_ROW_LOCKS", 64)
+
+
+LOAD = "INSERT INTO t SELECT 2 * n, -n FROM generate_series(10, {}) AS n"
+
+
+@pytest.mark.parametrize("rows", [200, 3_000])
+@pytest.mark.parametrize("level", LEVELS)
+async def test_writers_wait_for_just_the_keys_of_a_load(nursery, autojump_clock, short_loads, level, rows):
+    async with users(nursery, *TABLES, level=level) as (_, (a, b, c)):
+        await b("BEGIN ISOLATION LEVEL READ COMMITTED", "SET work_mem = '64kB'", LOAD.format(rows))
+        assert await c("INSERT INTO t VALUES (101, 101)", "UPDATE t SET n = 0 WHERE id = 1", within_s=1) == []
+        upsert = await a.waits("INSERT INTO t VALUES (100, 1) ON CONFLICT (id) DO UPDATE SET note = 'x' RETURNING n")
+        duplicate = await c.waits("BEGIN", "INSERT INTO t VALUES (103, -60)")
+        assert await b("COMMIT") == []
+        assert (await upsert.result(), await duplicate.result()) == ([-50], "23505")
+
+
+@pytest.mark.parametrize(("end", "answer"), [("COMMIT", "23505"), ("ROLLBACK", [])])
+@pytest.mark.parametrize("is_first", [True, False])
+async def test_a_load_waits_for_the_holder_of_its_key(nursery, autojump_clock, short_loads, end, answer, is_first):
+    async with users(nursery, *TABLES) as (_, (_, b, c)):
+        await b("BEGIN", *[] if is_first else [LOAD.format(200)])
+        await c("BEGIN", "INSERT INTO t VALUES (2000, 0)")
+        waiting = await b.waits("INSERT INTO t SELECT n, n FROM generate_series(1900, 2100) AS n", "COMMIT")
+        assert await c(end) == []
+        assert await waiting.result() == answer
+
+
+async def test_a_load_that_is_undone_holds_no_keys(nursery, autojump_clock, short_loads):
+    async with users(nursery, *TABLES) as (_, (a, b, _)):
+        await b("BEGIN", "SAVEPOINT s", LOAD.format(200))
+        waiting = await a.waits("INSERT INTO t VALUES (100, 1) RETURNING n")
+        await b("ROLLBACK TO s")
+        assert await waiting.result() == [1]
