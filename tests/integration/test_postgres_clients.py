@@ -479,12 +479,12 @@ async def test_rows_that_are_cast_to_record_keep_their_types_in_binary(url: str)
     assert await in_thread(work) == [([],), ([(1, "x"), (2, "x")],)]
 
 
-async def test_comparing_xmin_with_the_transaction_id_fails_instead_of_finding_nothing(url: str) -> None:
+async def test_xmin_is_the_id_of_the_transaction(url: str) -> None:
     def work() -> None:
         with psycopg.connect(url) as connection:
             connection.execute("CREATE TABLE written AS SELECT 1 AS id")
-            with pytest.raises(psycopg.errors.NumericValueOutOfRange):
-                connection.execute("SELECT id FROM written WHERE xmin = pg_current_xact_id()::xid")
+            found = connection.execute("SELECT id FROM written WHERE xmin = pg_current_xact_id()::xid")
+            assert found.fetchall() == [(1,)]
 
     await in_thread(work)
 

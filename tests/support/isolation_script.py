@@ -28,6 +28,7 @@ def _run(line: str, sessions: dict[str, LocalSession], database: SessionDatabase
     name, _, sql = line.partition(": ")
     if name not in sessions:
         sessions[name] = database.session()
+        sessions[name].can_wait = True
     return f"{name}: {_shown(sessions[name].answer(sql))}"
 
 

@@ -17,6 +17,7 @@ from typing import Final, assert_never
 from mynode.base.errors import InvariantViolation, MyNodeError, OutcomeUnknownError
 from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant
+from mynode.base.pausing import Pause, paced
 from mynode.machine.commands import Command, TransactionCommand, encode_command
 from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Outcome
@@ -150,11 +151,13 @@ class LocalSession:
 
     Attributes:
         transaction: what each request says of that; see `StatementRequest`.
+        can_wait: whether its statements run under `paced`, as on a node.
     """
 
     def __init__(self, database: SessionDatabase, session_id: SessionId, random: Random, user: str = "mynode") -> None:
         self.id = session_id
         self.sequence = 0
+        self.can_wait = False
         self.transaction: int | None = None
         self._database = database
         self._context = copy_context()  # as of a task: the session's time zone is in it
@@ -182,7 +185,8 @@ class LocalSession:
         """Run a statement to its final reply, and check that there is just one."""
         answer = StatementAnswer()
         request = self.request(sql, *parameters, is_retry=is_retry, more=more)
-        for reply in self.replies(self.session.execute(request)):
+        steps = self.session.execute(request)
+        for reply in self.replies(paced(steps) if self.can_wait else steps):
             invariant(answer.status is None, "nothing follows the final reply")
             answer.columns = reply.columns or answer.columns
             answer.rows += reply.rows
@@ -207,7 +211,7 @@ class LocalSession:
         def perform(effect: SessionEffect) -> Answer:
             if isinstance(effect, Emit):
                 replies.append(effect.reply)
-            return self._database.perform(effect)
+            return None if isinstance(effect, Pause) else self._database.perform(effect)
 
         self._context.run(_driven, steps, perform)
         return replies

@@ -25,6 +25,8 @@ ASKED: Final = b"\x08"
 """Keys that name locks in the read set of a batch; see `transactions.gate`. Nothing is stored under them."""
 LOADS: Final = b"\x09"
 """The keys of the locks of loads; see `transactions.load_probes`. Nothing is stored under them."""
+ID_OFFSET: Final = b"\x0a"
+"""A single record, which only a restored cluster has; see `mvcc.row_versions`."""
 NOTIFICATIONS: Final = b"\xef"
 """Writes that the state machine hands to its node instead of storing them. They sort after all other writes."""
 MACHINE: Final = b"\xf0"
@@ -43,6 +45,8 @@ FIRST_DATABASE: Final[DatabaseId] = 0
 
 TABLE_BYTES: Final = 5
 """Keys that have the same first 5 bytes are rows of one table, or entries of its indexes."""
+_NOTES: Final = b"\xff" * 4
+"""No index has this id."""
 
 
 def after_prefix(prefix: bytes) -> bytes:
@@ -71,6 +75,21 @@ def crowded(counts: Counter[bytes], most: int) -> set[bytes]:
 def table_of(key: bytes) -> bytes:
     """For the key of a row or an index entry: the prefix of its table's rows, which is also the key of its lock."""
     return ROWS + key[1:TABLE_BYTES]
+
+
+def note_key(row: bytes) -> bytes:
+    """The key of a row's note; see `mvcc.row_versions`. For the prefix of a table, that of its notes."""
+    return INDEXES + row[1:TABLE_BYTES] + _NOTES + row[TABLE_BYTES:]
+
+
+def row_of_note(note: bytes) -> bytes:
+    """The reverse of `note_key`."""
+    return table_of(note) + note[TABLE_BYTES + len(_NOTES) :]
+
+
+def is_note(key: bytes) -> bool:
+    """Whether this is a `note_key`."""
+    return key[:1] == INDEXES and key.startswith(_NOTES, TABLE_BYTES)
 
 
 def load_key(table: bytes, pid: int) -> bytes:

@@ -47,6 +47,8 @@ class WriteSet:
     Attributes:
         values: the writes in memory, by key; None is a deletion. Read only; use `put` to change it.
         spill: the writes in the file, which `values` hides; None as long as there are none.
+        has_notes: false if it certainly has no notes of rows; see `mvcc.row_versions`.
+        taken_id: the transaction's id, if it has taken one before its commit; otherwise 0. See `mvcc.row_versions`.
 
     Savepoints nest; number 0 is the oldest. Each remembers the earlier writes of the keys that were written after it:
 
@@ -58,18 +60,19 @@ class WriteSet:
 
     __slots__ = (
         "_full_bytes", "_order", "_size_bytes", "_spilled", "_undo", "_undo_bytes",
-        "files", "room_bytes", "spill", "values",
+        "files", "has_notes", "room_bytes", "spill", "taken_id", "values",
     )  # fmt: skip
 
     def __init__(self) -> None:
         self.files: TemporaryFiles | None = None
         self.values: dict[bytes, bytes | None] | Snapshot = {}
         self.spill: spilling.Spill | None = None
-        self._size_bytes = self._undo_bytes = 0
+        self._size_bytes = self._undo_bytes = self.taken_id = 0
         self.room_bytes = self._full_bytes = SPILLED_WRITES_BYTES
         """Beyond this size, `put` has more to do."""
         self._spilled = 0, 0
         """How many writes have moved to the file, and how many bytes."""
+        self.has_notes = False
         self._order: OrderedWrites | None = None  # set by the first scan, which most transactions never need
         self._undo: list[dict[bytes, Before]] = []
 

@@ -27,6 +27,8 @@
 | 02 table id (4 bytes) primary key          | the row, see `rows`                         |
 | 02 table id (4 bytes) row id (16 bytes)    | the row of a table without a primary key    |
 | 03 table id (4) 00000000 ...               | the table's statistics, `statistics.records`|
+| 03 table id (4) ffffffff and the row's key | the row's note, `mvcc.row_versions`         |
+| from its 6th byte on                       |                                             |
 | 03 table id (4) index id (4)               | while the index is being built: the key of  |
 |                                            | the row with which the build continues      |
 | 03 table id (4) index id (4) values        | the row's key; for entries of a unique      |

@@ -16,6 +16,7 @@ from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError, UniqueViolationError
+from mynode.mvcc import row_versions
 from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
@@ -91,14 +92,21 @@ class TableRows:
             raise ProgramLimitExceededError(f"a key of {len(key)} bytes is over the limit of {MAX_KEY_BYTES}")
         return key
 
-    def insert(self, transaction: Transaction, row: Row) -> bytes:
-        """Add a row to a table with a primary key; returns its key. Raises `UniqueViolationError`."""
+    def insert(self, transaction: Transaction, row: Row, origin: bytes | None = None) -> bytes:
+        """Add a row to a table with a primary key; returns its key. Raises `UniqueViolationError`.
+
+        Args:
+            origin: from `take_out`, if the row is not new but moves here.
+        """
         key = self.key_of(row)
         if transaction.get(key) is not None:
             transaction.notes.need(key, FOR_KEY_SHARE)  # The row may be about to go.
             raise self._duplicate(row)
         if transaction.writes.find(key):  # The write will no longer show that a row was deleted here.
             transaction.notes.need(key, FOR_UPDATE)
+            origin = origin or row_versions.NEW
+        if origin is not None:
+            row_versions.note_origin(transaction.writes, key, origin)
         transaction.writes.put(key, self.encode(row))
         for index in self.indexes:
             index.add(transaction, row, key)
@@ -153,8 +161,10 @@ class TableRows:
         keys = encode_columns(self.low, rows, [(ordinal, encode_value) for ordinal in self._key_columns])
         return keys if max(set(map(len, keys))) <= MAX_KEY_BYTES else list(map(self.key_of, rows))
 
-    def insert_at(self, transaction: Transaction, key: bytes, row: Row) -> None:
-        """Add a row at a key that is known to be free, such as one from `row_ids`. Raises `UniqueViolationError`."""
+    def insert_at(self, transaction: Transaction, key: bytes, row: Row, origin: bytes | None = None) -> None:
+        """Like `insert`, at a key that is known to be free, such as one from `row_ids`."""
+        if origin is not None:
+            row_versions.note_origin(transaction.writes, key, origin)
         transaction.put(key, self.encode(row))
         for index in self.indexes:
             index.add(transaction, row, key)
@@ -195,6 +205,13 @@ class TableRows:
                 for index in self.indexes:
                     index.remove(transaction, old, key)
         transaction.delete(key)
+        row_versions.forget(transaction.view, transaction.writes, (key,))
+
+    def take_out(self, transaction: Transaction, key: bytes) -> bytes:
+        """Like `remove`, for a row that moves to another key. Returns its origin, for `insert`."""
+        origin = row_versions.origin_of(transaction.writes, key)
+        self.remove(transaction, key)
+        return origin
 
     def remove_all(self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes]) -> None:
         """Like `remove` for each of these different keys, but faster. `rows` need current `keyed_columns`."""
@@ -205,6 +222,7 @@ class TableRows:
         for index in self.indexes:
             index.remove_all(transaction, rows, keys)
         transaction.writes.put_all(keys, [None] * len(keys))
+        row_versions.forget(transaction.view, transaction.writes, keys)
 
     def decoder(self, unused: Set[int]) -> Callable[[Sequence[bytes]], list[Row]]:
         """A function from records to their rows. Values of the `unused` columns, except NULL, may be left encoded."""

@@ -345,6 +345,7 @@ class Batch:
         self._reads.add_all(reads)
         for key, value in job.writes.items():
             shared.writes.put(key, value)
+        shared.writes.has_notes = True
         request = Request(job.session, job.sequence, job.floor, ENCODED_COMMIT)
         return self._join(Member(request, job.writes, job.present, None))
 

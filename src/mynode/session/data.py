@@ -33,6 +33,7 @@ from mynode.base.errors import MyNodeError, NodeBusyError, ProtocolViolationErro
 from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MIB
 from mynode.base.measures import Measures
+from mynode.base.pausing import in_place
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
     NoActiveTransactionError,
@@ -80,6 +81,7 @@ from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allow
 from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks, NodeLocks
+from mynode.transactions.large_commits import take_index
 from mynode.values.interval_texts import use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
@@ -295,6 +297,10 @@ class SessionData:
     def unlock_all(self) -> None:
         """See `AdvisoryLocks.unlock_all`."""
         self.advisory.unlock_all()
+
+    def take_index(self) -> int:
+        """See `SessionSettings.take_index`."""
+        return in_place(take_index())
 
     def prepared_text(self, name: str) -> str:
         """The PREPARE with this name. Raises `InvalidStatementNameError`."""

@@ -373,6 +373,8 @@ class ShortStatements:
                 return None
             if changes_catalog(transaction) or _commits_alone(data) or needs_staging(transaction.writes):
                 return None
+            if transaction.writes.taken_id:
+                return None  # Its notes would also count for the rows that later jobs of a batch overwrite.
             if data.state.settings.channels and any(key[:1] == NOTIFICATIONS for key in transaction.writes.values):
                 return None  # It must hear itself before its reply, and a batcher can answer before this node applies.
             submission = self._explicit.submission_of(request, coordinator)

@@ -36,6 +36,7 @@ from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
 from mynode.sql.execution.dependents import with_dependents
+from mynode.sql.functions import row_versions
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants, with_queries
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
@@ -138,7 +139,7 @@ def plan_statement(
 
     def candidate(*, copies_all: bool) -> _Candidate:
         tables = TableNames(catalog)
-        tables.may_name_ctid = mentions_ctid(parsed.text) and not isinstance(parsed.ast, ast.CreateView)
+        tables.may_name_ctid = mentions_ctid(parsed.text)
         planner = Planner(tables, parameters.unbound() if copies_all else parameters, copies_all=copies_all)
         bound, inlined, gone = planner.statement(parsed.ast), tuple[Routine, ...](), frozenset[int]()
         if planner.uses.planned_once:
@@ -189,6 +190,8 @@ def plan_statement(
             execute = extensions.with_dependents(execute, node, parsed.ast)
         if any(column.type.collation for column in _plan_columns(node)):
             execute = _converted(execute, collations.plain_rows([column.type for column in _plan_columns(node)]))
+        if any(map(mentions_ctid, (text, *(view.query for view in tables.used_views.values())))):
+            execute = _with_versions(execute)
         if tables.skipping:
             execute = _reading_exactly(execute)
         if tables.notices:
@@ -267,6 +270,14 @@ def _copy_all(builder: Builder, node: plan.Plan, wrap: Callable[[Execute], Execu
 
 def _no_checks(_has_written: bool) -> tuple[literal_casts.Check, ...]:
     return ()
+
+
+def _with_versions(execute: Execute) -> Execute:
+    def run(context: ExecutionContext) -> Execution:
+        row_versions.begin(context)
+        return execute(context)
+
+    return run
 
 
 def _reading_exactly(execute: Execute) -> Execute:

@@ -50,6 +50,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.commands import Staged, TransactionCommand
 from mynode.machine.outcomes import Committed, Outcome, may_commit_later, stored_outcome
+from mynode.mvcc import row_versions
 from mynode.mvcc.keyspace import CATALOG, COUNTERS, ROWS, TABLE_BYTES, table_of
 from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, Locks, Modes, Predicate
 from mynode.mvcc.readset import ReadSet
@@ -622,6 +623,8 @@ class Coordinator:
         writes = self.transaction.writes
         staged: Staged | Outcome | None = None
         yield from self.locks.finish_loads()
+        if writes.taken_id:
+            row_versions.note_id(writes)
         if needs_staging(writes):  # The gate will not see these keys.
             implied = implied_locks(sorted(self._unlocked.items()), ())
             yield from self.locks.acquire({key: modes for key, modes in implied.items() if key[:1] != FENCE})
@@ -672,8 +675,7 @@ def _recheck(statement: Transaction, needs: Needs, newest: ReadView, *, has_fail
     """What the next run keeps of the statement's snapshot. With None it begins again, as if it had arrived later.
 
     That is for functions, whose statements would each need a snapshot; for locks on whole tables; for other
-    definitions; for a row that is gone, since it may have another key now; and for a changed row of a MERGE, since
-    another clause may apply to it now.
+    definitions; and for a changed row of a MERGE, since another clause may apply to it now.
     """
     notes, reads = statement.notes, needs.guard.reads
     snapshot = statement.view if notes.recheck is None else notes.recheck.snapshot
@@ -681,10 +683,10 @@ def _recheck(statement: Transaction, needs: Needs, newest: ReadView, *, has_fail
         return None
     if newest.newest_exceeds(CATALOG, CATALOG_END, snapshot.version):
         return None
-    for key in with_pauses(chain(reads.keys, reads.present)):
-        record = newest.tree.get(key) if key[:1] == ROWS else None
-        is_lost = record is not None and record[0] > snapshot.version and (record[1] is None or notes.is_merge)
-        if is_lost and snapshot.get(key) is not None:
+    if not row_versions.can_follow(newest, snapshot.version):
+        return None
+    for key in newest.tree.newer(with_pauses(reads.keys), snapshot.version) if notes.is_merge else ():
+        if key[:1] == ROWS and snapshot.get(key) is not None:
             return None
     is_settled = not (has_failed or notes.is_explicit or notes.is_compound)
     return notes.recheck or Recheck(snapshot, reads.keys if is_settled else None)

@@ -27,10 +27,11 @@ from mynode.base.limits import (
 )
 from mynode.base.pausing import pause_if_due
 from mynode.base.progress import Progress, report
-from mynode.machine.commands import FoldCommand, PartCommand, StageCommand, Staged
+from mynode.machine.commands import CollectCommand, FoldCommand, PartCommand, StageCommand, Staged
 from mynode.machine.outcomes import Committed, Outcome
 from mynode.machine.staging import next_fold
 from mynode.mvcc.chunks import Part, WriteChunk, decode_chunk, divided, gathered
+from mynode.mvcc.garbage import Collection
 from mynode.mvcc.keyspace import COUNTERS, ROWS, table_of
 from mynode.mvcc.overlay import OverlaidTree, without_overlays
 from mynode.mvcc.view import ReadView
@@ -85,7 +86,13 @@ def _in_pieces(part: Part) -> Iterable[Part]:
     return (Part.of((keys, [piece])) for piece in portions(value or b"", STAGED_ENTRY_BYTES))
 
 
-def _propose_again_if_lost(command: StageCommand) -> Steps[Outcome]:
+def take_index() -> Steps[LogIndex]:
+    """The index of a new entry that changes nothing, as the id of a transaction; see `mvcc.row_versions`."""
+    outcome = yield from _propose_again_if_lost(CollectCommand(Collection(0)), "the id")
+    return outcome.version if isinstance(outcome, Committed) else unreachable("nothing can conflict with it")
+
+
+def _propose_again_if_lost(command: StageCommand | CollectCommand, what: str = "the writes") -> Steps[Outcome]:
     """A copy of the entry does no harm, and nothing is committed yet. So the outcome is never unknown."""
     for attempt in range(1, _TRIES + 1):
         try:
@@ -93,7 +100,7 @@ def _propose_again_if_lost(command: StageCommand) -> Steps[Outcome]:
         except (OutcomeUnknownError, NodeBusyError, NoQuorumError) as error:
             if attempt == _TRIES:
                 raise NoQuorumError(
-                    f"the writes of the transaction could not be replicated: {error.message}",
+                    f"{what} of the transaction could not be replicated: {error.message}",
                     hint="It was not committed. Check the nodes with `mynode status`, then run it again.",
                 ) from error
     unreachable("the last attempt returns or raises")

@@ -236,11 +236,7 @@ class LockManager:
                 self._held_back[holder.pid] = node, client, operation
             case Acquire(holder, _, locks):
                 self._locked.note(locks)
-                owner = self._owner(node, client, holder)
-                if self._is_newest and next(iter(locks))[:1] == LOADS:
-                    self._probes.note(owner, locks)
-                if not (self._probes and self._is_newest and self._probes.holds_back(owner, operation)):
-                    self.table.acquire(owner, operation)
+                self._acquire(self._owner(node, client, holder), operation)
             case Probed():
                 self._probes.receive(operation)
             case Release(pid, kept):
@@ -260,6 +256,13 @@ class LockManager:
                 self.table.take_if_free(self._owner(node, client, holder), locks)
             case _:
                 assert_never(operation)
+
+    def _acquire(self, owner: Owner, request: Acquire) -> None:
+        probes = self._probes
+        if next(iter(request.locks))[:1] == LOADS:
+            probes.note(owner, request.locks)
+        if not (probes and self._is_newest and probes.holds_back(owner, request)):
+            self.table.acquire(owner, request)
 
     def _is_refused_in_doubt(self, locks: Locks) -> bool:
         """Whether one of the locks with NOWAIT conflicts with a lock in doubt."""

@@ -26,7 +26,7 @@ def test_a_batch_is_deleted_without_reading_other_rows(database):
 
 def test_only_its_own_address_finds_a_row(database):
     (own,), (foreign,) = (database.rows(f"SELECT ctid FROM {name} WHERE id = 7")[0] for name in "tu")
-    others = (foreign, own.replace(",0", ",1"), own.replace(",", "0,"), own[:11] + ",0)", "(0,1)")
+    others = (foreign, own.replace(",", ",1"), own.replace(",", "0,"), own[:11] + ",0)", "(0,1)")
     listed = ", ".join(f"'{each}'" for each in others)
     assert "using ctid" in str(database.rows(f"EXPLAIN SELECT id FROM t WHERE ctid IN ({listed})"))
     assert database.rows(f"SELECT id FROM t WHERE ctid IN ({listed}, NULL)") == []

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator
+from collections.abc import Callable
 from dataclasses import dataclass
 from math import inf
 from random import Random
@@ -39,7 +39,7 @@ from mynode.actors.protocol import (
 from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_ADVISORY_LOCKS
-from mynode.base.pausing import Pause, paced
+from mynode.base.pausing import paced
 from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, ProgramLimitExceededError
 from mynode.machine.commands import TransactionCommand
 from mynode.machine.outcomes import Committed
@@ -47,6 +47,7 @@ from mynode.mvcc.keyspace import ADVISORY, revocation_key
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.raft.events import PeerIntroduced
+from mynode.session.steps import Steps
 from mynode.transactions.held_locks import NodeLocks
 from mynode.transactions.lock_client import LockClient
 from mynode.transactions.lock_manager import LockManager, Revocation
@@ -267,7 +268,7 @@ class LocksActor:
     async def _answer_probe(self, epoch: int, search: Callable[[], Probed]) -> None:
         """Search the write set of a load, with pauses."""
 
-        def steps() -> Generator[Pause, None, Probed]:
+        def steps() -> Steps[Probed]:
             yield from ()
             return search()
 

@@ -69,7 +69,7 @@ def make_cluster(directory: Path, nodes: int, records: Iterator[tuple[bytes, Rec
     cluster_id, begins_at = secrets.token_hex(8), first_version(version, time_ns() // 1000)
     progress = Progress("restored")
     with new_directory(directory) as draft:
-        make_nodes(draft, cluster_id, nodes, _counted(inherited(records, begins_at), progress), begins_at)
+        make_nodes(draft, cluster_id, nodes, _counted(inherited(records, version, begins_at), progress), begins_at)
         write_cluster_file(draft, cluster_id, nodes)
     progress.end()
     return cluster_id

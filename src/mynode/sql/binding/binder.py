@@ -26,6 +26,7 @@ from mynode.base.sql_errors import (
     UndefinedFunctionError,
     WindowingError,
 )
+from mynode.relation.catalog import FIRST_OID
 from mynode.relation.names import INTERNAL
 from mynode.sql import plan
 from mynode.sql.binding import ordered_sets, window_calls
@@ -69,8 +70,9 @@ from mynode.sql.functions.aggregates import ORDERED_SETS
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.partitions import table_of_key
-from mynode.sql.functions.records import ROW_ADDRESS, ROW_VERSION, entry_of
+from mynode.sql.functions.records import entry_of
 from mynode.sql.functions.registry import is_aggregate, is_function
+from mynode.sql.functions.row_versions import ADDRESS, AS_XID, CATALOG_XMIN, NEW_XMIN, UNKNOWN_XMIN, XMIN
 from mynode.sql.functions.series import as_records
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import (
@@ -101,6 +103,7 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.types import (
+    BIGINT,
     BOOLEAN,
     OID,
     RECORD,
@@ -351,10 +354,8 @@ class Binder:
             return (
                 Constant(oid, OID) if marker is None else Call(table_of_key(current_catalog()), (ColumnValue(marker),))
             )
-        if found is None and node.column == "ctid" and (key := self._row_key(node)):
-            return Call(ROW_ADDRESS, (key,))
-        if found is None and node.column in ("xmin", "xmax"):
-            found = self._version(node)
+        if found is None and node.column in ("ctid", "xmin", "xmax"):
+            found = self._system_column(node)
         if found is None and node.table is None and node.column == "user":  # `user` is not a reserved word here
             return self._calls.qualified(INTERNAL).function("current_user", (), (), node.position)
         if found is None and node.table is None:
@@ -371,25 +372,23 @@ class Binder:
             return False
         return routines.takes_row(name, catalog)
 
-    def _version(self, node: ast.ColumnReference) -> Expression | None:
-        """`xmin` or `xmax` of a table's row, in the innermost query that has the table."""
-        source = self._scope.stored_source(node)
+    def _system_column(self, node: ast.ColumnReference) -> Expression | None:
+        """`ctid`, `xmin` or `xmax` of a table's row, in the innermost query that has the table."""
+        scope, is_address = self._scope, node.column == "ctid"
+        source = scope.addressed(node.table, node.position) if is_address else scope.stored_source(node)
         if source is None:
-            found = None if self._outer is None else self._outer._version(node)
+            found = None if self._outer is None else self._outer._system_column(node)
             return found and as_outer(found, columns_in(found))
         if node.column == "xmax":
             return Constant(0, OID) if source.xmax is None else ColumnValue(source.xmax)
-        source = replace(source, columns=source.row or source.columns)
-        self._use(source.all_columns, node.position)
-        return Call(ROW_VERSION, (whole_row(source, self._ids.id()),))
-
-    def _row_key(self, node: ast.ColumnReference) -> ColumnValue | OuterValue | None:
-        """The key of the current row of the table that `ctid` belongs to, in the innermost query that has one."""
-        if (key := self._scope.row_key(node.table, node.position)) is not None:
-            self._use((key,), node.position)
-            return ColumnValue(key)
-        found = None if self._outer is None else self._outer._row_key(node)
-        return found and OuterValue(found.column)
+        if source.is_new and is_address:
+            raise FeatureNotSupportedError(
+                "the ctid of a new row cannot be returned", position=node.position, hint="Return its key, or xmin."
+            )
+        if source.row_key is None:
+            return Call(NEW_XMIN if source.is_new else CATALOG_XMIN if source.oid < FIRST_OID else UNKNOWN_XMIN, ())
+        self._use((source.row_key,), node.position)
+        return Call((ADDRESS if is_address else XMIN)[source.is_locked], (ColumnValue(source.row_key),))
 
     def _has_column(self, node: ast.ColumnReference) -> bool:
         found = self._scope.find(node.table, node.column, node.position)
@@ -592,6 +591,8 @@ class Binder:
             return operand  # It keeps the types of its entries.
         if isinstance(node.operand, ast.BytesLiteral) and target.category is Category.NUMBER:
             operand = as_bits(operand)
+        if target is OID and node.type.name == "xid" and operand.type is BIGINT:
+            return Call(AS_XID, (operand,))
         coerced = coerce(operand, target, CastLevel.EXPLICIT, self._parameters, node.operand.position)
         if coerced is None:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)

@@ -73,7 +73,7 @@ from mynode.values.types import (
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
-_CTID: Final = re.compile(r"ctid(?<![a-z_]ctid)(?![a-z_0-9])")
+_CTID: Final = re.compile(r"(?:ctid(?<![a-z_]ctid)|xmin(?<![a-z_]xmin))(?![a-z_0-9])")
 """The whole word. It looks behind only after the letters, because `re` finds these much faster at the start."""
 _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
 
@@ -101,7 +101,7 @@ class TableNames:
     """Finds the tables and views of one statement, and records them.
 
     Attributes:
-        may_name_ctid: if so, scans also return the keys of their rows.
+        may_name_ctid: or `xmin`. If so, scans also return the keys of their rows.
         hides_new_columns: in a view, whole rows have only the columns from the time of its creation.
         only_defines: the plan only tells what a stored query means. It never runs, so it needs no policies.
         reader: in a view, the id of the role whose privileges and policies count; None for the current role.
@@ -160,6 +160,7 @@ class TableNames:
         inner.used, inner.used_views, inner.locked = self.used, self.used_views, self.locked
         inner.needs, inner.reader = self.needs, None if view.is_invoker else view.owner
         inner.in_policies, inner.skipping = self.in_policies, self.skipping
+        inner.may_name_ctid = mentions_ctid(view.query)
         inner._bound = {use.written: use for use in view.uses}
         return inner
 
@@ -347,7 +348,7 @@ class TableNames:
 
 
 def mentions_ctid(text: str) -> bool:
-    """Whether the text has the word `ctid`. Names such as `"productId"` do not count."""
+    """Whether the text has the word `ctid` or `xmin`. Names such as `"productId"` do not count."""
     return _CTID.search(text.lower()) is not None
 
 

@@ -93,7 +93,7 @@ class Source(Frozen):
         name: its alias or, without one, its own name.
         key: the columns of its primary key, if it has one.
         oid: the table's number in `pg_class`, which `tableoid` returns; 0 for everything else.
-        row_key: the column with the keys of the rows, in a statement that locks them or names `ctid`.
+        row_key: the column with the keys of the rows, in a statement that locks them, or names `ctid` or `xmin`.
         qualified: the name with its schema, as in `schema.table.column`; None if there is an alias.
         optional: an outer join can return rows without it, whose columns are all NULL.
         marker: a hidden column that is NULL only in the rows that an outer join returns without this source.
@@ -102,6 +102,8 @@ class Source(Frozen):
         row: in a view, the table's columns as they are now, for a whole row. `columns` are those that the view knows.
         xmax: in the RETURNING of an upsert, a hidden column that is 1 for updated rows and 0 for inserted ones.
         joined: for the alias of a join, the sources that it hides. `FOR UPDATE` still locks them.
+        is_locked: see `plan.Scan`.
+        is_new: its rows are those that the statement has written, as in RETURNING.
     """
 
     name: str
@@ -116,6 +118,8 @@ class Source(Frozen):
     row: tuple[PlanColumn, ...] = ()
     xmax: PlanColumn | None = None
     joined: tuple[Source, ...] = ()
+    is_locked: bool = False
+    is_new: bool = False
 
     @property
     def all_columns(self) -> tuple[PlanColumn, ...]:
@@ -209,13 +213,13 @@ class Scope(Frozen):
             raise AmbiguousColumnError(f'column reference "{column.column}" is ambiguous', position=column.position)
         return found[0] if found else None
 
-    def row_key(self, name: str | None, position: int) -> PlanColumn | None:
-        """The `row_key` of the source with this name, or of the only table that no outer join can leave out.
+    def addressed(self, name: str | None, position: int) -> Source | None:
+        """The table to which `ctid` belongs: that with this name, or the only one that no outer join can leave out.
 
         Raises `AmbiguousColumnError`.
         """
         sources = [each for each in self.sources if (not each.optional if name is None else each.is_called(name))]
-        found = [each.row_key for each in sources if each.row_key]
+        found = [each for each in sources if each.row_key or (each.is_new and each.oid)]
         if len(found) > 1:
             raise AmbiguousColumnError('column reference "ctid" is ambiguous', position=position)
         return found[0] if found else None

@@ -157,8 +157,7 @@ def update(
                 if keeps_entries:
                     transaction.writes.put(key, rows.encode(row))
                 elif new_key != key:
-                    rows.remove(transaction, key)
-                    unplaced.append((*row, None, 0))
+                    unplaced.append((*row, rows.take_out(transaction, key), None))
                 elif late := rows.update(transaction, key, row):
                     unplaced.append((*row, key, sum([bits[index] for index in late])))
             if returning is not None:
@@ -176,12 +175,12 @@ def update(
 def _place(rows: TableRows, transaction: Transaction, unplaced: Backlog) -> None:
     """Insert the rows that have new keys, and the index entries that have new values.
 
-    After its values, a row has its key, or None if it has moved; and a bit for each index that lacks its entry.
+    After its values, a row has its key and a bit for each index that lacks its entry; or its origin and None.
     """
     for noted in unplaced.drain():
-        row, key, lacking = noted[:-2], noted[-2], noted[-1]
-        if not isinstance(key, bytes) or not isinstance(lacking, int):
-            rows.insert(transaction, row)
+        row, key, lacking = noted[:-2], _key(noted, -2), noted[-1]
+        if not isinstance(lacking, int):
+            rows.insert(transaction, row, key)
             continue
         for ordinal, index in enumerate(rows.indexes):
             if lacking >> ordinal & 1:

@@ -124,8 +124,7 @@ def _moves(rows: TableRows, key: bytes, row: Row) -> bool:
 def replace_row(rows: TableRows, transaction: Transaction, key: bytes, row: Row) -> bytes:
     """Replace the row at the key. Returns the key of the new row. Raises `UniqueViolationError`."""
     if _moves(rows, key, row):
-        rows.remove(transaction, key)
-        return rows.insert(transaction, row)
+        return rows.insert(transaction, row, rows.take_out(transaction, key))
     for index in rows.update(transaction, key, row):
         index.add(transaction, row, key)
     return key

@@ -62,6 +62,7 @@ from mynode.sql.functions.object_names import OBJECT_NAMES
 from mynode.sql.functions.operator_names import operators_by_name
 from mynode.sql.functions.partitions import PARTITIONS
 from mynode.sql.functions.patterns import PATTERNS
+from mynode.sql.functions.row_versions import ROW_VERSIONS
 from mynode.sql.functions.sequences import SEQUENCES
 from mynode.sql.functions.series import SERIES
 from mynode.sql.functions.sleeping import SLEEPING
@@ -125,6 +126,7 @@ _LOADED: Final = (
     *PATTERNS,
     *CATALOG,
     *PARTITIONS,
+    *ROW_VERSIONS,
     *SEQUENCES,
     *SERIES,
     *SLEEPING,

@@ -6,7 +6,7 @@ import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from datetime import UTC, date, datetime, timedelta
+from datetime import date, datetime
 from random import Random
 from typing import Any, Final, Protocol
 
@@ -25,11 +25,7 @@ from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
 from mynode.values.time_zones import session_zone, to_local
-from mynode.values.types import BIGINT, BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row, SqlType
-
-_IDS_SINCE: Final = datetime(2020, 1, 1, tzinfo=UTC)
-_SESSION_BITS: Final = 11
-"""With so many, the ids of transactions fit a BIGINT for 140 years."""
+from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row, SqlType
 
 
 @dataclass(slots=True)
@@ -91,6 +87,9 @@ class SessionSettings(Protocol):
 
     def unlock_all(self) -> None:
         """Release the advisory locks of the session level."""
+
+    def take_index(self) -> int:
+        """An index of the log that nobody else gets. It waits for a majority of the nodes."""
 
     def prepared_text(self, name: str) -> str:
         """The PREPARE with this name. Raises `InvalidStatementNameError`."""
@@ -165,12 +164,6 @@ def _statement_time(context: SystemContext) -> datetime:
     moment: datetime = context.kept.get(_statement_time) or _clock(context)
     context.kept[_statement_time] = moment
     return moment
-
-
-def _transaction_id(context: SystemContext) -> int:
-    """The transaction's start in microseconds, followed by the last bits of its session's process id."""
-    started = (context.now - _IDS_SINCE) // timedelta(microseconds=1)
-    return started << _SESSION_BITS | settings_of(context).backend.pid % (1 << _SESSION_BITS)
 
 
 def _export_snapshot(context: SystemContext) -> str:
@@ -259,11 +252,6 @@ SYSTEM: Final = (
     Function("pg_is_in_recovery", (), BOOLEAN, _is_in_recovery, takes_context=True),
     Function("pg_reload_conf", (), BOOLEAN, _reload, takes_context=True, volatile=True),
     Function("pg_trigger_depth", (), INTEGER, _trigger_depth, takes_context=True),
-    *(
-        Function(name + suffix, (), BIGINT, _transaction_id, takes_context=True)
-        for name in ("txid_current", "pg_current_xact_id")
-        for suffix in ("", "_if_assigned")
-    ),
     Function("timeofday", (), TEXT, _time_of_day, takes_context=True, volatile=True),
     Function("random", (), FLOAT, _random, takes_context=True, volatile=True),
     Function("gen_random_uuid", (), UUID, _random_uuid, takes_context=True, volatile=True),

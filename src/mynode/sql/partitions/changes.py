@@ -173,12 +173,12 @@ class _Writer:
             )
         return None if changed is None else self.checked(changed)
 
-    def insert(self, row: Row) -> bytes:
+    def insert(self, row: Row, origin: bytes | None = None) -> bytes:
         rows, transaction = self.leaf.rows, self._context.transaction
         if rows.table.primary_key is not None:
-            key = rows.insert(transaction, row)
+            key = rows.insert(transaction, row, origin)
         else:
-            rows.insert_at(transaction, key := self._next_row_id(), row)
+            rows.insert_at(transaction, key := self._next_row_id(), row, origin)
         if self.consequences is not None:
             self.consequences.inserted(rows.table.id, key, row)
         self.after("INSERT", None, row)
@@ -234,10 +234,11 @@ class _Writer:
         self.after("UPDATE", old, new)
         return key
 
-    def remove(self, key: bytes, old: Row) -> None:
-        """Delete a row. The caller tells `consequences` what has become of it."""
-        self.leaf.rows.remove(self._context.transaction, key)
+    def remove(self, key: bytes, old: Row) -> bytes:
+        """Delete a row, and return its origin. The caller tells `consequences` what has become of it."""
+        origin = self.leaf.rows.take_out(self._context.transaction, key)
         self.after("DELETE", old, None)
+        return origin
 
 
 class _Change:
@@ -394,7 +395,7 @@ class _Change:
         return self._done("UPDATE", leaf.to_root(old), leaf.to_root(new), new_key)
 
     def _move(self, source: _Writer, key: bytes, old: Row, new: Row) -> Row | None:
-        source.remove(key, old)
+        origin = source.remove(key, old)
         target, own = self._routed(new)
         row, leaf = target.proposed(own), source.leaf
         if row is None:
@@ -402,7 +403,7 @@ class _Change:
                 source.consequences.deleted(leaf.rows.table.id, old)
             return None
         self._guard(plan.Moment.UPDATED, target.leaf, row)
-        new, new_key = target.leaf.to_root(row), target.insert(row)
+        new, new_key = target.leaf.to_root(row), target.insert(row, origin)
         if source.consequences is not None:
             above = {node.table.key for node in target.leaf.node.ancestors()}
             source.consequences.left(leaf.rows.table.id, old, leaf.from_root(new), above)

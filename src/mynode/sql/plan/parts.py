@@ -7,7 +7,7 @@ from typing import assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
-from mynode.sql.functions.records import ROW_ADDRESS
+from mynode.sql.functions.row_versions import ADDRESS
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -199,7 +199,9 @@ def only_inserts(node: plan.ChangePlan) -> bool:
 
 def address_of(scan: plan.Scan) -> tuple[Expression, ...]:
     """The `ctid` of the scan's rows, if it has one by which they can be found."""
-    return (Call(ROW_ADDRESS, (ColumnValue(scan.key),)),) if scan.key and scan.table.partitioning is None else ()
+    if scan.key is None or scan.table.partitioning is not None:
+        return ()
+    return (Call(ADDRESS[scan.is_locked], (ColumnValue(scan.key),)),)
 
 
 def computed_keys(scan: plan.Scan) -> set[Expression]:

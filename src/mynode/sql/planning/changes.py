@@ -141,7 +141,7 @@ class ChangePlanner:
         name = statement.table.alias or table.name
         columns = self._ids.of_table(table, name)
         keys = (self._ids.column("(key)", TEXT, nullable=True),) if table.partitioning and statement.returning else ()
-        source, computed = target.source(columns, *keys)
+        source, computed = target.source(columns, *keys, is_new=True)
         row, xmax = (*columns, *keys), None
         if clause is not None and clause.update is not None and _names_xmax(statement.returning):
             xmax = self._ids.column("xmax", OID, nullable=False)
@@ -348,7 +348,7 @@ class ChangePlanner:
         old_columns = changed.scan.table_columns
         values = tuple(new_values.get(ordinal, ColumnValue(column)) for ordinal, column in enumerate(old_columns))
         rows = with_subqueries(changed.node, binder.take_pending())
-        source, computed = target.source(new_columns, key)
+        source, computed = target.source(new_columns, key, is_new=True)
         scope = side_by_side(Scope((source,)), changed.sources, statement.position)
         returning = self._returning(statement.returning, scope, (*new_columns, key, *others), computed)
         passed = (key, *_returned(others, returning))

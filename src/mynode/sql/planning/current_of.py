@@ -10,7 +10,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Protocol
 
-from mynode.base.sql_errors import InvalidCursorStateError
+from mynode.base.sql_errors import FeatureNotSupportedError, InvalidCursorStateError
+from mynode.mvcc import row_versions
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
@@ -20,6 +21,7 @@ from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.row_versions import key_and_origin
 from mynode.sql.plan.expressions import And, Call, ColumnValue, Expression
 from mynode.values.types import BYTEA, TEXT, Row, Value
 
@@ -58,10 +60,26 @@ def _current_key(table: Table, prefixes: tuple[bytes, ...], context: _Context, n
     keys = context.current_keys(name)
     if keys is None:
         raise InvalidCursorStateError(f'cursor "{name}" is not positioned on a row')
-    found = [key for key in keys if isinstance(key, bytes) and key.startswith(prefixes)]
+    rows = (key_and_origin(each) for each in keys if isinstance(each, bytes))
+    found = [row for row in rows if row[0].startswith(prefixes)]
     if len(found) != 1:
         raise InvalidCursorStateError(
             f'cursor "{name}" is not a simply updatable scan of table "{table.name}"',
             hint="Declare the cursor with FOR UPDATE, for a query that names the table once.",
         )
-    return found[0]
+    return _followed(context.transaction, prefixes, *found[0])
+
+
+def _followed(transaction: Transaction, tables: tuple[bytes, ...], key: bytes, origin: bytes) -> bytes:
+    """Where the row is now, which its own transaction may have moved. If it was deleted, a key without a row."""
+    writes = transaction.lasting_writes
+    own = writes.find(key)
+    if own is None or (own[0] is not None and row_versions.origin_of(writes, key) == origin):
+        return key
+    found = row_versions.moved_to(writes, tables, origin)
+    if found is not None and origin == row_versions.NEW:
+        raise FeatureNotSupportedError(
+            "WHERE CURRENT OF cannot follow a row that has replaced a deleted one in this transaction",
+            hint="Name the row by its primary key.",
+        )
+    return found or tables[0]

@@ -270,6 +270,7 @@ class FromPlanner:
             full_name = qualified(reference.table.schema, reference.table.name)  # The table may have been renamed.
         row = () if bound is None else self._row_in_view(scan.table_columns, columns, reference)
         source = Source(name, columns, key, table.oid, row_key, full_name, marker=marker, row=row)
+        source = replace(source, is_locked=True) if scan.is_locked else source
         node = named_rows(scan, reference.table)
         if self._tables.may_have_policies:
             node = policies.visible(

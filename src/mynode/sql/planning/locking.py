@@ -31,8 +31,8 @@ from mynode.sql import plan
 from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import Scope, Source
-from mynode.sql.functions.records import ROW_KEYS
 from mynode.sql.functions.row_locks import IS_FREE, LOCK_FOR_OUTER, LOCK_PAGE, LOCK_ROW
+from mynode.sql.functions.row_versions import CURSOR_ROWS
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, PlanColumn, columns_of
 from mynode.sql.plan.result import ROW_KEY
 from mynode.sql.planning.select_list import Output
@@ -178,7 +178,7 @@ def keys_for_cursor(scope: Scope, locks: Sequence[Call]) -> Output:
     """The column for `ast.Query.with_keys`: the keys of the locks, and of all tables in the scope."""
     keys = [lock.arguments[0] for lock in locks]
     keys += [ColumnValue(each.row_key) for each in scope.sources if each.row_key and not each.optional]
-    return Output(ROW_KEY, Call(ROW_KEYS, tuple(keys)) if keys else Constant((), ROW_KEYS.result))
+    return Output(ROW_KEY, Call(CURSOR_ROWS, tuple(keys)) if keys else Constant((), CURSOR_ROWS.result))
 
 
 def with_locks(node: plan.QueryNode, locks: Sequence[Call], query: ast.Query) -> plan.QueryNode:

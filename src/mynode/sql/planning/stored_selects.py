@@ -31,9 +31,20 @@ def select_of(view: View) -> tuple[ast.Select, ast.NamedTable]:
 
 @contextmanager
 def binding(
-    named: ast.NamedTable, table: Table, row: Sequence[PlanColumn], inner: TableNames, ids: ColumnIds
+    named: ast.NamedTable,
+    table: Table,
+    row: Sequence[PlanColumn],
+    inner: TableNames,
+    ids: ColumnIds,
+    key: PlanColumn | None = None,
+    *,
+    is_new: bool = False,
 ) -> Iterator[Binder]:
-    """The binder for a row of the table, whose columns have the names in the stored text. `inner` is `in_view`."""
+    """The binder for a row of the table, whose columns have the names in the stored text. `inner` is `in_view`.
+
+    Args:
+        key, is_new: those of a row that the statement changes; see `Source`.
+    """
     use = inner.bound(named.table) or unreachable("a view knows its table")
     by_slot = {column.slot: value for column, value in zip(table.columns, row, strict=True)}
     names = [*(each.name for each in named.columns), *(name for name, _ in use.columns[len(named.columns) :])]
@@ -42,6 +53,7 @@ def binding(
     full_name = None if named.alias else qualified(named.table.schema or table.schema, named.table.name)
     oid = table.id and table.oid
     source = Source(named.alias or named.table.name, columns, oid=oid, qualified=full_name, row=tuple(row))
+    source = replace(source, row_key=key if oid and not is_new else None, is_locked=True, is_new=is_new)
     try:
         with as_stored():
             yield QueryPlanner(inner, ParameterTypes({}), ids).binder(Scope((source,)), "stored conditions")

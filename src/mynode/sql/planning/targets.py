@@ -41,15 +41,17 @@ class Target:
         """Note that the statement needs this privilege."""
         self.tables.need(privilege, self.table)
 
-    def source(self, row: tuple[PlanColumn, ...], key: PlanColumn | None = None) -> tuple[Source, list[Pending]]:
+    def source(
+        self, row: tuple[PlanColumn, ...], key: PlanColumn | None = None, *, is_new: bool = False
+    ) -> tuple[Source, list[Pending]]:
         """What expressions see of a row of the table, and the sub-queries that compute some of these columns."""
         oid, marker = self.table.id and self.table.oid, key if self.table.partitioning else None
-        return Source(self.name, row, oid=oid, qualified=self._qualified, marker=marker), []
+        return Source(self.name, row, oid=oid, qualified=self._qualified, marker=marker, is_new=is_new), []
 
     def rows(self, node: plan.QueryNode, scan: plan.Scan) -> tuple[plan.QueryNode, Source]:
         """Those of the scanned rows that the statement can change, and what expressions see of them."""
         source, _ = self.source(scan.table_columns, scan.key)
-        return node, source if self.table.id == NO_ID else replace(source, row_key=scan.key)
+        return node, source if self.table.id == NO_ID else replace(source, row_key=scan.key, is_locked=True)
 
     def guards(self) -> tuple[plan.Guard, ...]:
         """The CHECK OPTIONs."""

@@ -139,11 +139,11 @@ class _Through(Target):
     # --- rows ---
 
     def _lifted(
-        self, row: Sequence[PlanColumn], *, with_conditions: bool
+        self, row: Sequence[PlanColumn], key: PlanColumn | None = None, *, with_conditions: bool, is_new: bool = False
     ) -> Iterator[tuple[Level, Expression | None, list[Pending], list[Pending], Sequence[PlanColumn]]]:
         """From the table upwards: each level, its WHERE with its sub-queries, its computed columns, and its row."""
         for level, inner in zip(reversed(self._levels), reversed(self._names), strict=False):
-            with binding(level.named, level.below, row, inner, self._ids) as binder:
+            with binding(level.named, level.below, row, inner, self._ids, key, is_new=is_new) as binder:
                 condition = binder.row_filter(level.where, "WHERE") if level.where and with_conditions else None
                 pending = binder.take_pending()
                 row = [
@@ -156,12 +156,14 @@ class _Through(Target):
     def _source(self, row: Sequence[PlanColumn]) -> Source:
         return Source(self.name, tuple(replace(each, source=self.name) for each in row), qualified=self._qualified)
 
-    def source(self, row: tuple[PlanColumn, ...], key: PlanColumn | None = None) -> tuple[Source, list[Pending]]:
-        lifted = list(self._lifted(row, with_conditions=False))
+    def source(
+        self, row: tuple[PlanColumn, ...], key: PlanColumn | None = None, *, is_new: bool = False
+    ) -> tuple[Source, list[Pending]]:
+        lifted = list(self._lifted(row, key, with_conditions=False, is_new=is_new))
         return self._source(lifted[-1][-1]), [each for *_, computed, _ in lifted for each in computed]
 
     def rows(self, node: plan.QueryNode, scan: plan.Scan) -> tuple[plan.QueryNode, Source]:
-        lifted = list(self._lifted(scan.table_columns, with_conditions=True))
+        lifted = list(self._lifted(scan.table_columns, scan.key, with_conditions=True))
         for level, condition, pending, computed, _ in lifted:
             node = node if condition is None else plan.Filter(with_subqueries(node, pending), condition)
             node = with_subqueries(plan.Barrier(node) if level.view.is_barrier else node, computed)
@@ -172,7 +174,7 @@ class _Through(Target):
         if set(options) == {"NONE"}:
             return ()
         row, checks, pending = self._ids.of_table(self.table, self.table.name), list[Expression](), list[Pending]()
-        for level, condition, own, computed, _ in self._lifted(row, with_conditions=True):
+        for level, condition, own, computed, _ in self._lifted(row, with_conditions=True, is_new=True):
             option = options.pop()
             pending += (*own, *computed)
             if condition is not None and (option != "NONE" or "CASCADED" in options):

@@ -1,0 +1,119 @@
+"""The system columns `xmin` and `ctid`, and the functions about the ids of transactions; see `mvcc.row_versions`.
+
+The columns are functions of a row's key. They look at the transaction as it was when the statement began (`begin`),
+because that is what its scans have seen.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final, NoReturn
+
+from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.mvcc.keyspace import CATALOG, ID_OFFSET, ROWS
+from mynode.mvcc.row_versions import FIRST_ID, Writers, id_of, origin_of
+from mynode.mvcc.transaction import Transaction
+from mynode.sql.functions.function import Function
+from mynode.sql.functions.system import SystemContext
+from mynode.values.types import BIGINT, BYTEA, INTEGER, OID, TID, array_of
+
+_XID_BITS: Final = 32
+_XID_MASK: Final = (1 << _XID_BITS) - 1
+_OLDEST_AGE: Final = _XID_MASK >> 1
+
+
+class _Begun:
+    """A statement's transaction before its first write, and the writers of what its two kinds of scans see."""
+
+    __slots__ = ("transaction", "writers")
+
+    def __init__(self, transaction: Transaction) -> None:
+        self.transaction = transaction.at_present()
+        self.writers = [Writers(transaction.for_scan(is_locked=is_locked).view) for is_locked in (False, True)]
+
+
+def begin(context: SystemContext) -> None:
+    """Call this before a statement that may use these columns runs."""
+    context.kept[_Begun] = _Begun(context.transaction)
+
+
+def _own_id(context: SystemContext) -> int:
+    transaction = context.transaction
+    writes, view = transaction.lasting_writes, transaction.view
+    if not writes.taken_id:
+        index = view.version + 1 if context.settings is None else context.settings.take_index()
+        writes.taken_id = id_of(index, view.get(ID_OFFSET))
+    return writes.taken_id
+
+
+def _id_if_assigned(context: SystemContext) -> int | None:
+    writes = context.transaction.lasting_writes
+    return _own_id(context) if writes or writes.taken_id else None
+
+
+def _xmin(is_locked: bool, context: SystemContext, key: bytes) -> int:
+    begun: _Begun = context.kept.get(_Begun) or context.kept.setdefault(_Begun, _Begun(context.transaction))
+    is_own = begun.transaction.writes.find(key) is not None
+    return (_own_id(context) if is_own else begun.writers[is_locked].of(key)) & _XID_MASK
+
+
+def _address(is_locked: bool, context: SystemContext, key: bytes) -> str:
+    return f"({key.hex()},{_xmin(is_locked, context, key)})"
+
+
+def _catalog_xmin(context: SystemContext) -> int:
+    view = context.transaction.view
+    return id_of(view.newest_in(CATALOG, ROWS), view.get(ID_OFFSET)) & _XID_MASK
+
+
+def _unknown_xmin(_: SystemContext) -> NoReturn:
+    raise FeatureNotSupportedError("xmin is not supported here", hint="Use it in a query or in RETURNING.")
+
+
+def _age(context: SystemContext, xid: int) -> int:
+    if xid < FIRST_ID:
+        return _OLDEST_AGE
+    transaction = context.transaction
+    now = transaction.lasting_writes.taken_id or id_of(transaction.version + 1, transaction.view.get(ID_OFFSET))
+    return (now - xid + _OLDEST_AGE + 1 & _XID_MASK) - _OLDEST_AGE - 1
+
+
+def _cursor_rows(context: SystemContext, *keys: bytes | None) -> tuple[bytes | None, ...]:
+    writes = context.transaction.lasting_writes
+    return tuple(key and len(key).to_bytes(2) + key + origin_of(writes, key) for key in keys)
+
+
+def key_and_origin(row: bytes) -> tuple[bytes, bytes]:
+    """Takes an element of `CURSOR_ROWS` apart."""
+    end = 2 + int.from_bytes(row[:2])
+    return row[2:end], row[end:]
+
+
+XMIN: Final = [Function("xmin", (BYTEA,), OID, partial(_xmin, each), takes_context=True) for each in (False, True)]
+"""By `plan.Scan.is_locked`: the low bits of the id of the transaction that wrote the row with this key."""
+ADDRESS: Final = [
+    Function("ctid", (BYTEA,), TID, partial(_address, each), takes_context=True) for each in (False, True)
+]
+"""Likewise `ctid`, which consists of the key and `xmin`. Addresses sort as the keys do."""
+NEW_XMIN: Final = Function("xmin", (), OID, lambda context: _own_id(context) & _XID_MASK, takes_context=True)
+"""That of a row which the statement has written."""
+CATALOG_XMIN: Final = Function("xmin", (), OID, _catalog_xmin, takes_context=True)
+"""That of all rows of the system tables: the last change of the catalog."""
+UNKNOWN_XMIN: Final = Function("xmin", (), OID, _unknown_xmin, takes_context=True, volatile=True)
+"""That of a row without its key. It fails only when it runs, since a view may have such a column and not need it."""
+AS_XID: Final = Function("xid", (BIGINT,), OID, lambda number: number & _XID_MASK)
+"""The cast of an id to `xid`."""
+CURSOR_ROWS: Final = Function(
+    "row_keys", (BYTEA,), array_of(BYTEA) or BYTEA, _cursor_rows, strict=False, variadic=True, takes_context=True
+)
+"""The hidden column of a cursor for WHERE CURRENT OF: for each table, the key and the origin of its row."""
+
+ROW_VERSIONS: Final = (
+    Function("age", (OID,), INTEGER, _age, takes_context=True),
+    AS_XID,
+    *(Function(name, (), BIGINT, _own_id, takes_context=True) for name in ("txid_current", "pg_current_xact_id")),
+    *(
+        Function(f"{name}_if_assigned", (), BIGINT, _id_if_assigned, nullable=True, takes_context=True)
+        for name in ("txid_current", "pg_current_xact_id")
+    ),
+)
