@@ -14,6 +14,7 @@ index of an empty entry. A restore begins a new log, whose `ID_OFFSET` lets the 
 | deleted a row here, and inserted another one   | a deletion; with an id, the origin is `NEW`             |
 
 Notes are stored like the entries of an index (`keyspace.note_key`), so they are staged and dropped with their table.
+Nodes of format 3 store them like any entry and never read them, so they need no cluster version.
 
 Invariants: a note counts only for the record with the same version. Whoever deletes a row deletes its note, so there
 is at most one for each row. An origin is a key from before the transaction, or from the row's insertion within it.

@@ -16,5 +16,6 @@ cost a serialization failure, but never a wrong row.
 
 `needed_locks` derives a statement's locks from what it wrote and noted, and `guards` says what must not change until
 COMMIT. `schema_locks` does both for changes of the schema, and `loads` for more new rows than can be locked.
+`locked_tables` and `load_probes` let statements wait for locks for which they would otherwise not ask.
 `advisory` locks protect no data, and so need more than that. docs/architecture/transactions.md tells the whole story.
 """
