@@ -22,7 +22,8 @@ did not exist. For example, `a` is inserted by entry 10, updated by entry 20 and
 
 At version 5, `a` did not exist, because entry 10 replaced nothing. The history is ordered by version and not by key, so
 that it grows at one end and expires at the other, by whole leaves. A long value stays in its pages when it enters the
-history. Entries up to `Retention.since` wrote their history in another form; see `mvcc.trickle`.
+history. `Chains` skips the middle of long chains. Entries up to `Retention.since` wrote their history in another form
+(`mvcc.trickle`), so all readers go through `historic_view`, which knows both.
 
 Invariants:
 
@@ -64,7 +65,9 @@ TIMES_END: Final = keyspace.MACHINE + b"\x05"
 NUMBER_BYTES: Final = 8
 KEY_AT: Final = len(keyspace.HISTORY) + NUMBER_BYTES
 _ABSENT: Final[Record] = (0, None)
-_LONG_CHAIN: Final = 16
+_LONG_CHAIN: Final = 4
+_MOST_NOTED: Final = 100_000
+"""How many keys a view remembers the oldest links of. They take about 10 MB."""
 
 
 def history_key(version: Version, key: bytes = b"") -> bytes:
@@ -133,14 +136,12 @@ class HistoricView(ReadView):
     """A view of an older version, made from a newer tree and its history.
 
     Attributes:
-        since: see `Retention`; the newest version if that is not set.
+        chains: lead back to `version`, or to `Retention.since` if that is later.
         replaced: the record that each key had at `version`, for the keys that entries up to `since` have replaced.
     """
 
-    since: Version
+    chains: Chains = field(repr=False, compare=False)
     replaced: dict[bytes, Record]
-    _followed: dict[bytes, Record] = field(default_factory=dict, repr=False, compare=False)
-    """Where long chains have led, so that a row that changes all the time is cheap to read again."""
 
     def get(self, key: bytes) -> bytes | None:
         """The value of a key at this version; None if there was none."""
@@ -175,26 +176,83 @@ class HistoricView(ReadView):
 
     def newest_exceeds(self, low: bytes, high: bytes | None, version: Version) -> bool:
         """Whether the range has a record that is newer than `version`, up to this version."""
-        return self.newest_in(low, high) > version
+        return self.tree.newest_exceeds(low, high, version) and self.newest_in(low, high) > version
 
     def record_at(self, key: bytes, record: Record) -> Record:
         """The record of `key` at `version`, given its record now; (0, None) if the key did not exist."""
         if record[0] <= self.version:
             return record
-        if (known := self._followed.get(key)) is not None:
-            return known
-        steps, place = 0, b""
-        while record[0] > max(self.version, self.since):
+        record = self.chains.follow(key, record)
+        return record if record[0] <= self.version else self.replaced.get(key, _ABSENT)
+
+
+class Chains:
+    """Follows the chains of keys back to one version, without visiting all their links.
+
+    A chain has a link for each write of its key, but only the oldest link after the version counts. Every record of
+    the key in the history is a link, so a reader may jump to any that it can find. It finds them in two ways:
+
+    - Neighbours are often written together. So it tries the entry at which the last chain has ended.
+    - It reads the history forwards from the version, where the first record of a key is its oldest link. That search
+      goes on by one leaf for each link of a long chain, so it never costs much more than it can save.
+
+    A scan of a table therefore costs at most about one pass over the history, and usually far less.
+
+    Invariant: for a key in `_oldest`, the entry with that version has put a record of the key into the history.
+    """
+
+    __slots__ = ("_last_end", "_next", "_oldest", "_tree", "_version")
+
+    def __init__(self, tree: Tree, version: Version) -> None:
+        self._tree = tree
+        self._version = version
+        self._last_end: Version = 0
+        self._oldest: dict[bytes, Version] = {}
+        self._next: dict[bytes, bytes] = {}
+        """Where the search goes on, by table."""
+
+    def follow(self, key: bytes, record: Record) -> Record:
+        """The first record in the chain that is not newer than the version; (0, None) if the chain ends before."""
+        steps, entry = 0, 0
+        while record[0] > self._version:
             pause_if_due()
-            place = history_key(record[0], key)
-            record, steps = self.tree.get(place, False) or _ABSENT, steps + 1
-        if record[0] > self.version:
-            return self.replaced.get(key, _ABSENT)
-        if record[1] == b"":
-            return self.tree.get(place) or _ABSENT
-        if steps >= _LONG_CHAIN:
-            self._followed[key] = record
-        return record
+            if steps >= _LONG_CHAIN:
+                self._search(key[: keyspace.TABLE_BYTES])
+            jump = self._oldest.get(key) or (self._last_end if steps == 1 else 0)
+            if 0 < jump < record[0] and (found := self._tree.get(history_key(jump, key), False)):
+                entry, record = jump, found
+            elif found := self._tree.get(history_key(record[0], key), False):
+                entry, record = record[0], found
+            else:
+                record = _ABSENT
+            steps += 1
+        if steps > 1:
+            self._last_end = entry
+        if steps > _LONG_CHAIN:
+            if len(self._oldest) >= _MOST_NOTED:  # The scan has passed most of these keys, and needs others now.
+                self._oldest.clear()
+            self._oldest[key] = entry
+        return (self._tree.get(history_key(entry, key)) or _ABSENT) if entry and record[1] == b"" else record
+
+    def _search(self, table: bytes) -> None:
+        """Note the links in the next leaf, and skip what its last entry has replaced in other tables."""
+        low = self._next.get(table) or history_key(self._version + 1, table)
+        if low == HISTORY_END or len(self._oldest) >= _MOST_NOTED:
+            return
+        places, _ = next(self._tree.scan_leaves(low, HISTORY_END, reads_long=False), ([], []))
+        for place in places:
+            if place.startswith(table, KEY_AT):
+                self._oldest.setdefault(place[KEY_AT:], _entry_of(place))
+        if not places:
+            self._next[table] = HISTORY_END
+        elif (last := places[-1]).startswith(table, KEY_AT):
+            self._next[table] = last + b"\0"
+        else:
+            self._next[table] = history_key(_entry_of(last) + (last[KEY_AT:] > table), table)
+
+
+def _entry_of(place: bytes) -> Version:
+    return decode_number(place[len(keyspace.HISTORY) : KEY_AT])
 
 
 def historic_view(view: ReadView, version: Version) -> HistoricView:
@@ -209,7 +267,7 @@ def historic_view(view: ReadView, version: Version) -> HistoricView:
                 if value is not None and key not in replaced:
                     before = decode_number(value[:NUMBER_BYTES])
                     replaced[key] = (before, value[NUMBER_BYTES:]) if before <= version else _ABSENT
-    return HistoricView(version, view.tree, since, replaced)
+    return HistoricView(version, view.tree, Chains(view.tree, max(version, since)), replaced)
 
 
 def encode_number(number: int) -> bytes:

@@ -16,8 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from mynode.base.ids import Version
-from mynode.mvcc.history import history_key, is_complete
+from mynode.mvcc.history import historic_view, is_complete
 from mynode.mvcc.keyspace import ROWS, after_prefix, table_of
 from mynode.mvcc.locks import Predicate
 from mynode.mvcc.transaction import Transaction
@@ -46,17 +45,12 @@ def check_duplicates(guards: Iterable[Guard], writes: WriteSet, newest: ReadView
     """Raises `UniqueViolationError` if a guard fails because somebody else has inserted a key that is written here."""
     tables = shared_tables(committed)
     for guard in guards:
+        then: ReadView | None = None
         for key in guard.changed_keys(newest) if is_complete(newest, guard.version) else ():
-            if table_of(key) in tables and writes.find(key) is not None and _is_new(key, newest, guard.version):
-                _insert_again(TableRows(tables[table_of(key)][0]), key, newest)
-
-
-def _is_new(key: bytes, view: ReadView, version: Version) -> bool:
-    """Whether the key had no value at that version."""
-    record = view.tree.get(key)
-    while record is not None and record[0] > version:
-        record = view.tree.get(history_key(record[0], key))
-    return record is None or record[1] is None
+            if table_of(key) in tables and writes.find(key) is not None:
+                then = then or historic_view(newest, guard.version)
+                if then.get(key) is None:
+                    _insert_again(TableRows(tables[table_of(key)][0]), key, newest)
 
 
 def _insert_again(rows: TableRows, key: bytes, view: ReadView) -> None:
