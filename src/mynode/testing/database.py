@@ -1,10 +1,11 @@
-"""Runs a node in its own process, for tests that do not use Trio, and empties its database between tests."""
+"""Runs a node in its own process, for tests that do not use Trio, and replaces it between tests."""
 
 from __future__ import annotations
 
 import subprocess
+import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -14,7 +15,7 @@ from mynode.cluster.directory import ClusterPlan, write_node_configs
 from mynode.cluster.launcher import node_command, node_environment
 from mynode.testing.cluster import START_TIMEOUT_S, free_addresses
 
-_LOOK_AGAIN_S: Final = 0.05
+_LOOK_AGAIN_S: Final = 0.01
 
 
 @contextmanager
@@ -45,6 +46,35 @@ def running_node(directory: Path) -> Iterator[str]:
             process.terminate()
 
 
+@contextmanager
+def fresh_nodes(directory: Path) -> Iterator[Callable[[], str]]:
+    """Yields a function that replaces the node by one without any data, and returns its `HOST:PORT`, always the same.
+
+    The function raises the same error as `running_node`.
+    """
+    plan = ClusterPlan("test", directory, {1: free_addresses(1)[0]})
+    write_node_configs(plan, {"log_level": "warning"})
+    address = str(plan.members[1])
+    log = directory / "node.log"
+    command = [sys.executable, "-m", "mynode.testing.fresh_nodes", str(plan.config_file(1))]
+    with (
+        log.open("wb") as output,
+        subprocess.Popen(
+            command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=output, env=node_environment()
+        ) as process,
+    ):
+
+        def replace() -> str:
+            assert process.stdin is not None
+            assert process.stdout is not None
+            process.stdin.write(b"\n")
+            process.stdout.readline()
+            _wait_until_it_answers(process, address, log)
+            return address
+
+        yield replace
+
+
 def _wait_until_it_answers(process: subprocess.Popen[bytes], address: str, log: Path) -> None:
     deadline = time.monotonic() + START_TIMEOUT_S
     while True:
@@ -56,18 +86,3 @@ def _wait_until_it_answers(process: subprocess.Popen[bytes], address: str, log: 
             time.sleep(_LOOK_AGAIN_S)
         else:
             return
-
-
-def drop_everything(address: str) -> None:
-    """Drop all tables and views of the database."""
-    with mynode.connect(address, autocommit=True) as connection:
-        cursor = connection.cursor()
-        for kind, table_type in (("VIEW", "VIEW"), ("TABLE", "BASE TABLE")):
-            cursor.execute(
-                "SELECT quote_ident(table_name) FROM information_schema.tables"
-                " WHERE table_schema = 'public' AND table_type = ?",
-                (table_type,),
-            )
-            names = ", ".join(str(name) for (name,) in cursor.fetchall())
-            if names:
-                cursor.execute(f"DROP {kind} {names} CASCADE")

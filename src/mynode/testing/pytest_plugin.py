@@ -6,24 +6,23 @@ MyNode only when a test uses the fixture.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import pytest
 
 
 @pytest.fixture(scope="session")
-def _mynode_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    """The address of a node that all tests of this process share."""
-    from mynode.testing.database import running_node
+def _mynode_nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[], str]]:
+    from mynode.base.process.platforms import require_posix
 
-    with running_node(tmp_path_factory.mktemp("mynode")) as address:
-        yield address
+    require_posix("the fixture mynode_database")
+    from mynode.testing.database import fresh_nodes
+
+    with fresh_nodes(tmp_path_factory.mktemp("mynode")) as replace:
+        yield replace
 
 
 @pytest.fixture
-def mynode_database(_mynode_node: str) -> str:
-    """`HOST:PORT` of a node with an empty database, for `mynode.connect` and all other clients."""
-    from mynode.testing.database import drop_everything
-
-    drop_everything(_mynode_node)
-    return _mynode_node
+def mynode_database(_mynode_nodes: Callable[[], str]) -> str:
+    """`HOST:PORT` of a new node, which has nothing of earlier tests, for `mynode.connect` and all other clients."""
+    return _mynode_nodes()
