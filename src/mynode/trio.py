@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from mynode.base.errors import ConfigError
+from mynode.base.process.platforms import require_posix
 from mynode.base.security.access import parse_target
 from mynode.client.client import Client, open_client
 from mynode.client.exception_groups import without_group
@@ -65,5 +66,6 @@ async def _embedded(target: str, options: ClientOptions) -> AsyncIterator[Client
     directory = target.removeprefix(_EMBEDDED)
     if not directory:
         raise ConfigError("no directory was given", hint="Write file:DIR.")
+    require_posix("an embedded database")
     async with open_embedded(Path(directory)) as transport, open_client([transport], options) as client:
         yield client

@@ -12,6 +12,7 @@ from typing import Final
 
 from mynode.cli.lean_imports import lean_imports
 lazy from mynode.base.address import Address
+lazy from mynode.base.process.platforms import require_posix
 lazy from mynode.cluster.directory import ClusterPlan
 lazy from mynode.cluster.faults import Faults
 lazy from mynode.console.server import serve_local_console
@@ -24,6 +25,7 @@ DATA_DIR: Final = Path("data")
 def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:
     """Run one node, until a signal."""
     with lean_imports():
+        require_posix("a node")
         from mynode.cluster.node_process import run_node_process
         from mynode.config import load_config
 
@@ -33,6 +35,7 @@ def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:
 def cluster(nodes: int | None = None, base_port: int = BASE_PORT, data_dir: Path = DATA_DIR) -> None:
     """Run a cluster and its console, until a signal. By default it has as many nodes as before, or `NODES`."""
     with lean_imports():
+        require_posix("a node")
         from mynode.cluster.directory import known_size
         from mynode.cluster.local import run_local_cluster
 

@@ -15,6 +15,7 @@ import typer
 
 from mynode import __version__
 from mynode.base.errors import ConfigError
+from mynode.base.process.platforms import require_posix
 from mynode.cli import servers
 lazy from mynode.bench.main import BenchOptions, run_bench
 lazy from mynode.cluster.admin.backup import back_up
@@ -36,6 +37,8 @@ lazy from mynode.verification.simulation.main import Focus, run_simulations
 lazy from mynode.verification.torture.main import run_torture
 
 DEFAULT_ADDRESSES = ",".join(f"127.0.0.1:{port}" for port in range(9601, 9606))
+_PORTABLE = ("sql", "export", "status", "transfer-leader", "members")
+"""The commands that also work without POSIX."""
 OutputFormat: TypeAlias = Literal["table", "csv", "json", "markdown"]
 
 app = typer.Typer(
@@ -54,11 +57,14 @@ def _show_version(wanted: bool) -> None:
 
 @app.callback()
 def options(
+    context: typer.Context,
     version: Annotated[
         bool, typer.Option("--version", callback=_show_version, is_eager=True, help="Show the version and exit.")
     ] = False,
 ) -> None:
     """MyNode, a distributed SQL database."""
+    if context.invoked_subcommand not in _PORTABLE:
+        require_posix(f"`mynode {context.invoked_subcommand}`")
 
 
 @app.command()

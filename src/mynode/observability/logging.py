@@ -25,8 +25,9 @@ class _LineLogger:
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
-        self._poll = select.poll()
-        self._poll.register(descriptor, select.POLLOUT)
+        self._poll = select.poll() if hasattr(select, "poll") else None  # Windows has only clients, which may wait.
+        if self._poll is not None:
+            self._poll.register(descriptor, select.POLLOUT)
         self._dropped = 0
 
     def msg(self, message: str) -> None:
@@ -41,6 +42,9 @@ class _LineLogger:
         rest = text.encode("utf-8", "backslashreplace")
         try:
             while rest:
+                if self._poll is None:
+                    rest = rest[os.write(self._descriptor, rest) :]
+                    continue
                 if not any(flags & select.POLLOUT for _, flags in self._poll.poll(0)):
                     return False
                 # If `poll` says that a pipe is writable, it accepts PIPE_BUF bytes without blocking.

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import ctypes
 import errno
-import fcntl
 import os
 import sys
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from typing import Final
+lazy import fcntl
 
 _SYNC_FILE_RANGE_WRITE: Final = 2
 
@@ -63,7 +63,9 @@ def _sync_file_range() -> Callable[[int, int, int, int], int] | None:
 
 def sync_path(path: Path) -> None:
     """Sync a file's content, or the names in a directory."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    if os.name == "nt" and path.is_dir():  # Windows cannot open a directory, and syncs only files that it may write.
+        return
+    descriptor = os.open(path, os.O_RDWR if os.name == "nt" else os.O_RDONLY)
     try:
         sync(descriptor)
     finally:

@@ -73,4 +73,5 @@ def _let_go_in_child() -> None:
     _kept.clear()
 
 
-os.register_at_fork(after_in_child=_let_go_in_child)
+if hasattr(os, "register_at_fork"):  # Windows cannot fork.
+    os.register_at_fork(after_in_child=_let_go_in_child)
