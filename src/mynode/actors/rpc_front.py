@@ -13,7 +13,6 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import partial
 from math import inf
 from typing import Final, Protocol, TypeAlias, assert_never
 
@@ -227,9 +226,9 @@ class RpcFrontActor:
             for connection, request in ours:
                 connection.refuse(request, ShuttingDownError.of_node())
 
-    def cancel_elsewhere(self, pid: int, secret: int) -> None:
+    async def cancel_elsewhere(self, pid: int, secret: int) -> None:
         """See `SessionPort.cancel_elsewhere`."""
-        self._services.errands.cancel_elsewhere(pid, secret)
+        await self._services.errands.cancel_elsewhere(pid, secret)
 
     def _closed(self, connection: Connection) -> None:
         self._followers.discard(connection)
@@ -430,15 +429,14 @@ class RpcFrontActor:
         def wake() -> None:
             post(WakeSession(connection, session_id))
 
+        def cancel() -> None:
+            """The request names the present statement, so that it cannot hit a later one."""
+            soon(post, Submit(connection, (CancelRequest(session_id, slot.newest),)))
+
+        soon = trio.lowlevel.current_trio_token().run_sync_soon
         session = self._make_session(session_id, connection, wake)
         slot = _Slot(session_id, connection, Inbox(1), wake, session)
-        session.session.observed(
-            lambda: trio.current_time() - session.started,
-            partial(
-                trio.lowlevel.current_trio_token().run_sync_soon,
-                lambda: post(Submit(connection, (CancelRequest(session_id, slot.newest),))),
-            ),
-        )
+        session.session.observed(lambda: trio.current_time() - session.started, cancel)
         self._slots.setdefault(connection, {})[session_id] = slot
         self._count += 1
         nursery.start_soon(run_session, slot.task, self._services)

@@ -211,10 +211,11 @@ class PostgresServer:
                 reader.feed(data)
             match opening:
                 case CancelKey(pid, given):
-                    self._sessions.cancel_elsewhere(pid, given)  # A load balancer can have chosen another node.
                     for session, secret in self._running.items():
                         if opening == CancelKey(session.pid, secret):
                             session.cancel()
+                    # A load balancer can have chosen another node. The client goes on when this connection closes.
+                    await self._sessions.cancel_elsewhere(pid, given)
                     return None
                 case EncryptionRequest(is_gss):
                     if is_gss or self._certificates is None or stream.is_encrypted:

@@ -23,6 +23,7 @@ from trio_util import AsyncValue
 from mynode.actors.auxiliary.numbers import NumbersActor, NumberTask
 from mynode.actors.plumbing.errand_messages import (
     BackendList,
+    CancelBackend,
     Compact,
     Compaction,
     ErrandMessage,
@@ -42,13 +43,15 @@ from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.pace import PATIENCE_S, Pace
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.actors.plumbing.threads import NoThreadError, only_in_thread
 from mynode.actors.protocol import LocksMessage, LookAtLocks
-from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
+from mynode.base.errors import LoadError, MyNodeError, NoQuorumError, OutcomeUnknownError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_PEERS, MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.base.pausing import Errand, wait_for
+from mynode.mvcc.cluster_version import cluster_version
 from mynode.raft.effects import LeaderChange
 from mynode.relation.counter_records import (
     CounterErrand,
@@ -68,6 +71,8 @@ from mynode.sql.functions.sleeping import InThread, Sleep
 
 ANSWER_PATIENCE_S: Final = 2.0
 """After this time, a request or its response counts as lost."""
+_CANCEL_VALID_S: Final = 3
+"""Its sender waits `ANSWER_PATIENCE_S` longer, which is more than the nodes' cluster clocks differ."""
 _THREADS: Final = 2
 """For `InThread`. The disk has threads of its own, so statements cannot hold it up."""
 _LIST_PATIENCE_S: Final = 1.0
@@ -164,7 +169,10 @@ class ErrandsActor:
             case Sleep(seconds):
                 return await trio.sleep(seconds)
             case InThread(work):
-                return await trio.to_thread.run_sync(work, abandon_on_cancel=True, limiter=self._threads)
+                try:
+                    return await only_in_thread(work, self._threads)
+                except NoThreadError as error:
+                    raise LoadError(error.strerror or "", hint="Raise the node's limit for threads.") from error
             case TakeNumbers() | ReadState() | WriteState():
                 return await self._ask_leader(errand)
             case ListLocks() | FindBlockers():
@@ -176,14 +184,25 @@ class ErrandsActor:
                 return await self.vacuum(errand)
             case ListBackends():
                 return await self._list_backends(errand)
-            case SignalBackend(pid):
-                return await self._ask(node_of(pid), errand) == Signalled(was_found=True)
+            case SignalBackend():
+                return await self._signal(errand)
         return unreachable(f"no actor is responsible for {errand}")
 
-    def cancel_elsewhere(self, pid: int, secret: int) -> None:
+    async def cancel_elsewhere(self, pid: int, secret: int) -> None:
         """See `SessionPort.cancel_elsewhere`. Anybody can ask for this, so it never fills the inbox."""
-        for peer in self._peers_for(pid) if len(self._inbox) < PEER_INBOX_MESSAGES else ():
-            self._inbox.post(_Ask(peer, SignalBackend(pid, terminates=False, secret=secret), None))
+        if self._peers_for(pid) and len(self._inbox) < PEER_INBOX_MESSAGES:
+            await self._signal(SignalBackend(pid, terminates=False, secret=secret))
+
+    async def _signal(self, signal: SignalBackend) -> bool:
+        """Whether the session was found. Once this returns, a cancel has been carried out or never will be."""
+        errand: PeerErrand = signal
+        if not signal.terminates and cluster_version(self._access.newest_view) >= 4:
+            errand = CancelBackend(signal.pid, signal.secret, self._now_ms() + 1000 * _CANCEL_VALID_S)
+        answer = await self._ask(node_of(signal.pid), errand, _CANCEL_VALID_S + ANSWER_PATIENCE_S)
+        return answer == Signalled(was_found=True)
+
+    def _now_ms(self) -> int:
+        return int(1000 * self._now().timestamp())
 
     async def ask_all(self, errand: FindOldest | Compact) -> dict[NodeId, Result]:
         """The answers of this node and of all others; `NotHere` for those that are silent."""
@@ -299,10 +318,10 @@ class ErrandsActor:
                 raise OutcomeUnknownError(f"setval was not confirmed and may still be applied: {error}") from error
             raise
 
-    async def _ask(self, node: NodeId, errand: PeerErrand) -> Result:
+    async def _ask(self, node: NodeId, errand: PeerErrand, patience_s: float = ANSWER_PATIENCE_S) -> Result:
         reply: Reply[Result] = Reply()
         if self._inbox.post(_Ask(node, errand, reply)):
-            with trio.move_on_after(OUTCOME_PATIENCE_S if node == self._node_id else ANSWER_PATIENCE_S):
+            with trio.move_on_after(OUTCOME_PATIENCE_S if node == self._node_id else patience_s):
                 return await reply.wait()
         return _NOT_HERE
 
@@ -387,6 +406,9 @@ class ErrandsActor:
             answer(Oldest(self._access.newest_view.version, self._backends.oldest_version()))
         elif isinstance(errand, Compact):
             answer(self._compact(errand.version))
+        elif isinstance(errand, CancelBackend):
+            is_valid = self._now_ms() <= errand.until_ms
+            answer(Signalled(is_valid and self._backends.signal(errand.pid, False, errand.secret)))
         elif isinstance(errand, SignalBackend):
             answer(Signalled(self._backends.signal(errand.pid, errand.terminates, errand.secret)))
         elif isinstance(errand, LockQuestion):

@@ -56,6 +56,18 @@ class SignalBackend(Errand, tag="signal"):
     secret: int | None = None
 
 
+class CancelBackend(Errand, tag="cancel"):
+    """A `SignalBackend` that only cancels, and expires. New in format 4. Result: `Signalled`.
+
+    Attributes:
+        until_ms: by the cluster's clock. Later, its sender may have stopped waiting, so it could hit a later statement.
+    """
+
+    pid: int
+    secret: int | None
+    until_ms: _Number
+
+
 class BackendList(Frozen, tag="backends"):
     """The sessions that were asked for."""
 
@@ -99,7 +111,7 @@ class Compaction(Frozen, tag="compaction"):
 
 
 PeerErrand: TypeAlias = (
-    FindOldest | Compact | CounterErrand | ReturnNumbers | ListBackends | SignalBackend | LockQuestion
+    FindOldest | Compact | CounterErrand | ReturnNumbers | ListBackends | SignalBackend | CancelBackend | LockQuestion
 )
 Result: TypeAlias = (
     Oldest | Compaction | BackendList | Signalled | LockList | Blockers | Grant | SequenceState | NotHere | Failed

@@ -84,8 +84,11 @@ class SessionPort(Protocol):
         Without a quorum, a `fresh` call waits or raises a `MyNodeError`.
         """
 
-    def cancel_elsewhere(self, pid: int, secret: int) -> None:
-        """Ask the other node that has this session to cancel its statement, if the secret is right. No answer comes."""
+    async def cancel_elsewhere(self, pid: int, secret: int) -> None:
+        """Have the other node that has this session cancel its statement, if the secret is right.
+
+        Once this returns, no later statement can be cancelled by it.
+        """
 
     def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
         """Like `ClientConnection.submit`, for one statement of each of many connections."""
