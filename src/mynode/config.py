@@ -24,6 +24,7 @@
 | `log_segment_bytes` | `MYNODE_LOG_SEGMENT_BYTES` | maximum length of a segment of the raft log | 67108864 |
 | `statement_timeout_s` | `MYNODE_STATEMENT_TIMEOUT_S` | limit for each statement; 0 for none | 0 |
 | `view_timeout_s` | `MYNODE_VIEW_TIMEOUT_S` | how long a query can read one version; 0 for no limit | 0 |
+| `hang_timeout_s` | `MYNODE_HANG_TIMEOUT_S` | the node exits if its event loop hangs this long; 0 for never | 30 |
 | `max_memory` | `MYNODE_MAX_MEMORY` | for the node's process: `2GiB`, or `50%` of the machine's memory | `75%` |
 | `log_min_duration_ms` | `MYNODE_LOG_MIN_DURATION_MS` | log statements that take at least this long; -1 for none | -1 |
 | `otlp_traces_url` | `MYNODE_OTLP_TRACES_URL` | where to send traces for OpenTelemetry; see docs/console.md | |
@@ -142,6 +143,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     log_segment_bytes: Annotated[int, Meta(ge=4 * limits.KIB, lt=limits.MAX_LOG_BYTES)] = limits.SEGMENT_BYTES
     statement_timeout_s: _Seconds = 0
     view_timeout_s: _Seconds = 0
+    hang_timeout_s: _Seconds = 30
     max_memory: int = msgspec.field(default_factory=_memory)
     log_min_duration_ms: Annotated[int, Meta(ge=-1)] = -1
     otlp_traces_url: Annotated[str, Meta(pattern=r"^https?://\S+\Z")] | None = None
@@ -173,6 +175,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
             raise ValueError("members and join cannot be combined: one starts a new cluster, the other joins one")
         if (self.ca_file is None) != (self.cert_file is None) or (self.key_file and not self.cert_file):
             raise ValueError("TLS needs both ca_file and cert_file")
+        if 0 < self.hang_timeout_s < 1:
+            raise ValueError("hang_timeout_s must be 0, or at least 1")
         if 2 * self.heartbeat_ticks >= self.election_ticks:
             raise ValueError(
                 "election_ticks must be more than twice heartbeat_ticks, or one lost heartbeat starts an election"

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
 import re
+import signal
 import socket
 from pathlib import Path
 
@@ -69,3 +71,13 @@ async def test_directories_of_the_other_kind_are_named_and_left_alone(tmp_path: 
     code, said = await run_mynode("cluster", "--data-dir", str(embedded))
     assert (code, "of a single node or an embedded database" in said) == (2, True)
     assert [len(list(each.iterdir())) for each in (cluster, embedded)] == [1, 1]
+
+
+@pytest.mark.parametrize(("number", "code"), [(signal.SIGTERM, 0), (signal.SIGINT, 130), (signal.SIGALRM, 14)])
+async def test_only_sigterm_ends_a_node_with_success(tmp_path: Path, number: int, code: int) -> None:
+    """SIGALRM is what the watchdog raises."""
+    async with real_cluster(tmp_path, nodes=1) as cluster:
+        await cluster.wait_for_leader()
+        os.kill(cluster.process_id(1), number)
+        assert await cluster.wait_for_end(1) == code
+        assert ("most recent call first" in cluster.log(1)) == (number == signal.SIGALRM)

@@ -50,6 +50,8 @@ async def test_each_protocol_is_known_by_its_first_bytes(at_once: bool) -> None:
     ("request_line", "answer"),
     [
         (b"GET /health/ready HTTP/1.1", b"HTTP/1.1 200 OK"),
+        (b"HEAD /health/ready HTTP/1.1", b"HTTP/1.1 200 OK"),
+        (b"OPTIONS /health/ready HTTP/1.0", b"HTTP/1.1 200 OK"),
         (b"GET /metrics HTTP/1.1", b"HTTP/1.1 200 OK"),
         (b"HEAD /metrics HTTP/1.1", b"HTTP/1.1 200 OK"),
         (b"GET /other HTTP/1.1", b"HTTP/1.1 404 Not Found"),
@@ -78,6 +80,7 @@ async def test_a_node_in_trouble_is_not_ready() -> None:
     node.status_now = replace(node.status_now, troubles=("its disk is full",))
     async with serving(node) as address:
         answer = await say(address.port, b"GET /health/ready HTTP/1.1\r\nHost: test\r\n\r\n")
+        assert await say(address.port, b"OPTIONS /health/ready HTTP/1.0\r\n\r\n") == answer
         assert await health(address, "mynode.v1.SqlService") == HealthCheckResponse.NOT_SERVING
         assert await health(address, "mynode.v1.RaftService") == HealthCheckResponse.SERVING
         node.status_now = STATUS

@@ -9,6 +9,7 @@ import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.threads import in_thread
 from mynode.actors.protocol import (
     AppendPersists,
     CutLog,
@@ -40,11 +41,6 @@ class RunBlocking(Protocol):
     def __call__[T](self, function: Callable[[], T], /) -> Awaitable[T]:
         """Call the function and return its result."""
         ...
-
-
-async def in_thread[T](function: Callable[[], T]) -> T:
-    """Run the function in a worker thread."""
-    return await trio.to_thread.run_sync(function)
 
 
 async def inline[T](function: Callable[[], T]) -> T:

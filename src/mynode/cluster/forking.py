@@ -18,6 +18,7 @@ from typing import NoReturn
 import trio
 from setproctitle import setproctitle
 
+from mynode.actors.plumbing.threads import in_thread
 from mynode.base.process.exit_codes import EXIT_FAILED
 from mynode.cluster.node_process import collect_garbage_rarely
 
@@ -54,7 +55,7 @@ class ForkedNode:
 
     async def wait(self) -> int:
         """Wait for it to exit. Returns its exit code, or minus the number of the signal that killed it."""
-        await trio.to_thread.run_sync(os.waitid, os.P_PID, self.pid, os.WEXITED | os.WNOWAIT)
+        await in_thread(lambda: os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOWAIT))
         return self._reap()
 
     def _reap(self) -> int:

@@ -17,7 +17,7 @@ from trio_util import move_on_when
 
 from mynode.base.errors import ConfigError, OtherVersionError
 from mynode.base.ids import NodeId
-from mynode.base.process.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
+from mynode.base.process.exit_codes import EXIT_DAMAGED, EXIT_HUNG, EXIT_REMOVED, EXIT_USAGE
 from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.faults import Faults
 from mynode.cluster.forking import ForkedNode
@@ -198,4 +198,6 @@ class Launcher:
 def _how_it_ended(code: int) -> str:
     if code < 0:
         return f"was killed by {signal.Signals(-code).name}"
+    if code == EXIT_HUNG:
+        return "hung, and has ended itself"
     return f"exited with code {code}"

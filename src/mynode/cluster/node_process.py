@@ -7,15 +7,19 @@ import os
 import signal
 import sys
 import time
+from contextlib import suppress
+from functools import partial
 from typing import Final
 
 import structlog
 import trio
 
+from mynode.actors.plumbing.threads import NoThreadError, only_in_thread
 from mynode.base.errors import ConfigError
 from mynode.base.limits import SWITCH_INTERVAL_S
 from mynode.base.process.huge_pages import move_to_huge_pages
 from mynode.base.process.open_files import allow_many_files
+from mynode.base.process.watchdog import BEATS_PER_LIMIT, watchdog
 from mynode.config import NodeConfig
 from mynode.node import run_node
 from mynode.node.faults import Breaker, NodeFaults
@@ -30,7 +34,10 @@ _BUSY_S: Final = (2.0, 60.0)
 
 
 def run_node_process(config: NodeConfig, *, follow_stdin: bool) -> None:
-    """Run the node until SIGTERM or SIGINT has stopped it cleanly; raises any error that ends it earlier.
+    """Run the node until SIGTERM has stopped it cleanly; raises any error that ends it earlier.
+
+    SIGINT stops it in the same way, but then raises `KeyboardInterrupt`. Libraries send that signal to their own
+    process when they give up, and a supervisor must not take this for a success.
 
     With `follow_stdin`, the end of standard input stops it too. The launcher holds the other end of that pipe, so its
     nodes stop even if it is killed by `kill -9`. Through the pipe, it can also break the node (`mynode.node.faults`).
@@ -39,7 +46,10 @@ def run_node_process(config: NodeConfig, *, follow_stdin: bool) -> None:
     collect_garbage_rarely()
     allow_many_files()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    trio.run(_run_until_stopped, config, follow_stdin, clock=_PlainClock())
+    # MyNode uses no BLAS. numpy's would start a thread for each core, and end the process if one cannot start.
+    os.environ["OPENBLAS_NUM_THREADS"] = "1"
+    if signal.SIGINT in trio.run(_run_until_stopped, config, follow_stdin, clock=_PlainClock()):
+        raise KeyboardInterrupt
 
 
 class _PlainClock(trio.abc.Clock):
@@ -68,15 +78,27 @@ def collect_garbage_rarely() -> None:
     gc.set_threshold(2_000, 20, 1_250)
 
 
-async def _run_until_stopped(config: NodeConfig, follow_stdin: bool) -> None:
+async def _run_until_stopped(config: NodeConfig, follow_stdin: bool) -> set[int]:
+    """Returns the signals that have arrived."""
     breaker = Breaker() if follow_stdin else None
+    received: set[int] = set()
     async with trio.open_nursery() as nursery:
-        await nursery.start(_stop_on_signal, nursery.cancel_scope)
+        await nursery.start(_stop_on_signal, nursery.cancel_scope, received)
         nursery.start_soon(_use_huge_pages_when_busy)
         if breaker is not None:
             nursery.start_soon(_follow_stdin, breaker, nursery.cancel_scope)
-        await run_node(config, breaker)
+        is_watched = sys.platform == "linux" and config.hang_timeout_s
+        await run_node(config, breaker, [partial(_beat, config.hang_timeout_s)] if is_watched else [])
         nursery.cancel_scope.cancel()
+    return received
+
+
+async def _beat(limit_s: float) -> None:
+    """This begins when the node's files are open. Their recovery or conversion may hold up the loop for any time."""
+    with watchdog(limit_s) as beat:
+        while True:
+            await trio.sleep(limit_s / BEATS_PER_LIMIT)
+            beat()
 
 
 async def _use_huge_pages_when_busy() -> None:
@@ -88,16 +110,18 @@ async def _use_huge_pages_when_busy() -> None:
             await trio.sleep(_LOOK_S)
             if (used_s := time.process_time() - before_s) > _BUSY_SHARE * _LOOK_S:
                 busy_s += used_s
-        await trio.to_thread.run_sync(move_to_huge_pages, abandon_on_cancel=True)
+        with suppress(NoThreadError):
+            await only_in_thread(move_to_huge_pages)
         due_s = min(2 * due_s, longest_s)
 
 
 async def _stop_on_signal(
-    scope: trio.CancelScope, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED
+    scope: trio.CancelScope, received: set[int], task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED
 ) -> None:
     with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
         task_status.started()
-        async for _ in signals:
+        async for number in signals:
+            received.add(number)
             scope.cancel()
 
 

@@ -7,6 +7,8 @@
 | `/health/leader` | the same, but only the leader answers 200                                 |
 | `/metrics`       | Prometheus' text format; for users, who log in by basic authentication    |
 | `/status`        | the node's status as JSON, for `mynode status`; also for users            |
+
+HEAD and OPTIONS get the same status as GET. OPTIONS is what HAProxy sends by default.
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ import trio
 
 from mynode.actors.plumbing.logins import Logins
 from mynode.actors.plumbing.ports import ClusterPort
+from mynode.actors.plumbing.threads import in_thread
 from mynode.base.errors import LoadError, MyNodeError, NotProvenError
 from mynode.base.process.imports import late_import
 from mynode.base.security.access import read_credentials
@@ -51,6 +54,8 @@ async def serve_http(stream: ClientStream, cluster: ClusterPort, logins: Logins)
         headers = [("Content-Type", content_type), ("Content-Length", str(len(body))), ("Connection", "close")]
         if status is HTTPStatus.UNAUTHORIZED:
             headers.append(("WWW-Authenticate", 'Basic realm="mynode"'))
+        if status is HTTPStatus.METHOD_NOT_ALLOWED:
+            headers.append(("Allow", "GET, HEAD, OPTIONS"))
         answer = connection.send(h11.Response(status_code=status, headers=headers, reason=status.phrase)) or b""
         if request is None or request.method != b"HEAD":
             answer += connection.send(h11.Data(data=body)) or b""
@@ -68,11 +73,11 @@ async def _request(stream: ClientStream, connection: h11.Connection) -> h11.Requ
 
 
 async def _answer(request: h11.Request, cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:
-    if request.method not in (b"GET", b"HEAD"):
+    if request.method not in (b"GET", b"HEAD", b"OPTIONS"):
         return (
             HTTPStatus.METHOD_NOT_ALLOWED,
             _TEXT,
-            b"Only GET is supported; for SQL, use gRPC or PostgreSQL's protocol\n",
+            b"Only GET, HEAD and OPTIONS are supported; for SQL, use gRPC or PostgreSQL's protocol\n",
         )
     match request.target.partition(b"?")[0]:
         case b"/health/live":
@@ -95,7 +100,7 @@ async def _answer(request: h11.Request, cluster: ClusterPort) -> tuple[HTTPStatu
 async def _metrics(cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:
     try:
         with late_import("metrics"):
-            await trio.to_thread.run_sync(import_module, "mynode.listener.metrics")
+            await in_thread(lambda: import_module("mynode.listener.metrics"))
             from mynode.listener.metrics import exposition
     except LoadError as error:
         return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, f"{error.message}\n".encode()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from math import inf
 from typing import Final
@@ -139,8 +139,14 @@ def _announce(config: NodeConfig, files: NodeFiles) -> None:
     )
 
 
-async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
-    """Run one node with its port until cancelled; then stop it cleanly. `breaker` can break its links.
+async def run_node(
+    config: NodeConfig, breaker: Breaker | None = None, beside: Sequence[Callable[[], Awaitable[None]]] = ()
+) -> None:
+    """Run one node with its port until cancelled; then stop it cleanly.
+
+    Args:
+        breaker: can break its links.
+        beside: tasks that run for as long as its actors.
 
     Raises:
         DataDirectoryError, CorruptionError, AddressInUseError: the node cannot start.
@@ -200,7 +206,7 @@ async def run_node(config: NodeConfig, breaker: Breaker | None = None) -> None:
                 services.append(partial(_log_warnings, node))
             if config.otlp_traces_url is not None:
                 services.append(partial(_export_spans, config.otlp_traces_url, identity, node))
-            await run_until_cancelled(node, *services)
+            await run_until_cancelled(node, *services, *beside)
             log.info("node stopped", node=config.node_id)
 
 

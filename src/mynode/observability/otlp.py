@@ -21,6 +21,7 @@ from urllib.request import HTTPRedirectHandler, Request, build_opener
 import msgspec
 import trio
 
+from mynode.actors.plumbing.threads import only_in_thread
 from mynode.base.limits import KIB
 
 TIMEOUT_S: Final = 5
@@ -61,7 +62,7 @@ async def post(url: str, request: bytes) -> tuple[int, str]:
     while True:
         pause_s = backoff_s * random.uniform(0.5, 1)
         try:
-            answer = await trio.to_thread.run_sync(_attempt, url, request, abandon_on_cancel=True)
+            answer = await only_in_thread(lambda: _attempt(url, request))
         except ValueError as error:
             raise ExportError(f"invalid URL: {error}") from error
         except (OSError, HTTPException) as error:

@@ -24,6 +24,7 @@ from typing import Any, NoReturn
 import structlog
 import trio
 
+from mynode.actors.plumbing.threads import NoThreadError
 from mynode.base.invariant import invariant, unreachable
 from mynode.base.log_throttle import LogThrottle
 from mynode.rpc.loop import Running, TrioDrivenLoop
@@ -66,7 +67,7 @@ class _Bridge(TrioDrivenLoop):
 
     async def getaddrinfo(self, host: bytes | str | None, port: bytes | str | int | None, **options: int) -> Any:
         """Resolve a name in one of Trio's threads; a thread of asyncio's that hangs would delay the program's exit."""
-        return await in_trio(partial(trio.socket.getaddrinfo, host, port, **options))
+        return await in_trio(partial(_resolve, host, port, **options))
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         """Log an error that asyncio only reports, for example if a connection breaks while it is being accepted."""
@@ -250,3 +251,10 @@ class Crossing[T]:
     def _abort(self, _raise_cancel: object) -> trio.lowlevel.Abort:
         self._taker = None
         return trio.lowlevel.Abort.SUCCEEDED
+
+
+async def _resolve(host: bytes | str | None, port: bytes | str | int | None, **options: int) -> Any:
+    try:
+        return await trio.socket.getaddrinfo(host, port, **options)
+    except RuntimeError as error:
+        raise NoThreadError from error

@@ -12,6 +12,7 @@ from grpclib.exceptions import GRPCError
 from grpclib.health.check import ServiceStatus
 from grpclib.server import Stream
 
+from mynode.actors.plumbing.threads import in_thread
 from mynode.base.errors import LoadError
 from mynode.base.process.imports import late_import
 from mynode.rpc.bridge import in_trio
@@ -40,7 +41,7 @@ class StandardServices:
     async def _call(self, route: str, stream: Stream[Any, Any]) -> None:
         if not self._handlers:
             try:
-                await in_trio(partial(trio.to_thread.run_sync, self._load, limiter=self._one_thread))
+                await in_trio(partial(in_thread, self._load, self._one_thread))
             except LoadError as error:
                 raise GRPCError(Status.UNAVAILABLE, error.message) from error
         handler = self._handlers[route]

@@ -9,9 +9,10 @@ from typing import Final, assert_never
 import structlog
 import trio
 
-from mynode.actors.log_store import RunBlocking, in_thread
+from mynode.actors.log_store import RunBlocking
 from mynode.actors.plumbing.errand_messages import Compaction
 from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.threads import in_thread
 from mynode.actors.protocol import (
     BetweenEntries,
     CheckpointDone,

@@ -30,6 +30,7 @@ import structlog
 import trio
 
 from mynode.actors.plumbing.ports import SessionPort
+from mynode.actors.plumbing.threads import in_thread
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
 from mynode.base.frozen import Frozen
 from mynode.base.log_throttle import LogThrottle
@@ -158,7 +159,7 @@ class Logins:
         if isinstance(admitted, str):
             return admitted
         user = name or caller.certified or SUPERUSER
-        if not await trio.to_thread.run_sync(admitted.accepts, password, limiter=self._checking):
+        if not await in_thread(lambda: admitted.accepts(password), self._checking):
             raise await self.refusal(caller, user)
         return await self.name_of(caller, user, admitted)
 

@@ -29,6 +29,8 @@ EXIT_DAMAGED: Final = 4
 """A node's files are damaged, missing or belong to another node, so a restart would not help. See `mynode repair`."""
 EXIT_REMOVED: Final = 5
 """The node was removed from its cluster, so a restart would not help."""
+EXIT_HUNG: Final = 14
+"""A node's event loop hung. This is the number of SIGALRM; see `mynode.base.process.watchdog`."""
 EXIT_INTERRUPTED: Final = 130
 """Interrupted by Ctrl-C; the usual code in shells."""
 
