@@ -15,6 +15,7 @@ The tool takes the release from git, runs it, and adds `files.tar.xz`, `answers.
 from __future__ import annotations
 
 import argparse
+import difflib
 import os
 import secrets
 import shutil
@@ -44,8 +45,10 @@ class Release:
         self.scripts = ROOT / "tests" / "releases" / commit
         self.files = work / "files"
         self.files.mkdir()
-        archive = subprocess.run(["git", "archive", commit, "src"], cwd=ROOT, capture_output=True, check=True).stdout
+        command = ["git", "archive", commit, "src", "docs", "README.md"]
+        archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
         subprocess.run(["tar", "-x"], cwd=work, input=archive, check=True)
+        self.pages = [work / "README.md", *work.glob("docs/*.md"), *work.glob("docs/sql/*.md")]
         self.has_backups = (work / "src" / "mynode" / "backup").is_dir()
         (work / "token").touch(0o600)
         (work / "token").write_text(secrets.token_hex(32))
@@ -142,7 +145,9 @@ def _anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("commit")
-    parser.add_argument("--interface", action="store_true", help="also list the release's public interface")
+    parser.add_argument(
+        "--interface", action="store_true", help="also list the interface that the release's pages show"
+    )
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as work:
         release = Release(options.commit, Path(work))
@@ -152,11 +157,13 @@ def main() -> None:
                 archive.add(path, path.name, filter=_anonymous)
         answers = release.run("file:embedded-stopped", "questions.sql")
         with release.cluster("cluster-killed", signal.SIGTERM, {}, {}, {}):
-            if release.run(release.addresses, "questions.sql") != answers:
-                sys.exit("the cluster answers differently from the embedded node; ask for no numbers of sequences")
+            others = release.run(release.addresses, "questions.sql")
+        if difference := "\n".join(difflib.unified_diff(answers.splitlines(), others.splitlines())):
+            sys.exit(f"{difference}\nthe cluster answers differently; ask for no numbers of sequences")
         (release.scripts / "answers.sql").write_text(answers, "utf-8")
         if options.interface:
-            (release.scripts / "interface.txt").write_text(release.output(SUPPORT / "interface.py"), "utf-8")
+            facts = release.output(SUPPORT / "interface.py", *release.pages)
+            (release.scripts / "interface.txt").write_text(facts, "utf-8")
 
 
 if __name__ == "__main__":

@@ -1,27 +1,36 @@
-"""A cluster of the last release is upgraded node by node, Python included, and works all the time."""
+"""A cluster of the last release is upgraded node by node under load, and keeps every object and every write."""
 
 from __future__ import annotations
 
 import subprocess
+from itertools import count
 from pathlib import Path
 
 import pytest
 import trio
 
+from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId
 from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.launcher import node_command, node_environment
 from mynode.testing.cluster import NodeProcess, real_cluster
 from mynode.trio import connect
 from tests.support.forked_nodes import open_node
+from tests.support.release_scripts import answers
 
 RELEASE = Path(__file__).parents[2] / ".venv-release"
+SCRIPTS = Path(__file__).parents[1] / "releases" / "f7b6e3a"
 
 pytestmark = [
     pytest.mark.cluster,
     pytest.mark.may_skip,
     pytest.mark.skipif(not (RELEASE / ".done").exists(), reason="tools/install_release has not installed the release"),
 ]
+
+
+def run_script(target, name):
+    with answers(target, SCRIPTS / name) as found:
+        return found
 
 
 async def test_a_mixed_cluster_works(tmp_path: Path) -> None:
@@ -42,14 +51,48 @@ async def test_a_mixed_cluster_works(tmp_path: Path) -> None:
 
     async with real_cluster(tmp_path, nodes=3, open_node=open_either) as cluster:
         await cluster.wait_for_leader()
-        async with connect(",".join(map(str, cluster.addresses))) as client:
-            await client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT UNIQUE)")
-            await client.execute("INSERT INTO t VALUES (0, ?)", ("old",))
-            for step, node_id in enumerate(cluster.node_ids, 1):
-                await cluster.stop(node_id)
-                upgraded.add(node_id)
-                await cluster.start(node_id)
-                await cluster.wait_for_leader()
-                await client.execute("INSERT INTO t VALUES (?, ?)", (step, f"after {step}"))
-                result = await client.execute("SELECT count(*), max(name) FROM t WHERE id <= ?", (step,))
-                assert result.rows == [(step + 1, "old")]
+        target = ",".join(map(str, cluster.addresses))
+        for name in ("first.sql", "second.sql"):
+            assert "-- ERROR" not in await trio.to_thread.run_sync(run_script, target, name)
+        async with connect(target, spread="round_robin") as client:
+            await client.execute("CREATE TABLE t (id SERIAL PRIMARY KEY, name TEXT CHECK (name <> ''), n INTEGER)")
+            await client.execute("CREATE UNIQUE INDEX ON t (lower(name))")
+            written, progress = [], trio.Condition()
+
+            async def write(writer):
+                async with client.session() as session:
+                    for number in count():
+                        if ending.is_set():
+                            return
+                        name = f"{writer} {number}"
+                        await session.execute("INSERT INTO t (name, n) VALUES (?, 0)", (name,))
+                        await session.execute("UPDATE t SET n = n + 1 WHERE lower(name) = ?", (name,))
+                        written.append((name, 1))
+                        async with progress:
+                            progress.notify_all()
+
+            async def more_writes():
+                enough = len(written) + 20
+                async with progress:
+                    while len(written) < enough:
+                        await progress.wait()
+
+            ending = trio.Event()
+            async with trio.open_nursery() as writers:
+                for writer in "abc":
+                    writers.start_soon(write, writer)
+                for node_id in cluster.node_ids:
+                    await more_writes()
+                    if upgraded:
+                        async with connect(str(cluster.addresses[0])) as new:
+                            with pytest.raises(MyNodeError, match="until all nodes are upgraded"):
+                                await new.execute("ALTER TABLE t ADD note TEXT")
+                    await cluster.stop(node_id)
+                    upgraded.add(node_id)
+                    await cluster.start(node_id)
+                    await cluster.wait_for_leader()
+                await more_writes()
+                ending.set()
+            assert sorted((await client.execute("SELECT name, n FROM t")).rows) == sorted(written)
+        found = await trio.to_thread.run_sync(run_script, target, "questions.sql")
+        assert found.splitlines() == (SCRIPTS / "answers.sql").read_text("utf-8").splitlines()

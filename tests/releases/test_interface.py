@@ -1,4 +1,4 @@
-"""Everything that a release offered to programs is still there. Additions pass."""
+"""Everything that the users' pages of a release show is still there. Additions pass."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.support.interface import REQUIRES, interface
 def test_the_interface_of_every_release_is_kept(tmp_path: Path) -> None:
     lists = Path(__file__).parent.glob("*/interface.txt")
     promised = {fact for path in lists for fact in path.read_text("utf-8").splitlines()}
-    assert len(promised) > 1000
+    assert len(promised) > 500
     now = interface(tmp_path, with_imported=True)
     required_now = dict(fact.split(REQUIRES) for fact in now if REQUIRES in fact)
 

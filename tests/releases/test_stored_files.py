@@ -58,7 +58,7 @@ def without_versions(directory: Path) -> dict[bytes, bytes]:
 
 
 def test_the_releases() -> None:
-    assert {"306218a", "d7b95e6"} <= set(RELEASES)
+    assert {"306218a", "d7b95e6", "f7b6e3a"} <= set(RELEASES)
 
 
 @pytest.mark.parametrize("name", ["embedded-stopped", "embedded-killed"])

@@ -1,4 +1,7 @@
-"""Lists what programs outside of MyNode can rely on, one fact in each line. As a program, it prints the list."""
+"""Lists what programs outside of MyNode can rely on, one fact in each line.
+
+As a program, it takes the users' pages as arguments, and prints the facts that they show.
+"""
 
 from __future__ import annotations
 
@@ -26,12 +29,9 @@ from mynode.testing.database import running_node
 
 REQUIRES = " requires:"
 _MODULES = (
-    "mynode", "mynode.dbapi", "mynode.dbapi.errors", "mynode.trio", "mynode.config",
-    "mynode.client.result", "mynode.client.rows", "mynode.client.status", "mynode.client.transport",
-    "mynode.base.errors", "mynode.base.sql_errors", "mynode.base.address",
-    "mynode.testing.cluster", "mynode.testing.database", "mynode.testing.pytest_plugin",
+    "mynode", "mynode.dbapi.errors", "mynode.trio", "mynode.testing.cluster", "mynode.testing.pytest_plugin",
 )  # fmt: skip
-_NODE_ROUTES = ("/health/live", "/health/ready", "/status", "/metrics")
+_NODE_ROUTES = ("/health/live", "/health/ready", "/health/leader", "/status", "/metrics")
 
 
 def interface(directory: Path, *, with_imported: bool = False) -> set[str]:
@@ -50,6 +50,22 @@ def interface(directory: Path, *, with_imported: bool = False) -> set[str]:
     }
 
 
+def shown(facts: set[str], pages: str) -> set[str]:
+    """Without the Python names and arguments that the pages do not write as code, and the protocol between nodes."""
+    words = set(re.findall(r"\w+", " ".join(re.findall(r"```python.*?```|`[^`\n]+`", pages, re.DOTALL))))
+
+    def is_shown(fact: str) -> bool:
+        kind, path, *rest = fact.split()
+        if kind != "python":
+            return kind != "protobuf" or not path.startswith(("mynode.v1.Peer/", "mynode.v1.PeerFrame."))
+        names = [name for name in path.split(".") if not name.startswith("__")]
+        if names[1] in mynode.__all__:  # The pages refer to PEP 249 for these.
+            return True
+        return words.issuperset(names + rest[1:2] * (rest[:1] == ["takes"]))
+
+    return set(filter(is_shown, facts))
+
+
 def _requires(what: str, names: list[str]) -> str:
     return " ".join([what + REQUIRES, *names])
 
@@ -63,7 +79,7 @@ def _module(name: str, origin: str) -> Iterator[str]:
         yield what
         if inspect.isclass(value) and issubclass(value, BaseException):
             yield from (f"{what} is a {base.__name__}" for base in value.__mro__[1:-3])
-        elif inspect.isclass(value) and value.__module__.startswith("mynode") and name != "mynode.dbapi":
+        elif inspect.isclass(value) and value.__module__.startswith("mynode"):
             yield from _class(what, value)
         elif inspect.isfunction(value):
             yield from _arguments(what, value)
@@ -123,10 +139,6 @@ def _protobuf() -> Iterator[str]:
 
 
 def _http(directory: Path) -> Iterator[str]:
-    from mynode.console import server
-
-    routes = re.findall(r'(?:Route|Mount)\("(/[^"]*)"(.*methods=\["POST"\])?', inspect.getsource(server))
-    yield from (f"console {'POST' if is_post else 'GET'} {path}" for path, is_post in routes)
     with running_node(directory) as address:
         with closing(mynode.connect(address)) as connection:
             connection.cursor().execute("SELECT 1")  # It waits for a leader.
@@ -147,4 +159,5 @@ def _http(directory: Path) -> Iterator[str]:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as temporary:
-        sys.stdout.writelines(f"{fact}\n" for fact in sorted(interface(Path(temporary))))
+        pages = "\n".join(Path(name).read_text("utf-8") for name in sys.argv[1:])
+        sys.stdout.writelines(f"{fact}\n" for fact in sorted(shown(interface(Path(temporary)), pages)))
