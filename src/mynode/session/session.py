@@ -203,7 +203,15 @@ class Session:
         """
         self.data.follow(request.transaction)
         self.began(request)
+        if request.state is not None:
+            try:
+                self.data.restore(request.state)
+            except MyNodeError as error:
+                return self._refused_steps(request, error)
         return self._traced_steps(request) if self.data.is_tracing else self._steps(request)
+
+    def _refused_steps(self, request: StatementRequest, error: MyNodeError) -> Steps[None]:
+        yield self._runner.refusal(request, error)
 
     def _traced_steps(self, request: StatementRequest) -> Steps[None]:
         data = self.data
@@ -219,12 +227,6 @@ class Session:
     def _steps(self, request: StatementRequest) -> Steps[None]:
         data = self.data
         was_in_block = data.block is not None
-        if request.state is not None:
-            try:
-                data.restore(request.state)
-            except MyNodeError as error:
-                yield self._runner.refusal(request, error)
-                return
         data.settled = data.state.settings
         try:
             if data.needs_defaults and data.block is None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import assert_never
+from typing import Final, assert_never
 
 from mynode.base.errors import InvariantViolation
 from mynode.base.sql_errors import (
@@ -43,6 +43,9 @@ from mynode.sql.binding.privileges import current_role, require_operator
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 
+_UNTRACED: Final = (ast.SetVariable, ast.SetTransaction, ast.Show, ast.Prepare, ast.Deallocate, ast.Discard)
+"""After these statements, SHOW TRACE still reports on the one before."""
+
 
 class StateControl:
     """Runs the statements of one session that change or show its state.
@@ -61,7 +64,8 @@ class StateControl:
     def run(self, request: StatementRequest, parsed: ParsedStatement, control: ast.StateControl) -> Steps[None]:
         """Run one of these statements."""
         self._data.check_usable()
-        self._data.tracing = None  # SHOW TRACE reports on the previous statement
+        if isinstance(control, _UNTRACED):
+            self._data.tracing = None
         match control:
             case ast.Prepare(name=name):
                 state = self._data.state.with_prepared(name, parsed.text)
