@@ -10,6 +10,7 @@ import os
 import signal
 import subprocess
 import sys
+import traceback
 from collections.abc import Awaitable, Callable
 
 import trio
@@ -50,7 +51,7 @@ class Launcher:
     Args:
         plan: the nodes, whose configuration files exist.
         terminal: shows the nodes' logs and the launcher's messages.
-        beside: tasks that run beside the nodes.
+        beside: tasks that run beside the nodes, such as the console. One that fails is started again.
         command: returns a node's command line.
 
     Attributes:
@@ -105,12 +106,15 @@ class Launcher:
             self._stopping.set()
 
     async def _run_until_stopping(self, task: Callable[[Faults], Awaitable[None]]) -> None:
-        try:
-            async with move_on_when(self._stopping.wait):
-                await task(self.faults)
-        except BaseException:  # nothing else would stop the nodes
-            self._stopping.set()
-            raise
+        delay = FIRST_RESTART_DELAY_S
+        async with move_on_when(self._stopping.wait):
+            while True:
+                try:
+                    return await task(self.faults)
+                except Exception:
+                    self._terminal.say(f"{traceback.format_exc()}the nodes go on; what failed restarts in {delay:g} s")
+                await trio.sleep(delay)
+                delay = min(2 * delay, MAX_RESTART_DELAY_S)
 
     async def _supervise(self, node_id: NodeId) -> None:
         """Run the node, and restart it until the launcher stops."""

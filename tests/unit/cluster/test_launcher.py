@@ -187,16 +187,21 @@ async def test_cancelling_the_launcher_stops_the_nodes(tmp_path: Path) -> None:
     assert_no_process_is_left()
 
 
-async def test_an_error_beside_the_nodes_stops_them_and_is_raised(tmp_path: Path) -> None:
+async def test_a_task_beside_the_nodes_that_fails_starts_again_and_the_nodes_go_on(tmp_path: Path) -> None:
     screen = Screen()
 
     async def fail(_: Faults) -> None:
-        await screen.wait_for("ready", times=2)
-        raise ConfigError("this went wrong")
+        raise IndexError("this went wrong")
 
-    with trio.fail_after(60), pytest.raises(ExceptionGroup) as raised:
-        await Launcher(plan(tmp_path, 2), Terminal(screen), fail, command=program(OBEDIENT, OBEDIENT)).run()
-    assert raised.group_contains(ConfigError, match="this went wrong")
+    with trio.fail_after(60):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(
+                Launcher(plan(tmp_path, 2), Terminal(screen), fail, command=program(*[OBEDIENT] * 2)).run
+            )
+            await screen.wait_for("ready", times=2)
+            await screen.wait_for("IndexError: this went wrong\nthe nodes go on", times=3)
+            assert [process.returncode for process in _started] == [None, None]
+            nursery.cancel_scope.cancel()
     assert_no_process_is_left()
 
 
