@@ -153,8 +153,8 @@ def split_vote() -> str:
     puppets.away = {5}
     puppets.step(
         "Two at the same time",
-        "The leader, node 5, is gone. Nodes 1 and 2 notice it at the same moment, and both ask whether the others "
-        "would vote for them. Everybody would: such a question binds nobody.",
+        "The leader, node 5, is cut off. Nodes 1 and 2 notice it at the same moment, and both ask whether the "
+        "others would vote for them. Everybody would: such a question binds nobody.",
     )
     puppets.stand(1, 2)
     puppets.deliver()

@@ -80,6 +80,7 @@ async def lost_leader(stage: Stage) -> None:
         f"Node {leader} starts with what it had on its disk. It learns of the newer term, follows, and gets the "
         "entries that it has missed.",
     )
+    stage.say(f"node {leader} starts")
     await stage.cluster.start(leader)
     await stage.until(lambda: stage.commit(leader) == stage.commit(new))
     await trio.sleep(0.1)
@@ -107,6 +108,7 @@ async def snapshot(stage: Stage) -> None:
         "It comes back",
         f"Node {away} needs the entries after its last one, but the leader has deleted them.",
     )
+    stage.say(f"node {away} starts")
     await stage.cluster.start(away)
     await stage.until(lambda: away in stage.cluster.nodes and _gets_snapshot(stage, away))
     stage.step(
@@ -120,6 +122,7 @@ async def snapshot(stage: Stage) -> None:
         "The node replaces its old data with the snapshot, in one step that a crash cannot cut in half. Then it gets "
         "the newest entries, and is a full member again.",
     )
+    await stage.run("INSERT INTO note VALUES (-1, 'welcome back')", at=leader)
     await stage.until(lambda: stage.commit(away) == stage.commit(leader))
     await trio.sleep(0.05)
 
@@ -137,13 +140,16 @@ async def members(stage: Stage) -> None:
         "A new machine",
         "Node 6 starts with an empty disk. It is not a member yet, so it waits.",
     )
+    stage.say("node 6 starts")
     await stage.cluster.join(6)
+    stage.look()
     await trio.sleep(0.1)
     stage.step(
         "It learns",
         "An operator adds it as a learner: it copies the log, but has no vote. With a vote, it would raise the "
         "majority from three to four at once, long before it could confirm any new write.",
     )
+    stage.say("an operator adds node 6")
     node = stage.cluster.nodes[leader]
     await node.change_members(MembershipChange(ChangeKind.ADD_LEARNER, 6, stage.cluster.address(6)))
     await stage.until(lambda: stage.commit(6) == stage.commit(leader))
@@ -164,7 +170,9 @@ async def members(stage: Stage) -> None:
         f"Node {old} is removed and stops. Only one member changes at a time, so the majorities before and after "
         "always have a node in common.",
     )
+    stage.say(f"an operator removes node {old}")
     await node.change_members(MembershipChange(ChangeKind.REMOVE, old))
     await stage.cluster.ended(old).wait()
-    stage.cluster.network.look(old)
+    await stage.cluster.kill(old)
+    stage.say(f"node {old} stops")
     await trio.sleep(0.05)

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from random import Random
 from typing import Final
 
 import trio
 
-from mynode.base.errors import MyNodeError
+from mynode.base.errors import NoQuorumError
 from mynode.base.invariant import invariant, unreachable
 from mynode.base.sql_errors import SerializationFailureError
+from mynode.client.client import open_client
 from mynode.console.lessons.consensus import prepare
-from mynode.console.lessons.stage import Stage
+from mynode.console.lessons.stage import SEED, Stage
 
 _BALANCE: Final = "SELECT balance FROM account WHERE name = 'Ada'"
 _DEPOSIT: Final = "UPDATE account SET balance = balance + 10 WHERE name = '{}' RETURNING balance"
@@ -42,11 +44,14 @@ async def stale_read(stage: Stage) -> None:
         f"read. But before every read, a majority must confirm who leads. Node {old} cannot reach a majority, so the "
         "client gets an error instead of old data.",
     )
-    try:
-        value = await stage.run("SELECT words FROM note WHERE id = 1", at=old)
-    except MyNodeError:
-        value = None
-    invariant(value is None, "no stale read")
+    # The first client knows of the newer value, so the node would only wait for that.
+    async with open_client([stage.cluster.transports()[old - 1]], random=Random(SEED + 1)) as other:
+        try:
+            await other.execute("SELECT words FROM note WHERE id = 1", timeout=1)
+        except NoQuorumError:
+            pass
+        else:
+            unreachable("there is no stale read")
     stage.step(
         "The network is repaired",
         f"Node {old} learns of the newer term and follows. The same query now finds the new value.",
@@ -201,6 +206,7 @@ async def retry(stage: Stage) -> None:
                 "The write is committed on all nodes. But the client has no answer, and cannot tell whether the node "
                 "died before the write or after it. Giving up may lose the write; repeating it may apply it twice.",
             )
+            stage.say(f"the answer of node {here} is lost")
             await trio.sleep(0.5)
             stage.step(
                 "The client asks another node",

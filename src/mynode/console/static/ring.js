@@ -14,6 +14,7 @@ export const KINDS = {
   answer: { words: "confirmations", classes: ["AppendResponse"] },
   vote: { words: "votes", classes: ["VoteRequest", "VoteResponse", "TimeoutNow"] },
   read: { words: "reads", classes: ["ReadIndexRequest", "WitnessedReadRequest", "ReadIndexResponse"] },
+  lock: { words: "locks", classes: ["LockRequests", "LockAnswers"] },
   snapshot: { words: "snapshots", classes: ["SnapshotChunk", "SnapshotResponse"] },
   heartbeat: { words: "heartbeats", classes: ["Heartbeat", "HeartbeatResponse"], share: 0.15 },
 };

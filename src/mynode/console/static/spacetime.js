@@ -1,11 +1,13 @@
 // A space-time diagram: a line for each node, and messages on their way between the lines.
+// Above them, each statement, answer and fault has its own line of text, in the order of time.
 
 import { html, svg } from "./dom.js";
 import { KIND_OF } from "./ring.js";
 
-const [LEFT, TOP, ROW] = [58, 46, 40];
+const [LEFT, ROW, LINE] = [58, 40, 15];
 const MAX_MESSAGES = 400;
-const CHAR_WIDTH = 6.5;
+const MAX_NOTES = 40;
+const CHAR_WIDTH = 6.7; // of the labels' monospaced font
 const isBeat = ({ kind }) => KIND_OF[kind] === "heartbeat" || !KIND_OF[kind];
 
 export class SpaceTime {
@@ -15,11 +17,13 @@ export class SpaceTime {
 
   // Draw what happened in one step. `before` has the nodes' states at its beginning, by number.
   draw(records, before, nodes) {
-    this.width = Math.max(640, Math.min(this.root.clientWidth, 1300));
-    this.height = TOP + ROW * nodes.length;
+    this.width = Math.max(300, Math.min(this.root.clientWidth, 1300));
     this.#scale(records);
     this.labels = [];
-    const y = (node) => TOP + ROW * (nodes.indexOf(node) + 0.4);
+    const placed = this.#place(notes(records));
+    const top = 16 + (placed.at(-1)?.bottom ?? 0);
+    this.height = top + ROW * nodes.length;
+    const y = (node) => top + ROW * (nodes.indexOf(node) + 0.4);
     const messages = chosen(records.filter((record) => record.kind));
     this.cover = svg("rect", { class: "future", y: 0, width: this.width, height: this.height });
     this.root.replaceChildren(
@@ -29,7 +33,8 @@ export class SpaceTime {
         ...nodes.flatMap((node) => this.#lane(node, y(node), records, before.get(node))),
         ...messages.flatMap((message) => this.#message(message, y)),
         ...this.#words(messages.filter((message) => !isBeat(message)), y),
-        ...notes(records).flatMap((note) => this.#note(note, y)),
+        ...placed.flatMap((note) => this.#pointer(note, y)),
+        ...placed.map(noteText),
         this.cover,
       ),
     );
@@ -44,12 +49,17 @@ export class SpaceTime {
     return next <= 0 ? this.times[0] : this.times[next - 1];
   }
 
-  // Each moment gets an x coordinate. The distance between two grows with the square root of the time between them.
+  // Each moment gets an x coordinate. The distance between two grows with the square root of the time between them,
+  // up to a limit. Moments with nothing but heartbeats get little room.
   #scale(records) {
-    const all = records.flatMap(({ t, arrives }) => (arrives ? [t, arrives] : [t]));
-    this.times = [...new Set(all)].sort((a, b) => a - b);
+    const moments = (some) => new Set(some.flatMap(({ t, arrives }) => (arrives ? [t, arrives] : [t])));
+    const eventful = moments(records.filter((record) => !record.kind || !isBeat(record)));
+    this.times = [...moments(records)].sort((a, b) => a - b);
     const ways = [0];
-    this.times.slice(1).forEach((time, i) => ways.push(ways[i] + Math.sqrt(time - this.times[i]) + 0.3));
+    this.times.slice(1).forEach((time, i) => {
+      const weight = eventful.has(time) || eventful.has(this.times[i]) ? 1 : 0.2;
+      ways.push(ways[i] + weight * (Math.min(Math.sqrt(time - this.times[i]), 3) + 0.3));
+    });
     const unit = (this.width - LEFT - 40) / (ways.at(-1) || 1);
     this.xs = ways.map((way) => LEFT + 12 + way * unit);
     this.x = (time) => this.xs[this.times.indexOf(time)];
@@ -58,7 +68,7 @@ export class SpaceTime {
   #lane(node, y, records, first) {
     const states = [first, ...records.filter((record) => record.node === node)].filter(Boolean);
     const parts = states.map((state, i) => {
-      const from = state === first ? LEFT : this.x(state.t);
+      const from = i === 0 ? LEFT : this.x(state.t);
       const to = states[i + 1] ? this.x(states[i + 1].t) : this.width;
       return svg("line", { class: `lane ${state.role}`, x1: from, x2: to, y1: y, y2: y });
     });
@@ -78,7 +88,7 @@ export class SpaceTime {
   // Put a label on the first of these lines where it covers no other label; null if there is no room.
   #label(words, wanted, lines) {
     const width = CHAR_WIDTH * words.length;
-    const x = Math.min(wanted, this.width - width);
+    const x = Math.max(0, Math.min(wanted, this.width - width));
     const y = lines.find((line) => !this.labels.some((other) => other.y === line && other.x < x + width && x < other.end));
     if (y === undefined) return null;
     this.labels.push({ x, y, end: x + width });
@@ -95,20 +105,41 @@ export class SpaceTime {
     return [line, end, ...(isLost ? [svg("text", { class: "cross", x: x2 - 4, y: y2 + 5 }, "✕")] : [])];
   }
 
-  #note({ t, words, at }, y) {
+  // Each note gets the next free lines, and begins as near to its moment as the width allows.
+  #place(all) {
+    let bottom = 0;
+    return all.map((note) => {
+      const lines = wrapped(note.words, Math.floor((this.width - 4) / CHAR_WIDTH));
+      const width = CHAR_WIDTH * Math.max(...lines.map(({ length }) => length));
+      bottom += LINE * lines.length + 2;
+      return { ...note, lines, bottom, left: Math.max(0, Math.min(this.x(note.t) - 4, this.width - width)) };
+    });
+  }
+
+  #pointer({ t, at, kind, bottom }, y) {
     const x = this.x(t);
-    const label = this.#label(words, x - 4, [12, 26, 40]);
-    if (!label) return [];
-    return [svg("line", { class: "note", x1: x, x2: x, y1: Number(label.getAttribute("y")) + 4, y2: at ? y(at) : this.height }), label];
+    const line = svg("line", { class: `note ${kind}`, x1: x, x2: x, y1: bottom + 3, y2: at ? y(at) : this.height });
+    return at ? [line, svg("rect", { class: `client ${kind}`, x: x - 3, y: y(at) - 3, width: 6, height: 6 })] : [line];
   }
 }
 
-// What clients and people do, in words.
-const notes = (records) =>
-  records.flatMap(({ t, say, request, answer, at }) => {
-    const words = say ?? (request ? `client: ${request}` : answer === undefined ? "" : `answer: ${answer}`);
-    return words ? [{ t, at, words: words.length > 60 ? `${words.slice(0, 58)} …` : words }] : [];
+const noteText = ({ kind, lines, left, bottom }) =>
+  svg("text", { class: `words told ${kind}` }, ...lines.map((line, i) => svg("tspan", { x: left, y: bottom - LINE * (lines.length - 1 - i) }, line)));
+
+// Lines of at most `room` characters, which end after a space where there is one.
+const wrapped = (words, room) => words.replace(/\s+/g, " ").match(new RegExp(`.{1,${room}}$|.{1,${room - 1}} |.{${room}}`, "g"));
+
+// What clients and people do, in words. Only a long simulation has too many; then the last note counts the others.
+function notes(records) {
+  const all = records.flatMap(({ t, say, request, answer, error, at }) => {
+    if (say) return [{ t, kind: "said", words: say }];
+    if (request) return [{ t, at, kind: "request", words: `to node ${at}: ${request}` }];
+    if (error) return [{ t, at, kind: "error", words: `from node ${at}: ERROR ${error}: ${answer}` }];
+    return answer === undefined ? [] : [{ t, at, kind: "reply", words: `from node ${at}: ${answer}` }];
   });
+  if (all.length <= MAX_NOTES) return all;
+  return [...all.slice(0, MAX_NOTES), { t: all[MAX_NOTES].t, kind: "said", words: `… and ${all.length - MAX_NOTES} more` }];
+}
 
 // All messages, or an even sample if there are too many. Heartbeats are dropped first.
 function chosen(messages) {

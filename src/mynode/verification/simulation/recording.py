@@ -11,13 +11,13 @@ A recording has a JSON object on each line, in the order of `t`, the virtual tim
 | `from`, `to`, `kind`, `words`, `arrives`   | a message; `arrives` is the time of arrival, or null if it is lost      |
 | `cut`                                      | pairs of sender and receiver whose messages are lost from now on        |
 | `request` or `answer`, `at`        | a client's statement at a node, or the answer                                   |
+| … `error`                                  | the SQLSTATE, if the answer is an error                                 |
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Sequence
-from operator import itemgetter
 
 from mynode.actors.plumbing.ports import PeerMessage
 from mynode.base.ids import NodeId
@@ -32,6 +32,7 @@ from mynode.raft.messages import (
     VoteResponse,
 )
 from mynode.session.api import KnownMembers, SessionRequest, StatementReply, StatementRequest
+from mynode.transactions.lock_messages import Acquire, Granted, LockAnswers, LockRequests, Queued
 
 
 class Recorder:
@@ -52,8 +53,8 @@ class Recorder:
         self._cut: set[tuple[NodeId, NodeId]] = set()
 
     def text(self) -> str:
-        """The whole recording."""
-        records = sorted(self._records, key=itemgetter(0))
+        """The whole recording. Messages that are sent at the moment when a step begins belong to that step."""
+        records = sorted(self._records, key=lambda each: (each[0], "kind" in each[1]))
         return "".join(json.dumps({"t": time_ms} | record, ensure_ascii=False) + "\n" for time_ms, record in records)
 
     def _write(self, record: dict[str, object], at_s: float | None = None) -> None:
@@ -111,7 +112,8 @@ class Recorder:
             if isinstance(reply, StatementReply) and reply.is_final:
                 rows = ", ".join(str(row[0]) if len(row) == 1 else str(row) for row in reply.rows[:3])
                 tag = reply.error.message if reply.error else reply.completion.tag if reply.completion else ""
-                self._write({"answer": f"{tag}: {rows}" if rows else tag, "at": node})
+                error = {"error": reply.error.sqlstate} if reply.error else {}
+                self._write({"answer": f"{tag}: {rows}" if rows else tag, "at": node} | error)
 
 
 def _ms(seconds: float) -> float:
@@ -138,5 +140,11 @@ def in_words(message: PeerMessage) -> str:
             return f"snapshot up to {index}"
         case Removed():
             return "you were removed"
+        case LockRequests(operations=operations) if any(isinstance(each, Acquire) for each in operations):
+            return "lock?"
+        case LockAnswers(answers=[*_, Granted()]):
+            return "granted"
+        case LockAnswers(answers=[*_, Queued()]):
+            return "wait"
         case _:
             return ""
