@@ -4,7 +4,9 @@ ARG BASE_IMAGE=python:3.15-slim
 FROM ${BASE_IMAGE} AS build
 WORKDIR /build
 RUN python3 -m venv /opt/mynode
-COPY pyproject.toml constraints.txt README.md LICENSE ./
+COPY pyproject.toml constraints.txt README.md CHANGELOG.md LICENSE compose.yaml ./
+COPY jepsen/README.md jepsen/
+COPY deploy deploy
 COPY docs docs
 COPY src src
 RUN /opt/mynode/bin/pip install --no-cache-dir --disable-pip-version-check --constraint constraints.txt .

@@ -1,20 +1,24 @@
 """A visit to the console's page: `python -m tests.support.page_visit URL [DIRECTORY]`. Screenshots go there.
 
+A URL with a key is that of `mynode console`; see `visit_as_a_user`.
+
 It is a process of its own, because Playwright's blocking API runs an event loop of its own.
 """
 
 from __future__ import annotations
 
+import re
 import shutil
 import sys
 from pathlib import Path
 
-from playwright.sync_api import Page, expect, sync_playwright
+from playwright.sync_api import Locator, Page, expect, sync_playwright
 
 CHROMIUM = shutil.which("chromium")
 WITHOUT_GPU = ("--disable-gpu", "--disable-software-rasterizer")
 """On a machine without one, Chromium would emulate it."""
 TIMEOUT_MS = 60_000
+MARKUP = "<img src=x>"
 SIZES = ((360, 740), (820, 1100), (1280, 800))
 
 
@@ -26,17 +30,121 @@ def visit(url: str, pictures: Path | None) -> None:
         page.set_default_timeout(TIMEOUT_MS)
         problems: list[object] = []
         page.on("pageerror", problems.append)
-        page.on("request", lambda request: None if request.url.startswith(url) else problems.append(request.url))
+        page.on("dialog", lambda dialog: dialog.accept())
+        site, _, key = url.partition("/?")
+        page.on("request", lambda request: None if request.url.startswith(site) else problems.append(request.url))
         page.goto(url)
-        run_statements(page)
-        kill_the_leader(page)
-        look(page, "cluster", pictures)
-        see_the_overview(page)
-        look(page, "overview", pictures)
-        take_a_lesson(page)
-        look(page, "lesson", pictures)
+        (visit_as_a_user if key else visit_the_own_cluster)(page, pictures)
         browser.close()
         assert problems == []
+
+
+def visit_the_own_cluster(page: Page, pictures: Path | None) -> None:
+    run_statements(page)
+    break_the_bank(page)
+    run_one_at_a_time(page)
+    keep_a_transaction(page)
+    kill_the_leader(page)
+    lose_the_majority(page)
+    look(page, "cluster", pictures)
+    see_the_overview(page)
+    look(page, "overview", pictures)
+    take_a_lesson(page)
+    look(page, "lesson", pictures)
+    read_the_manual(page)
+    look(page, "manual", pictures)
+
+
+def visit_as_a_user(page: Page, _: Path | None) -> None:
+    """The user ada may connect to the database shop, but not to mynode, and the superuser has a session."""
+    expect(page.get_by_role("status")).to_contain_text("1 of 1 nodes are up")
+    expect(run(page, "SELECT current_user || '@' || current_database()").locator("td")).to_have_text("ada@shop")
+    expect(run(page, "TABLE orders")).to_contain_text("permission denied")
+    expect(page.get_by_role("button", name="Start a bank")).to_be_hidden()
+    page.get_by_role("link", name="Overview").click()
+    expect(page.locator("#tables")).to_contain_text("orders")
+    expect(page.locator("#databases tr", has_text="permission denied").locator("td").first).to_have_text("mynode")
+    expect(page.locator("#sessions")).to_contain_text("TABLE orders")
+    expect(page.locator("#sessions")).to_contain_text("<insufficient privilege>")
+    expect(page.locator("#sessions")).not_to_contain_text("confidential")
+
+
+def start(page: Page, sql: str) -> None:
+    expect(page.locator("#run")).to_be_enabled()
+    page.locator("#statement").fill(sql)
+    page.locator("#statement").press("Control+Enter")
+
+
+def answer(page: Page) -> Locator:
+    expect(page.locator("article[aria-busy]")).to_have_count(0)
+    return page.locator("article").first
+
+
+def run(page: Page, sql: str) -> Locator:
+    start(page, sql)
+    return answer(page)
+
+
+def break_the_bank(page: Page) -> None:
+    page.get_by_role("button", name="Start a bank").dblclick()
+    expect(page.locator("#bank.fine")).to_contain_text("total 10,000")
+    expect(run(page, "DELETE FROM console_bank WHERE id = 3")).to_contain_text("DELETE 1")
+    expect(page.locator("#bank.wrong")).to_contain_text("The bank has stopped")
+    expect(page.get_by_role("button", name="Start a bank")).to_be_visible()
+
+
+def run_one_at_a_time(page: Page) -> None:
+    start(page, "SELECT pg_sleep(600)")
+    page.locator("#statement").fill("INSERT INTO t VALUES (8)")
+    page.keyboard.press("Control+Enter")
+    expect(page.locator("#remark")).to_contain_text("still running")
+    page.locator("#cancel").click()
+    expect(answer(page)).to_contain_text("57014")
+    page.locator("#run").hover()
+    for count in (1, 2):  # a double click, whose first statement is done before the second click
+        page.mouse.down(click_count=count)
+        page.mouse.up(click_count=count)
+        expect(answer(page)).to_contain_text("INSERT 0 1")
+
+
+def keep_a_transaction(page: Page) -> None:
+    run(page, "BEGIN; INSERT INTO t VALUES (9)")
+    expect(page.locator("#session")).to_contain_text("A transaction is open")
+    expect(page.locator("#at")).to_be_disabled()
+    page.reload()
+    expect(page.locator("article")).to_contain_text("its open transaction was rolled back")
+    expect(run(page, "DELETE FROM t")).to_contain_text("was not executed")
+    page.get_by_role("button", name="Roll back").click()
+    expect(page.locator("#at")).to_be_enabled()
+
+
+def lose_the_majority(page: Page) -> None:
+    page.locator("#at").select_option(label="node 2")
+    run(page, "SELECT 1")
+    page.get_by_role("link", name="Overview").click()
+    expect(page.locator("#sessions tbody td:first-child", has_text="2")).to_have_count(1)
+    faults = page.url.partition("#")[0] + "api/faults"
+    page.request.post(faults, data={"action": "kill", "nodes": [2, 3]})
+    expect(page.locator("#unanswered")).to_contain_text("Node 2 is missing below: it is down")
+    assert page.locator("#sessions tbody td:first-child", has_text="2").count() == 0
+    page.get_by_role("link", name="Cluster").click()
+    page.locator("#at").select_option(label="any node")
+    start(page, "INSERT INTO t VALUES (10)")
+    page.locator("#cancel").dispatch_event("click")
+    expect(answer(page)).to_contain_text("The statement was not executed")
+    page.get_by_role("button", name="Heal everything").click()
+    expect(page.get_by_role("status")).to_contain_text("leads. 3 of 3 nodes are up")
+    expect(run(page, "SELECT id FROM t ORDER BY id").locator("td")).to_have_text(["7", "8"])
+
+
+def read_the_manual(page: Page) -> None:
+    site = page.url.partition("#")[0]
+    page.goto(f"{site}architecture/raft.md")
+    assert page.evaluate("document.querySelector('img').naturalWidth") > 0
+    page.goto(f"{site}operations.md")
+    assert page.evaluate("[...document.querySelectorAll('.scroll')].every((each) => each.scrollWidth <= 860)")
+    for link in page.locator("a", has_text=re.compile("deploy/|compose.yaml|changelog")).all():
+        assert page.request.get(link.evaluate("(link) => link.href")).ok
 
 
 def look(page: Page, name: str, pictures: Path | None) -> None:
@@ -52,21 +160,21 @@ def look(page: Page, name: str, pictures: Path | None) -> None:
 
 
 def see_the_overview(page: Page) -> None:
-    page.get_by_label("SQL statements").fill("SELECT 'hello' AS greeting")
-    page.keyboard.press("Control+Enter")
-    expect(page.locator("article").first.locator("td")).to_have_text("hello")
+    run(page, f'CREATE DATABASE "{MARKUP}"; SET database = "{MARKUP}"; CREATE TABLE "{MARKUP}" ()')
+    expect(run(page, f"SELECT '{MARKUP}' AS greeting").locator("td")).to_have_text(MARKUP)
+    expect(page.locator("#session b")).to_have_text(MARKUP)
     page.get_by_role("link", name="Overview").click()
     expect(page.locator("#nodes tbody tr")).to_have_count(3)
-    expect(page.locator("#tables td").first).to_have_text("t")
-    expect(page.locator("#slow")).to_contain_text("SELECT $1 AS greeting")
+    expect(page.locator("#tables td:nth-child(2)")).to_contain_text([MARKUP, "t"])
+    expect(page.locator("#slow")).to_contain_text("CREATE DATABASE")
     expect(page.locator("#sessions")).to_contain_text("SHOW TRACE")
     expect(page.locator("#waits")).to_have_text("None.")
+    expect(page.locator("img")).to_have_count(0)
 
 
 def run_statements(page: Page) -> None:
     expect(page.get_by_role("status")).to_contain_text("3 of 3 nodes are up")
-    page.get_by_label("SQL statements").fill("CREATE TABLE t (id INTEGER PRIMARY KEY); INSERT INTO t VALUES (7)")
-    page.get_by_role("button", name="Run").click()
+    run(page, "CREATE TABLE t (id INTEGER); INSERT INTO t VALUES (7)")
     way = page.locator("article li", has_text="committed").last
     expect(way).to_contain_text("a majority has the entry on disk")
     expect(way.get_by_role("link")).to_have_attribute("href", "/architecture/raft.md")
@@ -97,6 +205,12 @@ def take_a_lesson(page: Page) -> None:
     expect(page.locator("#lessons .node.candidate")).to_have_count(2)
     page.keyboard.press("ArrowLeft")
     expect(page.get_by_role("heading", name="Two at the same time")).to_be_visible()
+    page.goto(page.url.replace("split-vote", "levels"))
+    expect(page.get_by_role("heading", name="Writers wait for each other")).to_be_visible()
+    for _ in range(2):
+        page.get_by_role("button", name="Next").click()
+    expect(page.locator(".spacetime .told.request", has_text="UPDATE account SET balance")).to_have_count(2)
+    expect(page.locator(".spacetime .told.error")).to_contain_text("ERROR 40001")
 
 
 if __name__ == "__main__":

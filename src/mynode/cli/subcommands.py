@@ -149,9 +149,10 @@ def cluster(
 def console(
     addresses: _Addresses = None,
     port: Annotated[int, typer.Option(min=1, max=65_535, help="Local port of the web page.")] = 9600,
+    database: Annotated[str, typer.Option("--database", "-d", help="The database to begin in.")] = "mynode",
 ) -> None:
     """Show any running cluster on a web page: its nodes, messages, logs and statements."""
-    run_console(_joined(addresses), port)
+    run_console(_joined(addresses), port, database)
 
 
 @app.command()

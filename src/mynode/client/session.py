@@ -19,7 +19,7 @@ unchanged. Only changes by SET inside a transaction are lost with the node, even
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
 from math import inf
 from random import Random
@@ -48,7 +48,7 @@ from mynode.client.rows import RowStream
 from mynode.client.statement import ANSWER_MARGIN_S, Limit, Origin, Placement, Statement
 from mynode.client.statement_kind import StatementKind, chains, kind_of, sets_modes
 from mynode.client.subscription import Subscription
-from mynode.session.api import TransactionStatus
+from mynode.session.api import Row, TransactionStatus
 from mynode.session.signals import Notification
 
 _STATUS: Final = {
@@ -69,6 +69,7 @@ class Session:
     Attributes:
         timeout: seconds for each statement that has no timeout of its own, if the session has set no
             `statement_timeout`; None uses the client's default.
+        shorten: if set, it gets the rows of a long result so far whenever more arrive, and returns those to keep.
 
     Invariants:
     - Every statement gets a new sequence number, even if it fails.
@@ -81,6 +82,7 @@ class Session:
     def __init__(self, nodes: NodeSet, placement: Placement, random: Random) -> None:
         self.id: SessionId = random.randbytes(16)
         self.timeout: float | None = None
+        self.shorten: Callable[[list[Row]], list[Row]] | None = None
         self._sequence = 0
         self._nodes = nodes
         self._placement = placement
@@ -108,6 +110,15 @@ class Session:
     def transaction_status(self) -> TransactionStatus:
         """Whether a transaction is open. A lost one counts as FAILED until the caller ends it."""
         return _STATUS[self._phase]
+
+    @property
+    def state(self) -> bytes:
+        """The settings and prepared statements (`mynode.session.state`). A new session can be given another's."""
+        return self._state
+
+    @state.setter
+    def state(self, state: bytes) -> None:
+        self._state, self._state_link = state, None
 
     @property
     def has_state(self) -> bool:
@@ -381,7 +392,7 @@ class Session:
             self._nodes,
             self._placement,
             self._random,
-            origin=Origin(self.id, self._transaction, self._state, self._state_link, self._subscription),
+            origin=Origin(self.id, self._transaction, self._state, self._state_link, self._subscription, self.shorten),
             sequence=self._sequence,
             call=call,
             limit=limit,

@@ -86,6 +86,7 @@ class Origin(Frozen):
         state: the session's settings and prepared statements, encoded.
         state_link: the link whose node has that state.
         subscription: takes the session's notifications.
+        shorten: see `Session`.
     """
 
     session_id: SessionId
@@ -93,6 +94,7 @@ class Origin(Frozen):
     state: bytes = b""
     state_link: Link | None = None
     subscription: Subscription | None = None
+    shorten: Callable[[list[Row]], list[Row]] | None = None
 
 
 class Statement:
@@ -362,6 +364,8 @@ class Statement:
         while reply.completion is None:
             reply = await self._take_reply()
             rows.extend(reply.rows)
+            if self._origin.shorten is not None:
+                rows = self._origin.shorten(rows)
         completion = reply.completion
         return Result(
             columns,

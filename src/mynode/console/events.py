@@ -1,11 +1,14 @@
-"""Server-sent events: what the console tells an open page.
+"""What the console tells an open page. Each event is a message of its WebSocket: a JSON array of a name and data.
 
 | event     | data                                                                                                |
 |-----------|-----------------------------------------------------------------------------------------------------|
-| `session` | the `page` and `addresses` for `POST /api/sql`, and whether the cluster is `breakable`              |
+| `session` | the `addresses` at which statements can run, and whether the cluster is `breakable`                 |
 | `node`    | a node's `address`, and an `error`, or its `status`, `sent`, `totals` and `lease` (`rpc.watch`)     |
 | `faults`  | everything that is broken, see `cluster.faults.Faults.report`                                       |
 | `bank`    | the state of the bank, see `console.bank`                                                           |
+| `answer`  | the result or the error of a statement, see `console.answers`                                       |
+| `box`     | whether the SQL box is `busy`; its `transaction`, `database` and `state`, see `console.statements`  |
+| `trouble` | a sentence about an order that was refused                                                          |
 """
 
 from __future__ import annotations
@@ -15,8 +18,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, TypeAlias
 
 import trio
-from starlette.responses import Response
-from starlette.types import Receive, Scope, Send
+from starlette.websockets import WebSocket
 
 from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.address import Address
@@ -34,29 +36,15 @@ RETRY_S: Final = 0.5
 MAX_NODES: Final = 32
 
 
-class EventStream(Response):
-    """Runs `work`, which sends events, until the page is closed."""
+def emitter(socket: WebSocket) -> Emit:
+    """Sends events over this socket, for any number of tasks."""
+    one_at_a_time = trio.Lock()
 
-    def __init__(self, work: Callable[[Emit], Awaitable[None]]) -> None:
-        super().__init__(headers={"Cache-Control": "no-store"}, media_type="text/event-stream")
-        del self.headers["Content-Length"]
-        self._work = work
+    async def emit(name: str, data: object) -> None:
+        async with one_at_a_time:
+            await socket.send_text(json.dumps([name, data], default=_json_value))
 
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer the request (ASGI)."""
-        await send({"type": "http.response.start", "status": 200, "headers": self.raw_headers})
-        one_at_a_time = trio.Lock()
-
-        async def emit(name: str, data: object) -> None:
-            text = f"event: {name}\ndata: {json.dumps(data, default=_json_value)}\n\n"
-            async with one_at_a_time:
-                await send({"type": "http.response.body", "body": text.encode(), "more_body": True})
-
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._work, emit)
-            while (await receive())["type"] != "http.disconnect":
-                continue
-            nursery.cancel_scope.cancel()
+    return emit
 
 
 async def tell_nodes(cluster: Target, answering: dict[NodeId, Address], emit: Emit) -> None:

@@ -7,17 +7,20 @@ A page of another website can send requests to 127.0.0.1, too. The browser then 
 from __future__ import annotations
 
 from hmac import compare_digest
-from typing import Final
 
 from starlette.datastructures import Headers
 from starlette.requests import HTTPConnection
 from starlette.responses import PlainTextResponse
 from starlette.types import ASGIApp, Receive, Scope, Send
+from starlette.websockets import WebSocketClose
 
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
 
-KEY_COOKIE: Final = "mynode-console"
+
+def key_cookie(request: HTTPConnection) -> str:
+    """The name of the cookie with the key. It names the port, because a browser shares cookies between ports."""
+    return f"mynode-console-{request.url.port}"
 
 
 class SameSiteOnly:
@@ -33,14 +36,14 @@ class SameSiteOnly:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request (ASGI)."""
-        if scope["type"] == "http" and not (is_own(Headers(scope=scope)) and self._has_key(HTTPConnection(scope))):
-            refusal = PlainTextResponse("The console answers only its own page, opened with its whole address.\n", 403)
-            await refusal(scope, receive, send)
-        else:
-            await self._app(scope, receive, send)
+        answer = self._app
+        if scope["type"] != "lifespan" and not (is_own(Headers(scope=scope)) and self._has_key(HTTPConnection(scope))):
+            refusal = "The console answers only its own page, opened with its whole address.\n"
+            answer = PlainTextResponse(refusal, 403) if scope["type"] == "http" else WebSocketClose()
+        await answer(scope, receive, send)
 
     def _has_key(self, request: HTTPConnection) -> bool:
-        given = request.query_params.get("key") or request.cookies.get(KEY_COOKIE, "")
+        given = request.query_params.get("key") or request.cookies.get(key_cookie(request), "")
         return not self._key or compare_digest(given.encode(), self._key.encode())
 
 

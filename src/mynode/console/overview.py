@@ -1,4 +1,4 @@
-"""What an operator wants to know: the tables, and the sessions, waits and slow statements of all nodes.
+"""What an operator wants to know: the tables and waits of all databases, and the sessions and statements of all nodes.
 
 It comes from system tables, so the console shows only what its user may see.
 """
@@ -12,15 +12,23 @@ import trio
 
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId
-from mynode.client.session import Session
+from mynode.client.client import Client
 from mynode.session.api import Row
+from mynode.session.settings import DATABASE, Settings
+from mynode.session.state import SessionState
 from mynode.trio import connect
 
 TIMEOUT_S: Final = 5
+_DATABASES: Final = """
+    SELECT datname, pg_get_userbyid(datdba), datname IN (
+        SELECT datname FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE NOT granted)
+    FROM pg_database AS for_console WHERE datallowconn ORDER BY 1"""
+"""The last column says whether a session of the database waits for a lock."""
 _TABLES: Final = """
-    SELECT nspname, relname, pg_get_userbyid(relowner), pg_table_size(c.oid), pg_total_relation_size(c.oid)
+    SELECT nspname, relname, pg_get_userbyid(relowner), pg_table_size(c.oid), pg_total_relation_size(c.oid),
+        count(*) OVER ()
     FROM pg_class AS c JOIN pg_namespace AS for_console ON for_console.oid = relnamespace
-    WHERE relkind = 'r' AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 5 DESC, 2 LIMIT 100"""
+    WHERE relkind IN ('r', 'm') AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 5 DESC, 2 LIMIT 100"""
 _SESSIONS: Final = """
     SELECT pid, usename, datname, state, date_part('epoch', now() - query_start), query
     FROM pg_stat_activity AS for_console WHERE query NOT LIKE '%for_console%' AND pid / 32768 = pg_backend_pid() / 32768
@@ -28,9 +36,9 @@ _SESSIONS: Final = """
 _WAITS: Final = """
     WITH activity AS MATERIALIZED (TABLE pg_stat_activity), for_console AS MATERIALIZED (
         SELECT *, pg_blocking_pids(pid) AS blockers FROM (
-            SELECT pid, query, query_start, locktype, mode, objid,
-                CASE WHEN datname = current_database() THEN relation::regclass::text END AS name
-            FROM pg_locks JOIN activity USING (pid) WHERE NOT granted ORDER BY query_start, pid LIMIT 50) AS oldest)
+            SELECT pid, query, query_start, locktype, mode, objid, relation::regclass::text AS name
+            FROM pg_locks JOIN activity USING (pid) WHERE NOT granted AND datname = current_database()
+            ORDER BY query_start, pid LIMIT 50) AS oldest)
     SELECT w.pid, date_part('epoch', now() - w.query_start), w.query, locktype, coalesce(name, objid::text), mode,
         array_to_string(blockers[1:10], ', '), first.state, first.query
     FROM for_console AS w LEFT JOIN activity AS first ON first.pid = blockers[1] ORDER BY 2 DESC, 1"""
@@ -41,26 +49,28 @@ _STATEMENTS: Final = """
 """The alias `for_console` keeps these queries out of their own results."""
 
 
-async def overview(nodes: Mapping[NodeId, str]) -> dict[str, list[Row]]:
-    """The rows of the queries above, and the `errors` of nodes. Each row begins with the node that has answered.
+async def overview(nodes: Mapping[NodeId, str], database: str) -> dict[str, list[Row]]:
+    """The rows of the queries above, each after the node or the database that it is about.
+
+    `errors` has the nodes that did not answer. A row of `databases` has the name, the owner, and either the number of
+    tables or an error. If no node answers, there are no `databases`.
 
     Args:
         nodes: a connection string for each node.
+        database: one to which the user may connect.
     """
-    found: dict[str, list[Row]] = {"sessions": [], "statements": [], "waits": [], "errors": []}
-
-    async def add(name: str, query: str, node: NodeId, session: Session) -> None:
-        rows = found.setdefault(name, [])
-        rows.extend([(node, *row) for row in (await session.execute(query)).rows])
+    found: dict[str, list[Row]] = {"sessions": [], "statements": [], "errors": []}
+    one_at_a_time = trio.Lock()
 
     async def ask(node: NodeId, target: str) -> None:
         try:
-            async with connect(target, timeout=TIMEOUT_S) as client, client.session(node=0) as session:
-                await add("sessions", _SESSIONS, node, session)
-                await add("statements", _STATEMENTS, node, session)
-                if "tables" not in found:  # All nodes have the same tables and waits, so only the fastest is asked.
-                    await add("tables", _TABLES, node, session)
-                    await add("waits", _WAITS, node, session)
+            async with connect(target, timeout=TIMEOUT_S, database=database) as client:
+                for name, query in (("sessions", _SESSIONS), ("statements", _STATEMENTS)):
+                    rows = await _rows(client, database, query)
+                    found[name] += [(node, *row) for row in rows]
+                async with one_at_a_time:  # All nodes have the same databases, so the first answer is enough.
+                    if "databases" not in found:
+                        found.update(await _databases(client, database))
         except MyNodeError as error:
             found["errors"].append((node, error.message))
 
@@ -68,3 +78,26 @@ async def overview(nodes: Mapping[NodeId, str]) -> dict[str, list[Row]]:
         for node, target in nodes.items():
             nursery.start_soon(ask, node, target)
     return found
+
+
+async def _databases(client: Client, first: str) -> dict[str, list[Row]]:
+    found: dict[str, list[Row]] = {"databases": [], "tables": [], "waits": []}
+    for name, owner, has_waits in await _rows(client, first, _DATABASES):
+        try:
+            tables = await _rows(client, str(name), _TABLES)
+            waits = await _rows(client, str(name), _WAITS) if has_waits else []
+        except MyNodeError as error:
+            if not error.deterministic:  # The node has failed, not the database.
+                raise
+            found["databases"].append((name, owner, None, error.message))
+        else:
+            found["databases"].append((name, owner, tables[0][-1] if tables else 0, None))
+            found["tables"] += [(name, *row[:-1]) for row in tables]
+            found["waits"] += [(name, *row) for row in waits]
+    return found
+
+
+async def _rows(client: Client, database: str, query: str) -> list[Row]:
+    async with client.session(node=0) as session:
+        session.state = SessionState(Settings({DATABASE: database})).encoded()
+        return (await session.execute(query)).rows

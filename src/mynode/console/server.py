@@ -3,9 +3,8 @@
 | request                  | answer                                                                       |
 |--------------------------|------------------------------------------------------------------------------|
 | `GET /`                  | the page, which gets its modules from `/static/`                             |
-| `GET /architecture/NAME` | a chapter of the documentation; its other pages are at their paths, too      |
-| `GET /api/events`        | what happens in the cluster, see `console.events`                            |
-| `POST /api/sql`          | runs `sql` in the session of the `page`, perhaps on one `node`               |
+| `GET /PATH`              | a page or file of the manual, see `console.chapters`                         |
+| WebSocket `/api/page`    | tells what happens (`console.events`), and takes the orders of the SQL box   |
 | `POST /api/overview`     | tables, sessions and slow statements, see `console.overview`                 |
 | `GET /api/lessons`       | the lessons: objects with `name`, `title` and `about`                        |
 | `GET /api/lessons/NAME`  | a lesson's recording, see `verification.simulation.recording`                |
@@ -20,10 +19,10 @@ Requests and answers are JSON. Errors are objects with `error`, and `hint` if th
 from __future__ import annotations
 
 import sys
+from contextlib import closing
 from pathlib import Path
 from secrets import token_urlsafe
 from typing import Final
-from uuid import uuid4
 
 import hypercorn.trio
 import msgspec
@@ -33,11 +32,12 @@ from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.requests import Request
 from starlette.responses import FileResponse, JSONResponse, Response
-from starlette.routing import Mount, Route
+from starlette.routing import Mount, Route, WebSocketRoute
 from starlette.staticfiles import StaticFiles
+from starlette.websockets import WebSocket
 
 from mynode.base.address import Address
-from mynode.base.errors import ConfigError, MyNodeError
+from mynode.base.errors import ConfigError, ConnectionFailedError, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 from mynode.base.security.access import parse_target
@@ -47,14 +47,16 @@ from mynode.cluster.admin.leader import ask_leader
 from mynode.cluster.directory import ClusterPlan, check_addresses_free
 from mynode.cluster.faults import Fault, Faults
 from mynode.console.bank import Bank
-from mynode.console.chapters import show_chapter
-from mynode.console.events import Emit, EventStream, tell_changes, tell_nodes
-from mynode.console.guard import KEY_COOKIE, SameSiteOnly
+from mynode.console.chapters import POLICY, show_chapter
+from mynode.console.events import emitter, tell_changes, tell_nodes
+from mynode.console.guard import SameSiteOnly, key_cookie
 from mynode.console.lessons import LESSONS
 from mynode.console.overview import overview
 from mynode.console.statements import SqlBox
+from mynode.relation.catalog import FIRST_NAME
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_transfer
+from mynode.shell.contact import answering_nodes
 from mynode.trio import connect
 
 STATIC: Final = Path(__file__).parent / "static"
@@ -67,12 +69,25 @@ class Ownership(Frozen):
     token: ClusterToken
 
 
-class Statements(Frozen):
-    """The body of `POST /api/sql`."""
+class Resume(msgspec.Struct, tag="resume"):
+    """A page's first order; see `SqlBox.resume`."""
 
-    page: str
+    state: bytes | None
+    in_transaction: bool
+
+
+class Run(msgspec.Struct, tag="run"):
+    """An order to run statements; see `SqlBox.start`."""
+
     sql: str
-    node: str | None = None
+    node: str | None
+
+
+class Cancel(msgspec.Struct, tag="cancel"):
+    """An order to cancel them."""
+
+
+_ORDERS: Final = msgspec.json.Decoder(Resume | Run | Cancel)
 
 
 class NewLeader(Frozen):
@@ -92,22 +107,22 @@ class Console:
 
     Args:
         target: the connection string of the cluster.
+        database: where the sessions of pages begin.
         client: runs the statements.
         nursery: runs the bank.
         owned: None if this process has not started the nodes; then they cannot be broken.
-
-    Invariant: `_boxes` has the SQL sessions of the open pages.
     """
 
-    def __init__(self, target: str, client: Client, nursery: trio.Nursery, owned: Ownership | None) -> None:
+    def __init__(
+        self, target: str, database: str, client: Client, nursery: trio.Nursery, owned: Ownership | None
+    ) -> None:
+        self._database = database
         self._cluster = parse_target(target)
         self._options = target.partition("?")[2]
         self._answering: dict[NodeId, Address] = {}
         self._client = client
-        self._nursery = nursery
         self._owned = owned
-        self._bank = Bank()
-        self._boxes: dict[str, SqlBox] = {}
+        self._bank = Bank(client, nursery)
         self._recordings: dict[str, bytes] = {}
 
     def app(self, key: str = "") -> Starlette:
@@ -115,9 +130,7 @@ class Console:
         return Starlette(
             routes=[
                 Route("/", _show_page),
-                Route("/architecture/{name}", show_chapter),
-                Route("/api/events", self._tell),
-                Route("/api/sql", self._run_sql, methods=["POST"]),
+                WebSocketRoute("/api/page", self._serve_page),
                 Route("/api/overview", self._show_overview, methods=["POST"]),
                 Route("/api/lessons", _list_lessons),
                 Route("/api/lessons/{name}", self._play_lesson),
@@ -126,41 +139,33 @@ class Console:
                 Route("/api/leader", self._make_leader, methods=["POST"]),
                 Route("/api/bank", self._order_bank, methods=["POST"]),
                 Mount("/static", StaticFiles(directory=STATIC)),
-                Route("/{name:path}.md", show_chapter),
-                Route("/pictures/{name:path}", show_chapter),
+                Route("/{name:path}", show_chapter),
             ],
             middleware=[Middleware(SameSiteOnly, key=key)],
-            exception_handlers={MyNodeError: _failed},
+            exception_handlers={MyNodeError: _failed, Exception: _crashed},
         )
 
-    async def _tell(self, _: Request) -> Response:
-        return EventStream(self._tell_page)
-
-    async def _tell_page(self, emit: Emit) -> None:
-        page = uuid4().hex
-        box = self._boxes[page] = SqlBox(self._client)
-        try:
-            await emit(
-                "session", {"page": page, "breakable": self._owned is not None, "addresses": self._client.addresses}
-            )
+    async def _serve_page(self, socket: WebSocket) -> None:
+        """Tell a page what happens, and take its orders, until it is closed."""
+        await socket.accept()
+        emit = emitter(socket)
+        with closing(SqlBox(self._client, self._database, emit)) as box:
+            await emit("session", {"breakable": self._owned is not None, "addresses": self._client.addresses})
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(tell_nodes, self._cluster, self._answering, emit)
                 if self._owned is not None:
                     nursery.start_soon(tell_changes, "faults", self._owned.faults.report, emit)
                     nursery.start_soon(tell_changes, "bank", self._bank.report, emit)
-        finally:
-            del self._boxes[page]
-            box.close()
-
-    async def _run_sql(self, request: Request) -> Response:
-        order = await _body(request, Statements)
-        box = self._boxes.get(order.page)
-        if box is None:
-            raise ConfigError("the session has ended", hint="Load the page again.")
-        return JSONResponse(await box.run(order.sql, order.node))
+                async for text in socket.iter_text():
+                    try:
+                        await _obey(text, box, nursery)
+                    except (ConfigError, msgspec.DecodeError) as error:
+                        await emit("trouble", str(error))
+                nursery.cancel_scope.cancel()
 
     async def _show_overview(self, _: Request) -> Response:
-        return JSONResponse(await overview({node: f"{at}?{self._options}" for node, at in self._answering.items()}))
+        nodes = {node: f"{at}?{self._options}" for node, at in self._answering.items()}
+        return JSONResponse(await overview(nodes, self._database))
 
     async def _play_lesson(self, request: Request) -> Response:
         name = request.path_params["name"]
@@ -187,7 +192,7 @@ class Console:
     async def _order_bank(self, request: Request) -> Response:
         self._own()
         if (await _body(request, BankOrder)).open:
-            self._nursery.start_soon(self._bank.run, self._client)
+            self._bank.open()
         else:
             self._bank.close()
         return JSONResponse(self._bank.report())
@@ -198,12 +203,20 @@ class Console:
         return self._owned
 
 
+async def _obey(text: str, box: SqlBox, nursery: trio.Nursery) -> None:
+    match _ORDERS.decode(text):
+        case Resume(state, in_transaction):
+            await box.resume(state, in_transaction=in_transaction)
+        case Run(sql, node):
+            box.start(sql, node, nursery)
+        case Cancel():
+            box.cancel()
+
+
 async def _show_page(request: Request) -> Response:
-    # Prevent clickjacking: no other website may show the page in a frame.
-    policy = "frame-ancestors 'none'; default-src 'self'; style-src 'self' 'unsafe-inline'"
-    page = FileResponse(STATIC / "index.html", headers={"Content-Security-Policy": policy})
+    page = FileResponse(STATIC / "index.html", headers=POLICY)
     if key := request.query_params.get("key"):
-        page.set_cookie(KEY_COOKIE, key, httponly=True, samesite="strict")
+        page.set_cookie(key_cookie(request), key, httponly=True, samesite="strict")
     return page
 
 
@@ -224,15 +237,29 @@ async def _failed(_: Request, error: Exception) -> Response:
     return JSONResponse({"error": error.message, "hint": error.hint}, 400)
 
 
-async def serve_console(target: str, address: Address, owned: Ownership | None = None, key: str = "") -> None:
+async def _crashed(_: Request, error: Exception) -> Response:
+    return JSONResponse({"error": f"internal error: {error!r}", "hint": "The console's terminal has the details."}, 500)
+
+
+async def serve_console(
+    target: str,
+    address: Address,
+    owned: Ownership | None = None,
+    key: str = "",
+    database: str = FIRST_NAME,
+    task_status: trio.TaskStatus[list[str]] = trio.TASK_STATUS_IGNORED,
+) -> None:
     """Serve a console for the cluster `target` at `address`, until cancelled. `key` is as for `Console.app`."""
     config = Config()
     config.bind = [str(address)]
     config.loglevel = "ERROR"
     config.graceful_timeout = 0.1
+    config.websocket_ping_interval = 10
     async with open_bridge(), connect(target) as client, trio.open_nursery() as nursery:
-        console = Console(target, client, nursery, owned)
-        await hypercorn.trio.serve(console.app(key), config, shutdown_trigger=trio.sleep_forever)
+        console = Console(target, database, client, nursery, owned)
+        await hypercorn.trio.serve(
+            console.app(key), config, shutdown_trigger=trio.sleep_forever, task_status=task_status
+        )
 
 
 async def serve_local_console(plan: ClusterPlan, address: Address, faults: Faults) -> None:
@@ -241,10 +268,26 @@ async def serve_local_console(plan: ClusterPlan, address: Address, faults: Fault
     await serve_console(",".join(map(str, plan.addresses)), address, owned)
 
 
-def run_console(target: str, port: int) -> None:
+def run_console(target: str, port: int, database: str) -> None:
     """`mynode console`: serve a console until Ctrl-C. Visitors act as the user in `target`, so it needs a key."""
     address, key = Address("127.0.0.1", port), token_urlsafe(16)
     check_addresses_free([address])
-    sys.stdout.write(f"Open http://{address}/?key={key} in a browser on this machine. Ctrl-C ends the console.\n")
-    sys.stdout.flush()
-    trio.run(serve_console, target, address, None, key)
+
+    async def serve() -> None:
+        await _log_in(target)
+        async with trio.open_nursery() as nursery:
+            await nursery.start(serve_console, target, address, None, key, database)
+            sys.stdout.write(f"Open http://{address}/?key={key} in a browser on this machine. Ctrl-C ends it.\n")
+            sys.stdout.flush()
+
+    trio.run(serve)
+
+
+async def _log_in(target: str) -> None:
+    """Raise an error if the credentials are wrong. If no node can be reached, only warn: the page waits for them."""
+    async with connect(target) as client:
+        try:
+            await answering_nodes(client)
+            await client.reach()
+        except ConnectionFailedError as error:
+            sys.stderr.write(f"mynode: warning: {error.message}\n{error.hint}\n")

@@ -7,7 +7,9 @@ from starlette.datastructures import Headers
 from starlette.responses import PlainTextResponse
 from starlette.types import Message
 
-from mynode.console.guard import KEY_COOKIE, SameSiteOnly, is_own
+from mynode.console.guard import SameSiteOnly, is_own
+
+KEY_COOKIE = "mynode-console-9600"
 
 
 @pytest.mark.parametrize(
@@ -39,6 +41,7 @@ def test_only_requests_of_its_own_page_are_answered(host: str, origin: str | Non
         ("key=wrong", "", 403),
         ("key=secret", "", 200),
         ("", f"{KEY_COOKIE}=secret", 200),
+        ("", f"{KEY_COOKIE}=secret; mynode-console-9700=other", 200),
         ("", f"{KEY_COOKIE}=\u00e9", 403),
     ],
 )
@@ -55,3 +58,26 @@ async def test_a_console_with_a_key_answers_only_who_knows_it(query: str, cookie
     scope = {"type": "http", "method": "GET", "path": "/", "query_string": query.encode(), "headers": headers}
     await SameSiteOnly(PlainTextResponse("welcome"), "secret")(scope, receive, send)
     assert sent[0]["status"] == status
+
+
+@pytest.mark.parametrize(
+    ("origin", "key", "answer"),
+    [
+        ("http://localhost:9600", "secret", "websocket.accept"),
+        ("http://localhost:9600", "wrong", "websocket.close"),
+        ("https://example.com", "secret", "websocket.close"),
+    ],
+)
+async def test_websockets_are_guarded_too(origin, key, answer):
+    sent = []
+
+    async def send(message):
+        sent.append(message["type"])
+
+    async def accept(*_):
+        await send({"type": "websocket.accept"})
+
+    headers = Headers({"host": "localhost:9600", "origin": origin, "cookie": f"{KEY_COOKIE}={key}"})
+    scope = {"type": "websocket", "path": "/api/page", "query_string": b"", "headers": headers.raw}
+    await SameSiteOnly(accept, "secret")(scope, None, send)
+    assert sent == [answer]

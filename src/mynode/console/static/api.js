@@ -1,17 +1,38 @@
 // Calls of the console's server; see console/server.py.
 
-export async function post(path, body) {
-  const response = await fetch(path, { method: "POST", body: JSON.stringify(body) });
-  const answer = await response.json();
-  if (!response.ok) throw new Error([answer.error, answer.hint].filter(Boolean).join(". "));
-  return answer;
+const RECONNECT_MS = 1000;
+
+async function call(path, options) {
+  const response = await fetch(path, options).catch(() => {
+    throw new Error("The console does not answer.");
+  });
+  const text = await response.text();
+  if (response.ok) return text;
+  if (response.headers.get("content-type") !== "application/json") throw new Error(text);
+  const { error, hint } = JSON.parse(text);
+  throw new Error([error, hint].filter(Boolean).join(". "));
 }
 
-// Calls `handlers[name](data)` for each event. The browser connects again by itself if the connection breaks.
-export function listen(handlers, onBroken) {
-  const events = new EventSource("/api/events");
-  for (const [name, handle] of Object.entries(handlers)) {
-    events.addEventListener(name, (event) => handle(JSON.parse(event.data)));
+export const get = (path) => call(path);
+export const post = async (path, body) => JSON.parse(await call(path, { method: "POST", body: JSON.stringify(body) }));
+
+// Calls `handlers[name](data)` for each event, and `onBroken(words)` when the connection breaks; then connects again.
+// Returns a function that sends an order. No order is kept for a later connection.
+export function connect(handlers, onBroken) {
+  let socket;
+  function open() {
+    socket = new WebSocket(`${location.origin.replace(/^http/, "ws")}/api/page`);
+    socket.onmessage = ({ data }) => {
+      const [name, content] = JSON.parse(data);
+      handlers[name](content);
+    };
+    socket.onclose = async () => {
+      onBroken("The console does not answer. This page connects again when it is back.");
+      const response = await fetch("/", { method: "HEAD", cache: "no-store" }).catch(() => null);
+      if (response?.status === 403) onBroken("The console was started again. Open the new address that it has printed.");
+      else setTimeout(open, RECONNECT_MS);
+    };
   }
-  events.onerror = onBroken;
+  open();
+  return (order) => socket.send(JSON.stringify(order));
 }

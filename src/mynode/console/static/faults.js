@@ -18,7 +18,8 @@ export function showDetails(selected, chosen, faults, isBreakable) {
 }
 
 // The first things to try, and how the bank is doing.
-export function showExperiments(leader, faults, { open, transfers, failures, checks, wrong }) {
+export function showExperiments(leader, faults, { state, transfers, checks, problem }) {
+  const open = ["starting", "running", "waiting"].includes(state);
   const nodes = leader ? [leader.number] : null;
   update(
     find("experiments"),
@@ -27,13 +28,16 @@ export function showExperiments(leader, faults, { open, transfers, failures, che
     button("Cut off the leader", nodes && { action: "cut", nodes }, "danger"),
     button("Heal everything", isBroken(faults) && { action: "heal" }),
   );
-  const fine = checks
-    ? `Bank: total 10,000, always. Checked ${number(checks)} times during ${number(transfers)} transfers.`
-    : open && failures
-      ? "The bank waits for the cluster to work again."
-      : "The bank moves money between accounts. Its total must stay 10,000.";
-  find("bank").textContent = wrong ?? fine;
-  find("bank").className = wrong ? "wrong" : checks ? "hint fine" : "hint";
+  const checked = checks ? ` Checked ${number(checks)} times during ${number(transfers)} transfers.` : "";
+  const [kind, words] = {
+    starting: ["hint", "The bank opens its accounts …"],
+    running: ["hint fine", `Bank: total 10,000, always.${checked}`],
+    waiting: ["warning", `The bank is waiting: the cluster does not work, or a transaction has locked an account.${checked}`],
+    broken: ["wrong", `The bank has stopped: ${problem}.`],
+    closed: checks ? ["hint", `The bank is stopped. Its total was 10,000 throughout.${checked}`] : null,
+  }[state] ?? ["hint", "The bank moves money between accounts. Its total must stay 10,000."];
+  find("bank").textContent = words;
+  find("bank").className = kind;
 }
 
 function facts({ number: of, status, address, error }, isKilled) {

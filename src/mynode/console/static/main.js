@@ -1,6 +1,6 @@
 // The page of a running cluster: stores the server's events and passes them to the views.
 
-import { listen } from "./api.js";
+import { connect } from "./api.js";
 import { Chart } from "./charts.js";
 import { find, number } from "./dom.js";
 import { showDetails, showExperiments } from "./faults.js";
@@ -17,6 +17,7 @@ let faults = { killed: [], paused: [], full: [], cut: [], delayed: [] };
 let session = { breakable: false, addresses: [] };
 let bank = {};
 let lastError = null;
+let broken = null; // why the page has no connection to the console
 let selected = [];
 
 const ring = new Ring(find("ring"), (chosen) => {
@@ -24,7 +25,7 @@ const ring = new Ring(find("ring"), (chosen) => {
   showNow();
 });
 const logs = new Logs(find("logs"));
-const box = new SqlBox();
+const box = new SqlBox((order) => send(order));
 const journal = new Journal(find("journal"));
 const charts = [["Statements", "/s"], ["Latency", "ms"], ["Disk sync", "ms"]].map((each) => new Chart(find("charts"), ...each));
 find("kinds").append(...legend());
@@ -72,7 +73,8 @@ function showNow() {
   box.offer(all.filter(({ address }) => session.addresses.includes(address)));
   showDetails(selected, selected.length === 1 ? nodes.get(selected[0]) : null, faults, session.breakable);
   showExperiments(leader, faults, bank);
-  if (!find("overview").hidden) showNodes(all, leader);
+  showNodes(all, leader);
+  if (broken) return summarize(broken);
   if (!all.length) return summarize(lastError ? `No node answers: ${lastError}` : "Connecting …");
   if (all.every(({ status, error }) => status || error)) journal.show(all, leader, faults);
   summarize(`${leader ? `Node ${leader.number} leads` : "Nobody leads"}. ${working.length} of ${all.length} nodes are up.`);
@@ -106,16 +108,19 @@ function take({ address, status, sent, totals, lease, error }) {
   const known = nodes.get(of);
   if (of !== undefined && (!known?.status || known.address === address)) {
     nodes.set(of, { number: of, address, status: status ?? null, totals, lease, error });
-    if (status && !known?.status) showOverview();
   }
   show();
 }
 
-listen(
+const send = connect(
   {
+    answer: (answer) => box.answered(answer),
+    box: (now) => box.changed(now),
+    trouble: showTrouble,
     session: (now) => {
       session = now;
-      box.page = session.page;
+      broken = null;
+      box.connected();
       find("welcome").hidden = find("examples").hidden = !session.breakable;
       show();
     },
@@ -129,7 +134,15 @@ listen(
       show();
     },
   },
-  () => summarize("The console has stopped. This page connects again when it is back."),
+  // What the page has been told is out of date from now on.
+  (words) => {
+    broken = words;
+    nodes.clear();
+    numbers.clear();
+    [bank, selected] = [{}, []];
+    box.disconnected();
+    show();
+  },
 );
 
 // Once a second, the charts get the increase in the nodes' totals, which restart from zero with each node.
@@ -147,11 +160,24 @@ setInterval(() => {
   charts[2].add(syncs ? (1000 * syncTime) / syncs : null);
 }, 1000);
 
-// If a button's action fails, the error is shown at the top for a while.
-addEventListener("unhandledrejection", ({ reason }) => {
-  find("trouble").textContent = reason.message;
-  setTimeout(() => (find("trouble").textContent = ""), 8000);
-});
+// If a button's action fails, the error is shown for a while.
+let troubleEnds;
+function showTrouble(words) {
+  find("trouble").textContent = words;
+  clearTimeout(troubleEnds);
+  troubleEnds = setTimeout(() => (find("trouble").textContent = ""), 8000);
+}
+addEventListener("unhandledrejection", ({ reason }) => showTrouble(reason.message));
+
+// A double click, or a key that is held down, presses a button once. The first press may have done its work already.
+for (const type of ["click", "keydown"]) {
+  const ignoreRepetition = (event) => {
+    if (!(event.detail > 1 || (event.repeat && event.key === "Enter")) || !event.target.closest("button, [role=button]")) return;
+    event.preventDefault();
+    event.stopPropagation();
+  };
+  find("cluster").addEventListener(type, ignoreRepetition, { capture: true });
+}
 
 function navigate() {
   const tabs = ["cluster", "overview", "lessons"];

@@ -1,9 +1,10 @@
-// The page for operators: nodes, tables, waits, sessions and slow statements; see console/overview.py.
+// The page for operators: nodes, databases, tables, waits, sessions and slow statements; see console/overview.py.
 
 import { post } from "./api.js";
 import { find, html, number, table, update } from "./dom.js";
 
 const REFRESH_MS = 10_000;
+const PIDS_PER_NODE = 32_768;
 
 function size(bytes) {
   const power = Math.min(Math.floor(Math.log2(bytes || 1) / 10), 4);
@@ -20,15 +21,27 @@ const LOCKED = { tuple: "a row of", relation: "table", fence: "the commits of", 
 
 const code = (text) => html("code", {}, text);
 const fill = (id, columns, rows) => update(find(id), rows.length ? table(columns, rows) : html("p", { class: "hint" }, "None."));
+const wrong = (text) => html("span", { class: "wrong" }, text);
+
+let members = []; // as of the last call of `showNodes`
+let hadLeader = false;
+let answer = null; // the newest answer of the server; null until there is one
 
 export function showNodes(nodes, leader) {
+  const outline = (all) => String(all.map(({ number: of, isDown }) => [of, isDown]));
+  const hasChanged = outline(nodes) !== outline(members) || Boolean(leader) !== hadLeader;
+  [members, hadLeader] = [nodes, Boolean(leader)];
+  if (hasChanged) {
+    showAnswer();
+    showOverview();
+  }
+  if (find("overview").hidden) return;
   const lag = (of) => leader?.status.peers.find((peer) => peer.node_id === of)?.lag_entries ?? "";
-  const wrong = (text) => html("span", { class: "wrong" }, text);
-  const rows = nodes.map(({ number: of, address, status, error }) =>
-    status
+  const rows = nodes.map(({ number: of, address, status, isDown, error }) =>
+    !isDown
       ? [
           ...[of, address, status.role, status.term, number(status.applied_index), number(lag(of))],
-          ...[size(status.log_bytes), status.sessions, time(status.uptime_ms), status.version, wrong(status.troubles.join("; "))],
+          ...[size(status.log_bytes), status.sessions, time(status.uptime_ms), status.version, wrong([...status.troubles, ...status.warnings].join("; "))],
         ]
       : [of, address, wrong("down"), ...Array(7).fill(""), wrong(error ?? "")],
   );
@@ -52,22 +65,46 @@ export function showOverview(delay = 200) {
   planned = setTimeout(refresh, delay);
 }
 
+let asked = 0;
 async function refresh() {
-  if (find("overview").hidden) return;
+  if (find("overview").hidden) answer = null;
+  showAnswer();
+  if (find("overview").hidden || document.hidden) return;
+  const turn = ++asked;
+  const now = await post("/api/overview", {}).catch(({ message }) => ({ sessions: [], statements: [], errors: [], failure: message }));
+  if (turn !== asked) return;
+  answer = now;
+  showAnswer();
   showOverview(REFRESH_MS);
-  if (document.hidden) return;
-  const { tables, waits, sessions, statements, errors } = await post("/api/overview", {});
-  update(find("unanswered"), ...errors.map(([node, error]) => html("p", { class: "wrong" }, `Node ${node} is missing below: ${error}`)));
-  if (!tables) return;
-  fill("tables", ["table", "owner", "data", "indexes"], tables.map(([, schema, name, owner, own, total]) =>
-    [schema === "public" ? name : `${schema}.${name}`, owner, size(own), size(total - own)]));
-  fill("waits", ["session", "began", "statement", "wants", "mode", "waits for", "which is", "with the statement"],
-    waits.map(([, pid, age, query, type, name, mode, blockers, state, theirs]) => [
-      ...[pid, `${time(1000 * age)} ago`, code(query), type === "object" ? LOCKED[type] : `${LOCKED[type]} ${name ?? "(another database)"}`],
+}
+document.addEventListener("visibilitychange", () => showOverview());
+
+// What a node has said counts only while that node is up.
+function showAnswer() {
+  const up = new Set(members.filter(({ isDown }) => !isDown).map(({ number: of }) => of));
+  const errors = new Map(answer?.errors);
+  const missing = members.map(({ number: of }) => [of, up.has(of) ? errors.get(of) : "it is down"]).filter(([, why]) => why);
+  update(find("unanswered"), ...missing.map(([node, why]) => html("p", { class: "wrong" }, `Node ${node} is missing below: ${why}`)));
+  if (!answer?.databases || !up.size) {
+    const words = answer ? `Not known. ${answer.failure ?? "No node can answer."}` : "Asking …";
+    for (const id of ["databases", "tables", "waits", "sessions", "slow"]) update(find(id), html("p", { class: "hint" }, words));
+    return;
+  }
+  const { databases, tables, waits, sessions, statements } = answer;
+  const ofNodesUp = (rows) => rows.filter(([node]) => up.has(node));
+  const ago = (seconds) => (seconds === null ? "" : `${time(1000 * Math.max(seconds, 0))} ago`);
+  fill("databases", ["database", "owner", "tables"], databases.map(([name, owner, count, error]) =>
+    [name, owner, error ? wrong(error) : number(count)]));
+  fill("tables", ["database", "table", "owner", "data", "indexes"], tables.map(([database, schema, name, owner, own, total]) =>
+    [database, schema === "public" ? name : `${schema}.${name}`, owner, size(own), size(total - own)]));
+  fill("waits", ["session", "database", "began", "statement", "wants", "mode", "waits for", "which is", "with the statement"],
+    waits.filter(([, pid]) => up.has(Math.floor(pid / PIDS_PER_NODE) + 1)).map(([database, pid, age, query, type, name, mode, blockers, state, theirs]) => [
+      ...[pid, database, ago(age), code(query), type === "object" ? LOCKED[type] : `${LOCKED[type] ?? type} ${name ?? ""}`],
       ...[mode, blockers, state ?? "", code(theirs ?? "")],
     ]));
-  fill("sessions", ["node", "session", "user", "database", "state", "began", "statement"], sessions.sort((a, b) => a[0] - b[0]).map((row) =>
-    [...row.slice(0, 5), `${time(1000 * row[5])} ago`, code(row[6])]));
-  fill("slow", ["total", "mean", "longest", "calls", "errors", "statement"], merged(statements).map(({ query, calls, errors: failed, total, longest }) =>
+  fill("sessions", ["node", "session", "user", "database", "state", "began", "statement"],
+    ofNodesUp(sessions).sort((a, b) => a[0] - b[0]).map(([node, pid, user, database, state, age, query]) =>
+      [node, pid, user, database, state ?? "", ago(age), code(query)]));
+  fill("slow", ["total", "mean", "longest", "calls", "errors", "statement"], merged(ofNodesUp(statements)).map(({ query, calls, errors: failed, total, longest }) =>
     [time(total), time(total / calls), time(longest), number(calls), number(failed), code(query)]));
 }

@@ -1,5 +1,6 @@
 // Replays a recording of simulated nodes, step by step; mynode/verification/simulation/recording.py describes the format.
 
+import { get } from "./api.js";
 import { find, html, svg } from "./dom.js";
 import { Logs } from "./logs.js";
 import { Ring, legend } from "./ring.js";
@@ -10,7 +11,7 @@ const PLAY_MS = 3500;
 export class Replay {
   // `following` is the next lesson, if there is one.
   constructor(root, title, text, following) {
-    this.records = text.split("\n").filter(Boolean).map((line) => JSON.parse(line));
+    this.records = parsed(text);
     const titles = this.records.some((record) => record.step) ? "step" : "say";
     this.starts = this.records.flatMap((record, i) => (record[titles] ? [i] : []));
     if (!this.starts.length) throw new Error("This file was not written by `mynode simulate --record`.");
@@ -120,6 +121,15 @@ export class Replay {
   }
 }
 
+// The records of a recording; none if the text is something else.
+function parsed(text) {
+  try {
+    return text.split("\n").filter(Boolean).map((line) => JSON.parse(line) ?? {});
+  } catch {
+    return [];
+  }
+}
+
 // The term of each entry of a node's log, as far as its states tell: a new last entry may replace older ones.
 function terms(before, { last, last_term: term }, nodes) {
   if (last === undefined) return before?.terms ?? [];
@@ -134,15 +144,14 @@ function terms(before, { last, last_term: term }, nodes) {
 // The list of lessons, and the file picker.
 export async function showLessons(root) {
   const name = location.hash.split("/")[1];
-  const lessons = await (await fetch("/api/lessons")).json();
+  const lessons = JSON.parse(await get("/api/lessons"));
   const lesson = lessons.find((each) => each.name === name);
   if (lesson) {
     root.replaceChildren(html("p", { class: "hint" }, "Five nodes are playing this lesson …"));
-    const answer = await fetch(`/api/lessons/${name}`);
-    const text = await answer.text();
+    const recording = await get(`/api/lessons/${name}`).catch((error) => error);
     if (location.hash !== `#lessons/${name}`) return;
-    if (answer.ok) new Replay(root, lesson.title, text, lessons[lessons.indexOf(lesson) + 1]);
-    else root.replaceChildren(html("p", { class: "wrong" }, text));
+    if (recording instanceof Error) root.replaceChildren(html("p", { class: "wrong" }, recording.message));
+    else new Replay(root, lesson.title, recording, lessons[lessons.indexOf(lesson) + 1]);
     return;
   }
   const open = async (event) => {
@@ -155,7 +164,7 @@ export async function showLessons(root) {
     }
   };
   root.replaceChildren(
-    html("h2", {}, "Ten lessons"),
+    html("h2", {}, `${lessons.length} lessons`),
     html("p", { class: "hint" }, "Begin with the first three: they need no prior knowledge. MyNode's own code plays each lesson on simulated nodes."),
     html("ol", { class: "cards" }, ...lessons.map((each) =>
       html("li", {}, html("a", { href: `#lessons/${each.name}` }, html("b", {}, each.title), html("span", {}, each.about))),
