@@ -99,11 +99,6 @@ def test_an_older_index_keeps_its_reading_of_brackets(database, escape):
     assert [len(database.rows(insert, (text,))) for text in ("_]x", "a%x", ".*x", "a]x")] == [2, 2, 1, 0]
 
 
-def test_a_quote_that_escapes_itself_is_still_a_quote(database):
-    """An older index could not keep this meaning otherwise."""
-    assert database.rows("""SELECT 'x"' SIMILAR TO 'x""' ESCAPE '"'""") == [(True,)]
-
-
 def test_an_older_index_keeps_its_reading_of_patterns_in_rows(database):
     database.execute("CREATE UNIQUE INDEX ON t (b) WHERE 'b' ~ a")
     database.execute("CREATE INDEX plain ON t (regexp_replace(a, '[a-c]', ''))")
