@@ -9,7 +9,10 @@ from structlog.testing import capture_logs
 from mynode.actors.plumbing.ports import Hello
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.mvcc.cluster_version import cluster_version
+from mynode.relation.catalog import Catalog
+from mynode.relation.index_check import check_indexes
 from mynode.upgrade import migration
+from mynode.values import rules
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 CHANGES = ["CREATE TABLE u ()", "CREATE TEMP TABLE u ()", "CREATE DATABASE d", "CREATE ROLE r"]
@@ -133,3 +136,28 @@ async def test_the_migration_continues_after_a_restart_and_reports_what_fails(nu
     await client.execute("DROP TABLE old_4")
     await trio.sleep(3)
     assert "converted" not in warnings(cluster)
+
+
+async def test_an_index_is_rebuilt_once_all_nodes_have_the_same_rules(nursery, autojump_clock, monkeypatch):
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    client = await restart(cluster, 1, 2, 3)
+    await client.execute("CREATE TABLE t AS SELECT n::text FROM generate_series(1, 20) AS n")
+    await client.execute("CREATE UNIQUE INDEX i ON t (initcap(n))")
+    older = dict(rules.own_rules())
+    monkeypatch.setitem(rules._VERSIONS, rules.UNICODE, lambda: "99.0.0")
+    monkeypatch.setattr("mynode.relation.index_build.ROWS_INDEXED_AT_ONCE", 5)
+    client = await restart(cluster, 1, 2)
+    for node in cluster.nodes.values():
+        node.upgrader.admit(3, 4, older)
+    await trio.sleep(3)
+    assert "node 3 has other rules for indexes than this one: Unicode" in warnings(cluster)
+    with pytest.raises(MyNodeError, match="built with other rules"):
+        await client.execute("INSERT INTO t VALUES ('a')")
+
+    await cluster.start(3)
+    await trio.sleep(5)
+    await client.execute("INSERT INTO t VALUES ('a')")
+    view = cluster.nodes[1].newest_view.value
+    (index,) = Catalog.load(view).tables["t"].indexes
+    assert (index.name, index.is_ready, dict(index.rules)[rules.UNICODE]) == ("i", True, "99.0.0")
+    assert (check_indexes(view), warnings(cluster)) == ([], "")

@@ -29,8 +29,18 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 
 KEY: Final = CATALOG + b"v"
-OLDER_MEMBERS: Final[ContextVar[Callable[[], Collection[NodeId]]]] = ContextVar("older members", default=tuple)
-"""Returns the members that may run an older release. A session sets it for its statements."""
+
+type OlderMembers = Callable[[Collection[str]], Collection[NodeId]]
+"""Returns the members that may run an older release, or have other versions of these subjects (`values.rules`)."""
+
+
+def nobody(_subjects: Collection[str]) -> Collection[NodeId]:
+    """The `OlderMembers` outside a cluster."""
+    return ()
+
+
+OLDER_MEMBERS: Final[ContextVar[OlderMembers]] = ContextVar("older members", default=nobody)
+"""A session sets it for its statements."""
 
 
 class _Record(NamedTuple):
@@ -73,7 +83,7 @@ def require_newest(transaction: Transaction) -> None:
         PrerequisiteStateError: a member may run an older release.
     """
     if transaction.view.get(KEY) != (raised := raised_record(transaction.view)):
-        if older := OLDER_MEMBERS.get()():
+        if older := OLDER_MEMBERS.get()(()):
             raise PrerequisiteStateError(
                 "the schema, roles and stored settings cannot be changed until all nodes are upgraded",
                 detail=f"Still to be upgraded: {named_nodes(older)}.",

@@ -548,7 +548,7 @@ class Node:
         If the sender knows this node with another data directory, this node stops. If it has a configuration already,
         it believes only members.
         """
-        self.upgrader.admit(sender, hello.format)
+        self.upgrader.admit(sender, hello.format, hello.rules)
         if address is not None:
             self._links.greet(sender, address)
             self.raft.addresses_changed()

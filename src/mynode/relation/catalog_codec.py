@@ -32,8 +32,8 @@ have triggers (`routines`). Schemas and databases can have default_grants (creat
 
 Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary (default: false), and views options.
 Indexes can also have method (default: btree), inverted (default: false) and searched_with (`extensions`).
-Indexes can have operators, may_defer, routine_copies and reads_escapes.
-Tables can have partitioning (strategy, keys, revision) and partition (parent, kinds, values).
+Indexes can have operators, may_defer, routine_copies and rules (pairs of a subject and a version).
+Tables can have partitioning (strategy, keys, revision, rules) and partition (parent, kinds, values).
 Tables can have materialized (the fields of a view), unpopulated, row_security, forces_row_security and policies (id,
 name, command, permissive, roles, the fields of two views or nil, comment). Views can have defaults (one per column).
 Views and composite types can have column_comments (one per column).
@@ -585,7 +585,7 @@ def _encode_index(index: Index) -> _Fields:
             "may_defer": index.may_defer,
             "first_id": index.first_id,
             "routine_copies": index.routine_copies,
-            "reads_escapes": index.reads_escapes,
+            "rules": index.rules,
             "searched_with": encode_additions(index.searched_with),
         },
         required=("id",),
@@ -614,7 +614,7 @@ def _decode_index(fields: _Fields) -> Index:
         first_id=fields.get("first_id", NO_ID),
         may_defer=fields.get("may_defer", False),
         routine_copies=fields.get("routine_copies", b""),
-        reads_escapes=fields.get("reads_escapes", False),
+        rules=fields.get("rules", ()),
         searched_with=decode_additions(fields.get("searched_with")),
     )
 

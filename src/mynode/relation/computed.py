@@ -7,11 +7,13 @@ computes them (`sql.execution.index_expressions`).
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
 from typing import Final, Protocol, TypeAlias
 
 from mynode.base.invariant import unreachable
 from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Index, Table
+from mynode.values.rules import Rules
 from mynode.values.types import Row
 
 Compute: TypeAlias = Callable[[Row], Row | None]
@@ -41,6 +43,12 @@ class IndexExpressions(Protocol):
     def has_all_rows(self, table: Table, index: Index, not_null: Collection[int]) -> bool:
         """Whether a partial index has every row whose columns with these ordinals are not NULL."""
 
+    def rules(self, table: Table, index: Index) -> Rules:
+        """What the index records if this node builds it."""
+
+    def is_own(self, table: Table, index: Index) -> bool:
+        """Whether it was built with this node's rules."""
+
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         """The columns of the index for an error message."""
 
@@ -51,6 +59,11 @@ _in_use: Final[list[IndexExpressions]] = []
 def use_expressions(expressions: IndexExpressions) -> None:
     """Let this object compute all expressions from now on."""
     _in_use[:] = [expressions]
+
+
+def with_own_rules(table: Table, index: Index) -> Index:
+    """An index that has no entries yet, with the rules by which this node computes them."""
+    return replace(index, rules=index_expressions().rules(table, index) if index.has_rules else ())
 
 
 def index_expressions() -> IndexExpressions:

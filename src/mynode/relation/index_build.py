@@ -42,6 +42,7 @@ from mynode.mvcc.keyspace import TABLE_BYTES
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.catalog import discard, new_id, put_table
+from mynode.relation.computed import with_own_rules
 from mynode.relation.indexes import IndexEntries, IndexTooBigError, entries_of
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Index, Table
@@ -55,7 +56,7 @@ _MOST_BYTES: Final = MAX_TRANSACTION_BYTES // 4
 
 def add_index(transaction: Transaction, table: Table, draft: Index) -> Table:
     """Add an index to the table's record; returns the new table, in which the index has its id."""
-    index = replace(draft, id=new_id(transaction))
+    index = with_own_rules(table, replace(draft, id=new_id(transaction)))
     return _put(transaction, replace(table, indexes=(*table.indexes, index)))
 
 
@@ -151,7 +152,7 @@ def unfinished(table: Table, draft: Index) -> Index | None:
     if index is None or index.is_ready:
         return None
     same = replace(draft, id=index.id, comment=index.comment, constraint_comment=index.constraint_comment)
-    return index if building(same) == index else None
+    return index if building(replace(same, rules=index.rules)) == index else None
 
 
 def building(draft: Index) -> Index:

@@ -25,7 +25,7 @@ def check_indexes(view: ReadView) -> list[str]:
 
 
 def _check_table(view: ReadView, rows: TableRows, place: str) -> Iterator[str]:
-    for entries in rows.indexes:
+    for entries in (each for each in rows.indexes if each.has_own_rules):  # The others are rebuilt before any use.
         name = f'index "{entries.index.name}" of table "{rows.table.name}"{place}'
         count = 0
         for problem in (*_missing(view, rows, entries), *_superfluous(view, rows, entries)):

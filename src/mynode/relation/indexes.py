@@ -97,6 +97,11 @@ class IndexEntries:
             self._inputs = self._expressions.inputs(self._table, self.index)
         return self._inputs
 
+    @property
+    def has_own_rules(self) -> bool:
+        """Whether this node computes the entries that the index was built with."""
+        return not self.index.has_rules or self._expressions.is_own(self._table, self.index)
+
     def has_all_rows(self, not_null: Collection[int]) -> bool:
         """Whether the index has every row whose columns with these ordinals are not NULL."""
         return self._expressions.has_all_rows(self._table, self.index, not_null)

@@ -20,7 +20,7 @@ from mynode.mvcc import row_versions
 from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
-from mynode.relation.catalog_codec import encode_table
+from mynode.relation.catalog_codec import decode_relation, encode_table
 from mynode.relation.indexes import EntryBatch, IndexEntries, duplicate_key, entries_of
 from mynode.relation.keys import ABOVE, ROW_ID, ROW_ID_STATEMENT, ROW_PREFIX_BYTES, row_prefix, table_record_key
 from mynode.relation.paths import primary_key_encoder
@@ -83,7 +83,10 @@ class TableRows:
 
     def is_current(self, transaction: Transaction) -> bool:
         """Whether the transaction sees the same schema. The read enters its read set, so a later change conflicts."""
-        return transaction.get(table_record_key(self._table_key, transaction.database)) == self.catalog_record
+        record = transaction.get(table_record_key(self._table_key, transaction.database))
+        if record is not None and record != self.catalog_record and decode_relation(record) == self.table:
+            self.catalog_record = record  # An older release wrote it in another form.
+        return record == self.catalog_record
 
     def key_of(self, row: Row) -> bytes:
         """The key of a row, for a table with a primary key. Raises `ProgramLimitExceededError`."""

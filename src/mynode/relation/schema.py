@@ -17,6 +17,7 @@ from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.relation.names import PUBLIC, RelationKey, relation_key
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, DefaultGrants, Grant
 from mynode.relation.routines import Trigger
+from mynode.values.rules import Rules
 from mynode.values.types import SqlType, Value, record_of
 
 NO_ID = 0
@@ -189,8 +190,7 @@ class Index(Frozen):
             Such an index counts as inverted, because it can only be searched.
         may_defer: the exclusion constraint is DEFERRABLE.
         routine_copies: like `searched_with`, for user-defined functions (`mynode.sql.routines.indexed`).
-        reads_escapes: it `may_have_escapes` or turns a REAL into a text, and follows PostgreSQL in both
-            (`sql.binding.older_patterns`).
+        rules: with which its entries were computed, if it `has_rules`. Empty if a release before 0.4.0 built it.
         first_id: the id that it had before it was first rebuilt, if it was.
     """
 
@@ -214,7 +214,7 @@ class Index(Frozen):
     operators: tuple[str, ...] = ()
     may_defer: bool = False
     routine_copies: bytes = b""
-    reads_escapes: bool = False
+    rules: Rules = ()
     first_id: int = NO_ID
 
     @property
@@ -227,10 +227,14 @@ class Index(Frozen):
         return replace(self, id=new, first_id=self.first_id or self.id)
 
     @property
-    def may_have_escapes(self) -> bool:
-        """Whether it may use a pattern, and so one with an escape that d7b95e6 ignored."""
-        words = ("~", "regexp_", "similar", "substring")
-        return any(word in text.lower() for text in self.expressions for word in words)
+    def has_rules(self) -> bool:
+        """Whether another release or another machine might compute other entries (`values.rules`)."""
+        return bool(self.expressions) or self.has_trigrams
+
+    @property
+    def has_trigrams(self) -> bool:
+        """Whether a column has an operator class of `pg_trgm`."""
+        return any(name and name.endswith("_trgm_ops") for name in self.classes)
 
     @property
     def deferrable(self) -> bool:
@@ -300,11 +304,13 @@ class Partitioning(Frozen):
         strategy: `range`, `list` or `hash`.
         keys: SQL text of each column or expression.
         revision: counts ATTACH and DETACH, so that each changes the table's record and conflicts with the others.
+        rules: by which its rows were placed, as for an `Index`.
     """
 
     strategy: str
     keys: tuple[str, ...]
     revision: int = 0
+    rules: Rules = ()
 
 
 class Partition(Frozen):

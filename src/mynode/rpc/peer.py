@@ -21,6 +21,7 @@ from mynode.rpc.methods import PEER_STREAM
 from mynode.rpc.peer_codec import encode_peer_batch, encode_peer_messages
 from mynode.rpc.protobuf import PEER_BATCH, Encoded, delimited
 from mynode.rpc.session_codec import FRAME_OVERHEAD_BYTES, pack_batches
+from mynode.values.rules import own_rules
 
 
 class GrpcPeerTransport:
@@ -61,6 +62,7 @@ class GrpcPeerTransport:
             address=self._here,
             sender_incarnation=self._incarnation,
             format=FORMAT,
+            rules=dict(own_rules()),
             receiver_incarnation=incarnation,
         )
         async with AsyncExitStack() as opened:

@@ -213,7 +213,9 @@ class RaftService:
             )
         address = Address.parse(hello.address) if hello.address else None
         self._peers.greet(
-            hello.sender, address, Hello(hello.sender_incarnation, hello.receiver_incarnation, hello.format or 1)
+            hello.sender,
+            address,
+            Hello(hello.sender_incarnation, hello.receiver_incarnation, hello.format or 1, hello.rules),
         )
         await stream.send_initial_metadata()
         buffer = buffer_of(stream_of(stream))

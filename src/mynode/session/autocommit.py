@@ -336,9 +336,9 @@ class Autocommit:
         write.runs += 1
         if (segment := self._runner.data.segment) is not None:
             segment.end = None
-        if isinstance(tree := write.parsed.ast, (ast.CreateIndex, ast.AlterTable)):
+        if isinstance(tree := write.parsed.ast, (ast.CreateIndex, ast.Reindex, ast.AlterTable)):
             # One transaction is much faster, but it must lock the table if somebody has written to it meanwhile.
-            is_concurrent = isinstance(tree, ast.CreateIndex) and tree.is_concurrent
+            is_concurrent = not isinstance(tree, ast.AlterTable) and tree.is_concurrent
             transaction.notes.builds_online = is_concurrent or write.runs > 1 or transaction.writes.files is None
         collected = self._runner.collect(write.request, write.parsed, self._runner.now(), transaction)
         if coordinator.skips_locks and 0 < len(transaction.writes) <= OPTIMISTIC_WRITES:  # More take locks anyway.

@@ -14,6 +14,7 @@ from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.pausing import Errand
 from mynode.base.progress import Progress
 from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.mvcc.cluster_version import OlderMembers, nobody
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.notifications import Channel, Notification, notify
@@ -80,7 +81,7 @@ class Backends:
         self.blockers: Callable[[FindBlockers], Blockers] = lambda question: Blockers()
         self.vacuum: Callable[[Errand], None] = lambda errand: None
         self.is_leader: Callable[[], bool] = lambda: True
-        self.older_members: Callable[[], Collection[NodeId]] = tuple
+        self.older_members: OlderMembers = nobody
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
 
@@ -164,9 +165,9 @@ class Backend:
         self.oldest_version: Callable[[], Version | None] = _nothing
         self.roll_back: Callable[[], None] = _nothing
 
-    def older_members(self) -> Collection[NodeId]:
+    def older_members(self, subjects: Collection[str]) -> Collection[NodeId]:
         """See `Backends`."""
-        return self._backends.older_members()
+        return self._backends.older_members(subjects)
 
     def attach(self, session: SessionId, send: SendSignal, client: ClientState, now: datetime) -> None:
         """The session begins, for this client."""

@@ -10,24 +10,13 @@ restarted node continues it by looking again. An object whose task fails keeps i
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Final, NamedTuple
+from typing import Final
 
 from mynode.relation.catalog import Catalog
-
-
-class Task(NamedTuple):
-    """One conversion.
-
-    Attributes:
-        subject: the object, as the operator reads it, such as `index public.by_day`.
-        sql: a statement without rows, which the superuser runs in the object's database.
-    """
-
-    subject: str
-    sql: str
-
+from mynode.upgrade.indexes import outdated_indexes, outdated_partitions
+from mynode.upgrade.tasks import Task as Task
 
 type Step = Callable[[Catalog], Iterable[Task]]
 
-STEPS: Final[list[Step]] = []
+STEPS: Final[list[Step]] = [outdated_indexes, outdated_partitions]
 """In the order in which they run. Each sees the catalog after the tasks of the earlier ones."""

@@ -3,8 +3,10 @@
 | form                  | meaning                                                                                |
 |-----------------------|----------------------------------------------------------------------------------------|
 | `EST`, `CEST`         | an abbreviation: always the same number of minutes east of UTC                         |
-| `Europe/Oslo`, `Japan`| a name in the time zone database of the machine, in upper or lower case                |
+| `Europe/Oslo`, `Japan`| a name in the time zone database, in upper or lower case                               |
 | `-03:30`, `UTC+3`     | as in POSIX, hours count to the west: `-03:30` is 3 h 30 min *east*, `UTC+3` 3 h west  |
+
+The database is that of the package `tzdata`, never the machine's, so that all nodes of a release have the same rules.
 
 A TIMESTAMPTZ is stored in UTC. The session's time zone applies when it is converted to or from text, DATE or TIMESTAMP,
 and when a function takes a part of it:
@@ -15,15 +17,19 @@ and when a function takes a part of it:
 
 from __future__ import annotations
 
-import os
 import re
 import zoneinfo
-from contextlib import suppress
 from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
 from functools import cache, lru_cache
+from io import BytesIO
+from pathlib import Path
 from typing import Final, NamedTuple
+from zlib import crc32
 
+import tzdata
+
+from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import DatetimeOverflowError, InvalidParameterValueError, InvalidTimeZoneOffsetError
 from mynode.values.infinite_times import (
     Infinite,
@@ -87,7 +93,7 @@ _WITH_SUMMER_TIME: Final = {
     "MET": "Europe/Brussels",
     "WET": "Europe/Lisbon",
 }
-"""Abbreviations that are also zones. Not every machine has the files with these old names."""
+"""Abbreviations that are also zones."""
 _POSIX: Final = re.compile(r"(?:[A-Za-z]*|<[A-Za-z0-9:+-]+>)([+-]?)(\d{1,2})(?::(\d\d)(?::(\d\d))?)?", re.ASCII)
 _OFFSET: Final = re.compile(r"([+-])\s*(\d+)(?::(\d*)(?::(\d*))?)?")
 _LONGEST_NAME: Final = 255
@@ -207,13 +213,10 @@ def _zone(name: str) -> tzinfo | None:
     if minutes is not None:
         return timezone(timedelta(minutes=minutes)) if minutes else UTC
     name = _CHANGING.get(name.lower(), name)
-    for spelling in (name, name.title(), name.upper()):  # try the usual spellings before searching the database
-        with suppress(ValueError, OSError, KeyError):  # an invalid file name, a directory, or not found
-            return zoneinfo.ZoneInfo(spelling)
+    if (known := _names().get(name.lower().removeprefix("posix/"))) is not None:
+        return database_zone(known)
     found = _POSIX.fullmatch(name)
     if found is None:
-        with suppress(ValueError, OSError, KeyError):
-            return zoneinfo.ZoneInfo(_names()[name.lower()])
         return None
     sign, hours, minutes_text, seconds = found.groups()
     west = timedelta(hours=int(hours), minutes=int(minutes_text or 0), seconds=int(seconds or 0))
@@ -221,24 +224,34 @@ def _zone(name: str) -> tzinfo | None:
 
 
 def zone_names() -> list[str]:
-    """The names of all zones in the database, in order. Its other files have lower-case names, or begin with `+`."""
-    return sorted(name for name in _names().values() if name[0].isupper() and name != "SECURITY")
+    """The names of all zones in the database, in order."""
+    return sorted(_names().values())
+
+
+@cache
+def database_zone(name: str) -> zoneinfo.ZoneInfo:
+    """The zone with one of the `zone_names`."""
+    return zoneinfo.ZoneInfo.from_file(BytesIO(_file(f"zoneinfo/{name}")), name)
+
+
+@cache
+def checksum_of_zones(name: str | None = None) -> str:
+    """Tells different rules of a zone apart, or those of all zones."""
+    checksum = 0
+    for each in (each for each in zone_names() if name in (None, each)):
+        checksum = crc32(_file(f"zoneinfo/{each}"), checksum)
+    return f"{checksum:08x}"
 
 
 @cache
 def _names() -> dict[str, str]:
-    """The names in the time zone database, by their lower-case forms.
+    """The names in the time zone database, by their lower-case forms."""
+    return {name.lower(): name for name in _file("zones").decode().split()}
 
-    `available_timezones` opens every file. This takes a tenth of a second, so it is done only if a quick search found
-    nothing.
-    """
-    names = [
-        f"{directory[len(root) :]}/{file}".lstrip("/")
-        for root in zoneinfo.TZPATH
-        for directory, _, files in os.walk(root)
-        for file in files
-    ]
-    return {name.lower(): name for name in names or zoneinfo.available_timezones()}
+
+def _file(name: str) -> bytes:
+    with late_import("time zones"):
+        return (Path(tzdata.__file__).parent / name).read_bytes()
 
 
 def offset_in(zone: tzinfo, local: datetime) -> timedelta:

@@ -191,7 +191,7 @@ def test_reindex_fills_a_gin_index_of_an_older_version():
     database.execute("CREATE TABLE t (body JSONB)")
     database.execute("CREATE INDEX old ON t (body) WHERE false")
     transaction, table = Transaction(database.view), Catalog.load(database.view).tables["t"]
-    put_table(transaction, replace(table, indexes=(replace(table.indexes[0], classes=("jsonb_path_ops",)),)))
+    put_table(transaction, replace(table, indexes=(replace(table.indexes[0], classes=("jsonb_path_ops",), rules=()),)))
     database.commit(transaction)
     database.execute("""INSERT INTO t VALUES ('{"a": 1}'), ('{"a": 2}')""")
     assert database.rows(f"EXPLAIN {query}")[0][0].startswith("Seq Scan")

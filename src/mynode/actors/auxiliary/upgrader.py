@@ -8,7 +8,7 @@ an old one, so everything else follows the replicated record.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from random import Random
 from typing import Final
 
@@ -33,7 +33,9 @@ from mynode.raft.effects import LeaderChange, Role
 from mynode.raft.membership import Membership
 from mynode.relation.catalog import Catalog, databases
 from mynode.upgrade import isolation_levels
-from mynode.upgrade.migration import STEPS, Task
+from mynode.upgrade.migration import STEPS
+from mynode.upgrade.tasks import Task
+from mynode.values.rules import differing
 
 log = structlog.get_logger(__name__)
 
@@ -46,7 +48,7 @@ _PASSING_CLASSES: Final = ("08", "40", "53", "55", "57", "58")
 
 
 class UpgraderActor:
-    """Works while its node leads, and ends when nothing is left to convert.
+    """Works while its node leads, and rests when nothing is left to convert.
 
     Args:
         catalog_of: returns the catalog of a transaction's database.
@@ -72,12 +74,19 @@ class UpgraderActor:
         self._random = random
         self._formats: dict[NodeId, int] = {node_id: FORMAT}
         """What each node has last announced."""
+        self._other_rules: dict[NodeId, frozenset[str]] = {node_id: frozenset()}
+        """The subjects (`values.rules`) of which each node has last announced another version than this node's."""
+        self._rules_changed = trio.Event()
         self._failures: dict[tuple[str, Task], str] = {}
         """By database and task, why an object cannot be converted. This node does not try these again."""
 
-    def admit(self, peer: NodeId, format_: int) -> None:
+    def admit(self, peer: NodeId, format_: int, rules: Mapping[str, str] | None) -> None:
         """A peer opens a stream. Raises `ProtocolViolationError` if its release is too old."""
         is_news, self._formats[peer] = self._formats.get(peer) != format_, format_
+        subjects = differing(tuple((rules or {}).items()))
+        if self._other_rules.get(peer, frozenset()) != subjects:
+            self._rules_changed.set()
+        self._other_rules[peer] = subjects
         if (reason := self._refusal(peer)) is not None:
             if is_news:
                 log.error("peer is too old", peer=peer, reason=reason)
@@ -94,16 +103,19 @@ class UpgraderActor:
             return f"node {peer} runs an older release than the cluster; install MyNode {__version__} on it"
         return None
 
-    def older_members(self) -> list[NodeId]:
-        """The members that may run an older release.
+    def older_members(self, subjects: Collection[str] = ()) -> list[NodeId]:
+        """The members that may run an older release, or have other versions of these subjects of `values.rules`.
 
-        A silent member counts only if it has ever run, and if the cluster has data of an older release.
+        A silent member counts only if it has ever run; without subjects, only if the data is of an older release.
         """
         membership, assumed = self._membership(), cluster_version(self._access.newest_view)
         return [
             member
             for member in membership.members
             if self._formats.get(member, assumed if member in membership.incarnations else FORMAT) < FORMAT
+            or not self._other_rules.get(
+                member, frozenset(subjects if member in membership.incarnations else ())
+            ).isdisjoint(subjects)
         ]
 
     def warnings(self) -> list[str]:
@@ -112,6 +124,9 @@ class UpgraderActor:
         found = [reason for member in self._membership().members if (reason := self._refusal(member))]
         if cluster_version(view) < FORMAT and (older := self.older_members()):
             found.append(f"the schema cannot be changed until these are upgraded and started: {named_nodes(older)}")
+        for member in self._membership().members:
+            if subjects := self._other_rules.get(member):
+                found.append(f"node {member} has other rules for indexes than this one: {', '.join(sorted(subjects))}")
         if isolation_levels.levels_were_off(view):
             found.append(isolation_levels.WARNING)
         if _leads(self._leader.value):
@@ -123,7 +138,7 @@ class UpgraderActor:
         return found
 
     async def run(self) -> None:
-        """Run the actor until its work is done."""
+        """Run the actor."""
         await self._leader.wait_value(lambda change: change is not None and change.leader is not None)
         self._warn_of_levels()
         tried: Version | None = None
@@ -134,9 +149,10 @@ class UpgraderActor:
                 version, tried = self._access.newest_view.version, None
                 try:
                     if await self._raise_version() and await self._migrate():
-                        if not self._failures:
-                            return
                         tried = version
+                        if not self._failures:  # A node with other rules can build an index at any time.
+                            await self._rules_changed.wait()
+                            self._rules_changed, tried = trio.Event(), None
                 except MyNodeError as error:
                     log.info("upgrade not finished yet", reason=error.message)
             await trio.sleep(RETRY_S)
@@ -169,7 +185,9 @@ class UpgraderActor:
                 await trio.lowlevel.checkpoint()
                 for task in list(step(self._catalog(number))):
                     found.add((database, task))
-                    if (database, task) not in self._failures:
+                    if task.rules and self.older_members(task.rules):
+                        is_done = False
+                    elif (database, task) not in self._failures:
                         is_done &= _leads(self._leader.value) and await self._convert(database, task)
         self._failures = {each: reason for each, reason in self._failures.items() if each in found}
         return is_done

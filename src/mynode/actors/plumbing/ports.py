@@ -7,7 +7,7 @@ transport implements `PeerTransport`, which peer_link calls. Nothing here depend
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Protocol, TypeAlias
 
@@ -274,11 +274,13 @@ class Hello(Frozen):
         sender: the sender's incarnation.
         receiver: the incarnation that the sender expects the receiver to have. Either is empty if unknown.
         format: the newest format that the sender reads (`base.versions`).
+        rules: the sender's versions of `values.rules`. None for a sender in this process.
     """
 
     sender: Incarnation
     receiver: Incarnation
     format: int = FORMAT
+    rules: Mapping[str, str] | None = None
 
 
 class PeerPort(Protocol):

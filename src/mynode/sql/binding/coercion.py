@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from contextvars import ContextVar
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import groupby
 from typing import Final
@@ -22,7 +21,7 @@ from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.records import ROW, row_function
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue
 from mynode.sql.plan.result import NO_ORIGIN
-from mynode.values.casts import Cast, CastLevel, find_cast, widened_row
+from mynode.values.casts import CastLevel, find_cast, widened_row
 from mynode.values.datetime_texts import names_now
 from mynode.values.interval_texts import parse_interval
 from mynode.values.intervals import FIELDS
@@ -47,8 +46,6 @@ from mynode.values.types import (
     uncollated,
 )
 
-CASTS: Final[ContextVar[Callable[[Cast], Function]]] = ContextVar("the functions of casts", default=cast_function)
-"""An older index has its own (`older_patterns`)."""
 TYPE_OF: Final = Function("pg_typeof", (REGTYPE,), TEXT, str)
 """Its result is a text, as in d7b95e6. Where no text fits, it is a `regtype`, as in PostgreSQL."""
 _REGTYPE_OF: Final = Function("pg_typeof", (TEXT, REGTYPE), REGTYPE, lambda _, type_: type_)
@@ -158,7 +155,7 @@ def _converted(
         return replace(expression, column=replace(expression.column, type=target))
     if target in SEARCH_NAMES or (expression.type in SEARCH_NAMES and target.category is Category.NUMBER):
         return Call(text_search.cast_function(expression.type, target), (expression,))
-    return _call_or_constant(CASTS.get()(cast), expression)
+    return _call_or_constant(cast_function(cast), expression)
 
 
 def as_column(expression: Expression) -> ColumnValue | None:

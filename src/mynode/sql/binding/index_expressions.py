@@ -8,7 +8,7 @@ from itertools import count
 
 from mynode.base.frozen import Frozen
 from mynode.relation.schema import Index, KeyColumn, Table
-from mynode.sql.binding import definition_text, older_patterns
+from mynode.sql.binding import definition_text
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.late import routines
@@ -34,9 +34,7 @@ class BoundIndex(Frozen):
 def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> BoundIndex:
     """The index over these columns, which are those of the table."""
     with_routines = routines.binding_index(table, index) if index.routine_copies else nullcontext()
-    is_older = index.expressions and not index.reads_escapes
-    with_reals = older_patterns.older_reals() if is_older else nullcontext()
-    with with_routines, with_reals, as_stored(in_utc=True), types_of(table), using(index.searched_with):
+    with with_routines, as_stored(in_utc=True), types_of(table), using(index.searched_with):
         keys = tuple(
             ColumnValue(columns[column.ordinal])
             if column.expression is None
@@ -45,9 +43,6 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
         )
         text = index.condition
         condition = None if text is None else bind_index_condition(parse_stored_expression(text), table, columns)
-    if is_older and index.may_have_escapes:
-        as_released = older_patterns.as_released
-        keys, condition = tuple(map(as_released, keys)), condition and as_released(condition)
     return BoundIndex(keys, condition)
 
 

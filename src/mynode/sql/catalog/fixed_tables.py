@@ -86,6 +86,10 @@ _CLASS_OF_NAME: Final = {name: oid for oid, name, *_ in _OPERATOR_CLASSES}
 _CLASS_OF_TYPE: Final = {type_: oid for oid, _, _, type_, is_default in _OPERATOR_CLASSES if is_default}
 _OF_TEXTS: Final = 3126
 _OF_ARRAYS: Final = 10000
+HASHED_ENUMS: Final = 10070
+"""pg_dump looks for this class in partition keys, and then loads the rows through the partitioned table."""
+_FAMILY_OF_ENUMS: Final = 3523
+_ANY_ENUM: Final = 3500
 _FAMILIES: Final = {
     397: "array_ops",
     424: "bool_ops",
@@ -128,12 +132,14 @@ def _inverted_classes(objects: CatalogObjects) -> Iterator[tuple[OperatorClass, 
 
 def _operator_classes(objects: CatalogObjects) -> Iterator[Row]:
     yield from ((*row, BTREE, _CATALOG, OWNER) for row in _OPERATOR_CLASSES)
+    yield HASHED_ENUMS, "enum_ops", _FAMILY_OF_ENUMS, _ANY_ENUM, True, METHODS["hash"], _CATALOG, OWNER
     for each, home in _inverted_classes(objects):
         yield each.oid, each.name, each.oid, each.type.oid, each.is_default, *home
 
 
 def _operator_families(objects: CatalogObjects) -> Iterator[Row]:
     yield from ((oid, name, BTREE, _CATALOG, OWNER) for oid, name in _FAMILIES.items())
+    yield _FAMILY_OF_ENUMS, "enum_ops", METHODS["hash"], _CATALOG, OWNER
     yield from ((each.oid, each.name, *home) for each, home in _inverted_classes(objects))
 
 

@@ -7,7 +7,6 @@ is computed on first use. A search for one table computes only the rows of that 
 from __future__ import annotations
 
 import difflib
-import zoneinfo
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
@@ -39,7 +38,7 @@ from mynode.sql.catalog.user_types import user_types
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.values.intervals import Interval
-from mynode.values.time_zones import zone_names
+from mynode.values.time_zones import database_zone, zone_names
 from mynode.values.types import Row, Value
 
 if TYPE_CHECKING:
@@ -184,7 +183,7 @@ def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> lis
 
 def _zones(now: datetime) -> Iterator[Row]:
     for name in with_pauses(zone_names()):
-        local = now.astimezone(zoneinfo.ZoneInfo(name))
+        local = now.astimezone(database_zone(name))
         offset = (local.utcoffset() or timedelta()) // timedelta(microseconds=1)
         yield name, local.tzname(), Interval(0, 0, offset), bool(local.dst())
 

@@ -26,6 +26,7 @@ from mynode.relation.catalog import (
     table_exists,
     with_new_sequences,
 )
+from mynode.relation.computed import with_own_rules
 from mynode.relation.index_build import create_index
 from mynode.relation.keys import index_prefix, row_prefix, table_record_key
 from mynode.relation.names import RelationKey
@@ -71,6 +72,7 @@ def alter_table(node: plan.AlterTable) -> Execute:
         _create_detached_sequences(transaction, after)
         if rewrite is not None:
             table = emptied(transaction, table)
+            table = replace(table, indexes=tuple(with_own_rules(table, index) for index in table.indexes))
         _put(transaction, before, table, after)
         for parent in (*after.new_parents, *(key.table for key in after.foreign_keys if not are_enforced)):
             put_table(transaction, _current(transaction, parent))  # Its open writers have not checked the key.

@@ -13,6 +13,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, RowTerms, use_expressions
 from mynode.relation.schema import Index, Table
+from mynode.sql.binding import index_rules
 from mynode.sql.binding.dependencies import Kind, names_in
 from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_keys
 from mynode.sql.binding.late import inverted, routines
@@ -22,6 +23,7 @@ from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.functions.late import using
 from mynode.sql.plan.expressions import ColumnValue, IsNull, Not, PlanColumn, columns_in
 from mynode.sql.plan.implication import all_imply
+from mynode.values.rules import Rules
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
 
@@ -62,11 +64,11 @@ class _Expressions:
     def compiled(self, table: Table, index: Index) -> Compute:
         columns, bound = self._bound(table, index)
         values = [key for key, column in zip(bound.keys, index.columns, strict=True) if column.expression is not None]
-        return _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, values))
+        return _computing(table, index, bound, Compiler(columns, recalls=False).rows(bound.condition, values))
 
     def terms(self, table: Table, index: Index) -> RowTerms:
         columns, bound = self._bound(table, index)
-        compute = _computing(table, index, Compiler(columns, recalls=False).rows(bound.condition, bound.keys))
+        compute = _computing(table, index, bound, Compiler(columns, recalls=False).rows(bound.condition, bound.keys))
         find = self._in_its_catalog(table, index, lambda: inverted.term_finder(table, index))
         return lambda row: () if (values := compute(row)) is None else find(values)
 
@@ -79,6 +81,12 @@ class _Expressions:
         columns, bound = self._bound(table, index)
         known = [Not(IsNull(ColumnValue(columns[ordinal]))) for ordinal in not_null]
         return bound.condition is None or all_imply(known, bound.condition)
+
+    def rules(self, table: Table, index: Index) -> Rules:
+        return index_rules.rules_of(index, self._bound(table, index)[1])
+
+    def is_own(self, table: Table, index: Index) -> bool:
+        return not index_rules.other_rules(index, self._bound(table, index)[1])
 
     def shown(self, table: Table, index: Index) -> Sequence[str]:
         def show() -> Sequence[str]:
@@ -104,7 +112,11 @@ class _Expressions:
             use_types(before)
 
 
-def _computing(table: Table, index: Index, compute: RowsFunction) -> Compute:
+def _computing(table: Table, index: Index, bound: BoundIndex, compute: RowsFunction) -> Compute:
+    return index_rules.guarded(table, index, bound, _for_all_sessions(table, index, compute))
+
+
+def _for_all_sessions(table: Table, index: Index, compute: RowsFunction) -> Compute:
     if index.routine_copies:
         sandbox = routines.sandbox_of(table, index)
         return lambda row: next(iter(sandbox.run(partial(compute, (row,)))), None)

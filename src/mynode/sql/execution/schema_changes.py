@@ -31,6 +31,7 @@ from mynode.relation.catalog import (
 from mynode.relation.catalog import create_sequence as create_sequence_in_catalog
 from mynode.relation.catalog import create_table as create_in_catalog
 from mynode.relation.catalog import drop_table as drop_from_catalog
+from mynode.relation.computed import with_own_rules
 from mynode.relation.databases import move_old_defaults
 from mynode.relation.index_build import create_index as build_index
 from mynode.relation.index_build import drop_index
@@ -102,7 +103,8 @@ def create_table(node: plan.CreateTable) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         try:
-            create_in_catalog(context.transaction, node.table)
+            indexes = tuple(with_own_rules(node.table, index) for index in node.table.indexes)
+            create_in_catalog(context.transaction, replace(node.table, indexes=indexes))
         except DuplicateTableError:
             if not node.if_not_exists:
                 raise

@@ -2,6 +2,5 @@
 
 from mynode.sql.inverted.classes import term_finder as term_finder
 from mynode.sql.inverted.conditions import search_for as search_for
-from mynode.sql.inverted.reindex import plan_reindex as plan_reindex
 from mynode.sql.inverted.scan import search_test as search_test
 from mynode.sql.inverted.scan import searched as searched

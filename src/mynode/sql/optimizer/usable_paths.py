@@ -16,6 +16,7 @@ from itertools import chain
 from mynode.base.frozen import Frozen
 from mynode.relation.paths import ADDRESS, AccessPath, access_paths, path_of, primary_path
 from mynode.sql import plan
+from mynode.sql.binding import index_rules
 from mynode.sql.binding.index_expressions import bound_index
 from mynode.sql.binding.late import spellings
 from mynode.sql.optimizer.fold_constants import folded, is_cast_to_text, text_in
@@ -112,6 +113,8 @@ def computed_paths(node: plan.Scan) -> tuple[plan.ComputedPath, ...]:
     for index in node.table.indexes:
         if index.is_ready and (index.expressions or index.is_inverted):
             bound = bound_index(node.table, index, node.table_columns)
+            if not index_rules.is_readable(index, bound):
+                continue
             keys = tuple(with_in_lists(folded(key)) for key in bound.keys)
             conditions = () if bound.condition is None else conjuncts(with_in_lists(folded(bound.condition)))
             computed.append(plan.ComputedPath(path_of(node.table, index), keys, conditions, index.is_inverted))

@@ -17,9 +17,12 @@ from mynode.sql.partitions.definitions import check_index_attachment as check_in
 from mynode.sql.partitions.definitions import with_key as with_key
 from mynode.sql.partitions.definitions import written_out as written_out
 from mynode.sql.partitions.inheritance import follow_triggers as follow_triggers
+from mynode.sql.partitions.inheritance import inherited_from as inherited_from
 from mynode.sql.partitions.inheritance import names_below as names_below
 from mynode.sql.partitions.references import TreeReference as TreeReference
 from mynode.sql.partitions.references import referenced_leaves as referenced_leaves
+from mynode.sql.partitions.reindex import is_twin as is_twin
+from mynode.sql.partitions.reindex import plan_reindex as plan_reindex
 from mynode.sql.partitions.scan import with_partition_scans as with_partition_scans
 from mynode.sql.partitions.tree import node_of as node_of
 from mynode.sql.partitions.tree import whole_tree as whole_tree

@@ -13,13 +13,12 @@ from mynode.sql.binding.index_expressions import shown_keys
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.catalog.dependency_tables import named_objects
 from mynode.sql.catalog.filling import Filling
-from mynode.sql.catalog.fixed_tables import operator_class
+from mynode.sql.catalog.fixed_tables import HASHED_ENUMS, operator_class
 from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
 from mynode.sql.catalog.relation_tables import CLASS_OID
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.types import facts_of
 from mynode.sql.partitions.bounds import bound_text, constraint_text
-from mynode.sql.partitions.hashing import hash_of_key
 from mynode.sql.partitions.inheritance import indexes_of, inherited_trigger, is_complete, links
 from mynode.sql.partitions.tree import Node, forest
 from mynode.sql.partitions.tree import node_of as node_of
@@ -126,14 +125,16 @@ def amended(name: str, rows: Iterable[Row], objects: CatalogObjects) -> Iterator
 def _partitioned(objects: CatalogObjects) -> Iterator[Row]:
     for node in forest(objects.catalog).values():
         if not node.is_leaf:
-            columns, types = node.key_index.columns, node.key_types
+            columns, types, is_hash = node.key_index.columns, node.key_types, node.partitioning.strategy == "hash"
             yield (
                 objects.oid_of(node.table.key),
                 node.partitioning.strategy[0],
                 len(columns),
                 0 if node.default is None else objects.oid_of(node.default.table.key),
                 Vector(column.ordinal + 1 for column in columns),
-                Vector(operator_class("btree", type_, None) for type_ in types),
+                Vector(
+                    HASHED_ENUMS if is_hash and each.labels else operator_class("btree", each, None) for each in types
+                ),
                 Vector(facts_of(type_).collation for type_ in types),
                 ", ".join(node.key_index.expressions) or None,
             )
@@ -205,4 +206,4 @@ def hashed(oid: int, key: Row, objects: CatalogObjects) -> int:
     types = node_of(table, objects.catalog).key_types
     if len(key) != len(types):
         raise InvalidParameterValueError(f"the partition key has {len(types)} columns, but {len(key)} values are given")
-    return hash_of_key(key, types)
+    return node_of(table, objects.catalog).hash_of(key)

@@ -46,11 +46,11 @@ from mynode.sql.partitions.bounds import check_free, evaluated
 from mynode.sql.partitions.inheritance import copy_triggers, current, fits, indexes_of, inherit
 from mynode.sql.partitions.pruning import Pruning
 from mynode.sql.partitions.references import TreeReference as TreeReference
-from mynode.sql.partitions.tree import Node
+from mynode.sql.partitions.tree import Node, with_own_rules
 from mynode.sql.partitions.tree import node_of as node_of
 from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, walk
 from mynode.sql.schema import like
-from mynode.sql.schema.indexes import converts_inner_times, immutable
+from mynode.sql.schema.indexes import immutable
 from mynode.sql.schema.known_conditions import never_false, never_null
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
@@ -110,8 +110,6 @@ def with_key(table: Table, written: ast.PartitionBy) -> Table:
             value = ast.StoredExpression(ast.ColumnReference(None, value.name, value.position), quoted(value.name))
         message = "functions in partition key expression must be marked IMMUTABLE"
         text, bound = immutable(value, message, lambda node: bind_index_expression(node, table, row))
-        if converts_inner_times(bound):
-            raise InvalidObjectDefinitionError(message)
         used = columns_in(bound)
         if not used:
             raise InvalidObjectDefinitionError("cannot use constant expression as partition key")
@@ -127,7 +125,7 @@ def with_key(table: Table, written: ast.PartitionBy) -> Table:
                 f'data type {bound.type} has no default operator class for access method "{method}"'
             )
         keys.append(text)
-    return replace(table, partitioning=Partitioning(written.strategy, tuple(keys)))
+    return with_own_rules(replace(table, partitioning=Partitioning(written.strategy, tuple(keys))))
 
 
 def check_attachment(action: ast.AttachPartition | ast.DetachPartition, parent: Table, tables: TableNames) -> None:

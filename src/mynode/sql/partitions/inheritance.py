@@ -65,7 +65,7 @@ def _definition(part: Index | ForeignKey, table: Table) -> object:
     return (
         texts,
         part.deferrable,
-        replace(plain, columns=columns, included=(), condition=condition, is_constraint=False),
+        replace(plain, columns=columns, included=(), condition=condition, is_constraint=False, rules=()),
     )
 
 

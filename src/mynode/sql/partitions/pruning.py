@@ -80,6 +80,8 @@ class Pruning:
 
     def possible(self, evaluate: Evaluate) -> set[Node | None] | None:
         """The partitions for the keys that pass, and None for those without a partition. Returns None for all keys."""
+        if not self._node.has_own_rules:
+            return None
         found = self._by_tests(evaluate)
         for operands in self._alternatives:
             each = [operand.possible(evaluate) for operand in with_pauses(operands)]

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import cached_property
 from itertools import count
 from operator import itemgetter
@@ -29,10 +30,11 @@ from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Partitio
 from mynode.sql.binding.index_expressions import column_types
 from mynode.sql.binding.names import TableNames
 from mynode.sql.functions.late import current_additions
-from mynode.sql.partitions.hashing import hash_of_key
+from mynode.sql.partitions.hashing import has_new_hash, hash_of_key
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.key_codec import encode_value
+from mynode.values.rules import FUNCTIONS, own_rules
 from mynode.values.types import Row, SqlType, Value
 
 Span: TypeAlias = tuple[bytes, bytes]
@@ -104,7 +106,18 @@ class Node:
     @cached_property
     def key_index(self) -> Index:
         """The partition key as an index, which has the same kinds of columns."""
-        return key_index(self.table, self.partitioning.keys)
+        return replace(key_index(self.table, self.partitioning.keys), rules=self.partitioning.rules)
+
+    @cached_property
+    def has_own_rules(self) -> bool:
+        """Whether this node computes the keys by which the rows were placed (`binding.index_rules`)."""
+        return not self.key_index.has_rules or index_expressions().is_own(self.table, self.key_index)
+
+    @cached_property
+    def is_outdated(self) -> bool:
+        """Whether this node's rules may place a row in another partition than the one that has it."""
+        is_older = self.partitioning.strategy == "hash" and not self.partitioning.rules
+        return not self.has_own_rules or (is_older and any(map(has_new_hash, self.key_types)))
 
     @cached_property
     def key_types(self) -> list[SqlType]:
@@ -192,11 +205,15 @@ class Node:
 
     # --- routing ------------------------------------------------------------------------------------------------------
 
+    def hash_of(self, key: Row) -> int:
+        """The hash of a partition key."""
+        return hash_of_key(key, self.key_types, is_older=not self.partitioning.rules)
+
     def child_for(self, key: Row) -> Node | None:
         """The partition for this partition key, if there is one."""
         strategy = self.partitioning.strategy
         if strategy == "hash":
-            hashed = hash_of_key(key, self.key_types)
+            hashed = self.hash_of(key)
             found = (children.get(hashed % modulus) for modulus, children in self._remainders.items())
             return next(filter(None, found), None)
         if strategy == "list" or None not in key:
@@ -266,14 +283,22 @@ def with_partitions(table: Table, tables: TableNames) -> list[Table]:
 
 
 def key_index(table: Table, keys: Sequence[str]) -> Index:
-    """An index with the columns of a partition key. d7b95e6 had no partitions, so it never has the older meaning."""
+    """An index with the columns of a partition key."""
 
     def column(text: str) -> KeyColumn:
         tree = parse_stored_expression(text)
         ordinal = table.ordinal_of(tree.column) if isinstance(tree, ast.ColumnReference) else None
         return KeyColumn(EXPRESSION, expression=text) if ordinal is None else KeyColumn(ordinal)
 
-    return Index(NO_ID, "", tuple(map(column, keys)), searched_with=current_additions(), reads_escapes=True)
+    return Index(NO_ID, "", tuple(map(column, keys)), searched_with=current_additions())
+
+
+def with_own_rules(table: Table) -> Table:
+    """A partitioned table with the rules by which this node places rows."""
+    partitioning = table.partitioning or unreachable(f"{table.name} is partitioned")
+    index = key_index(table, partitioning.keys)
+    rules = index_expressions().rules(table, index) if index.has_rules else own_rules((FUNCTIONS,))
+    return replace(table, partitioning=replace(partitioning, rules=rules))
 
 
 def ordinals_in(source: Table, target: Table) -> list[int]:

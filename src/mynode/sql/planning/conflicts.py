@@ -7,7 +7,6 @@ means both `t_pkey` and `t_a_key`.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
 from mynode.base.sql_errors import (
     InvalidColumnReferenceError,
@@ -100,5 +99,5 @@ def _unique(table: Table, row: Sequence[PlanColumn]) -> dict[str, BoundIndex]:
     by_name = {} if key is None else {key.name: BoundIndex(tuple(ColumnValue(row[at]) for at in key.columns), None)}
     for index in table.indexes:
         if index.is_unique and index.is_ready:
-            by_name[index.name] = bound_index(table, replace(index, reads_escapes=True), row)  # as it is written
+            by_name[index.name] = bound_index(table, index, row)
     return by_name

@@ -19,6 +19,7 @@ from mynode.sql.routines.indexed import binding_index as binding_index
 from mynode.sql.routines.indexed import sandbox_of as sandbox_of
 from mynode.sql.routines.indexed import with_copies as with_copies
 from mynode.sql.routines.indexed import with_rebuilt_indexes as with_rebuilt_indexes
+from mynode.sql.routines.indexed import words_of_copies as words_of_copies
 from mynode.sql.routines.inlining import inline as inline
 from mynode.sql.routines.operators import bind_cast as bind_cast
 from mynode.sql.routines.operators import bind_operator as bind_operator

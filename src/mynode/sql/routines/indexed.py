@@ -47,7 +47,7 @@ from mynode.sql.routines.settings import WITHOUT_SESSION
 from mynode.storage.tree import Tree
 from mynode.values.datetimes import EPOCH_UTC
 from mynode.values.time_zones import session_zone, use_session_zone, zone_named
-from mynode.values.types import SqlType, is_user_defined
+from mynode.values.types import TIMESTAMPTZ, SqlType, is_user_defined
 
 _WORD: Final = re.compile(r"\w+")
 _KEPT_SANDBOXES: Final = 64
@@ -163,6 +163,13 @@ def routines_in_indexes(tables: Iterable[Table]) -> set[int]:
     """The ids of the routines of which the indexes of these tables have copies."""
     copies = (index.routine_copies for table in tables for index in table.indexes if index.routine_copies)
     return {routine.id for each in copies for routine in _decoded(each).routines}
+
+
+def words_of_copies(index: Index) -> set[str]:
+    """The words in the bodies of the index's routines, with `~` if they have it, and `timestamptz` for that type."""
+    copies = _decoded(index.routine_copies).routines
+    words = _words(*(each.body for each in copies)) | {"~" for each in copies if "~" in each.body}
+    return words | {"timestamptz" for each in copies if TIMESTAMPTZ.oid in each.types}
 
 
 def _renewed(index: Index, catalog: Catalog) -> bytes | None:

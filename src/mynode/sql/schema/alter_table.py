@@ -64,7 +64,7 @@ from mynode.sql.schema.generated import (
     with_generated,
     without_expression,
 )
-from mynode.sql.schema.indexes import change_expressions, unique_index, with_present_reals
+from mynode.sql.schema.indexes import change_expressions, unique_index
 from mynode.sql.schema.known_conditions import never_null
 from mynode.sql.schema.moving import move_table
 from mynode.sql.schema.operator_classes import with_checked_classes
@@ -79,7 +79,7 @@ from mynode.sql.schema.sequences import (
 from mynode.sql.schema.tables import define_check, define_column, key_ordinals
 from mynode.sql.schema.views import needs_key, uses_column
 from mynode.sql.syntax import ast
-from mynode.values.types import REAL, holds_the_same
+from mynode.values.types import holds_the_same
 
 _OF_MATERIALIZED: Final = (ast.RenameTable, ast.SetSchema, ast.RenameColumn, ast.SetColumnOption)
 
@@ -494,8 +494,6 @@ class _Alteration:
             each if each.method == "btree" else with_checked_classes(self._table, each, additions)
             for each in self._table.indexes
         )
-        if REAL in changed.type.parts():
-            indexes = tuple(with_present_reals(self._table, each) for each in indexes)
         self._table = replace(self._table, indexes=indexes)
 
     def _is_in_an_index_expression(self, ordinal: int) -> bool:

@@ -27,15 +27,13 @@ from mynode.relation.references import unique_ordinals
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
-from mynode.sql.binding import older_patterns
 from mynode.sql.binding.coercion import as_column
-from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, bound_index, column_names
+from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
 from mynode.sql.binding.late import extensions, ranges, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.functions.volatility import is_immutable
+from mynode.sql.functions.volatility import converts_times, is_immutable
 from mynode.sql.plan.expressions import Call, Expression, PlanColumn, walk
 from mynode.sql.plan.result import Notice
 from mynode.sql.schema import operator_classes, renaming
@@ -43,17 +41,13 @@ from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import bound_as_stored, for_storing
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.types import INTERVAL, TEXTS, TIMESTAMPTZ, is_stored
+from mynode.values.types import is_stored
 
 _INDEX: Final = "idx"
 _CONSTRAINT: Final = "key"
 _ONLY_EQUAL: Final = (
     "a GIN index finds only equal values of an ordinary type, and PostgreSQL would need btree_gin for it. For LIKE and "
     "similarity, use gin_trgm_ops of pg_trgm"
-)
-_SAME_ZONE: Final = (
-    "this index is right only while all sessions have the same time zone and interval style, and PostgreSQL would "
-    "refuse it. Index the times themselves, or convert them with AT TIME ZONE"
 )
 _MUTABLE_KEY: Final = "functions in index expression must be marked IMMUTABLE"
 _MUTABLE_CONDITION: Final = "functions in index predicate must be marked IMMUTABLE"
@@ -96,7 +90,6 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
         )
     draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included, method=statement.method)
     draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
-    draft = replace(draft, reads_escapes=draft.may_have_escapes)
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
     if any(uses_whole_row(text, table) for text in draft.expressions):
@@ -110,20 +103,7 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
         raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')
     if operator_classes.lacks_btree_gin(table, draft, tables.catalog.additions):
         tables.notices.append(Notice(_ONLY_EQUAL, "01000", "WARNING"))
-    bound = bound_index(table, draft, row)
-    if any(map(converts_inner_times, filter(None, (*bound.keys, bound.condition)))):
-        tables.notices.append(Notice(_SAME_ZONE, "01000", "WARNING"))
-    return with_present_reals(table, draft)
-
-
-def with_present_reals(table: Table, index: Index) -> Index:
-    """An index that is about to be built. It must not get the older text of a REAL (`older_patterns`)."""
-    if index.reads_escapes or not index.expressions:
-        return index
-    present, row = replace(index, reads_escapes=True), ColumnIds().of_table(table, table.name)
-    with older_patterns.older_reals():
-        older = bound_index(table, present, row)
-    return index if older == bound_index(table, present, row) else present
+    return draft
 
 
 def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]) -> KeyColumn:
@@ -164,28 +144,13 @@ def immutable(
         )
     bound = bind(written.expression)
     is_same = bound_as_stored(text, bind) == bound
-    calls = [node.function for node in walk(bound) if isinstance(node, Call)]
-    if not all(map(is_immutable, calls)):
+    calls = [(node.function, [each.type for each in node.arguments]) for node in walk(bound) if isinstance(node, Call)]
+    if any(not is_immutable(function) or converts_times(function, types) for function, types in calls):
         raise InvalidObjectDefinitionError(message)
     if not is_same:
         hint = "Write the constant with a time zone, such as '2026-01-01 00:00+01'."
         raise InvalidObjectDefinitionError(message, hint=hint)
     return text, bound
-
-
-def converts_inner_times(expression: Expression) -> bool:
-    """Whether it needs the session's zone or interval style in a way that `immutable` allows, as d7b95e6 did."""
-    return any(_converts_inner_times(node) for node in walk(expression) if isinstance(node, Call))
-
-
-def _converts_inner_times(call: Call) -> bool:
-    name = call.function.name
-    if call.function.routine is not None or not name.startswith((CAST_SYMBOL, "quote_literal", "quote_nullable")):
-        return call.function.routine is None and name.endswith("_tz")
-    before, after = ([part.base for part in each.type.parts()] for each in (call.arguments[0], call))
-    has_texts = any(each in TEXTS for each in (*before, *after))
-    changing = (TIMESTAMPTZ, INTERVAL) if has_texts else (TIMESTAMPTZ,)
-    return any(before.count(type_) != after.count(type_) for type_ in changing)
 
 
 def uses_whole_row(text: str, table: Table) -> bool:

@@ -16,7 +16,7 @@ from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import ForeignKey, Table
 from mynode.sql import plan
-from mynode.sql.binding.late import extensions, inverted, large_objects, materialized, partitions, policies, routines
+from mynode.sql.binding.late import extensions, large_objects, materialized, partitions, policies, routines
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -72,7 +72,7 @@ class Planner:
                     self._tables.find_stored(name)
                 return plan.Nothing(command)
             case ast.Reindex():
-                return inverted.plan_reindex(statement, self._tables)
+                return partitions.plan_reindex(statement, self._tables)
             case ast.LockTable():
                 return lock_tables(statement, self._tables)
             case ast.SetConstraints(names, deferred):

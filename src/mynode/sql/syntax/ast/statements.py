@@ -329,6 +329,7 @@ class Reindex(Located):
     kind: str
     name: TableName
     position: int
+    is_concurrent: bool = False
 
 
 class Maintain(Located):

@@ -109,16 +109,18 @@ def _parse_options(cursor: Cursor, command: str) -> set[str]:
 def parse_reindex(cursor: Cursor) -> ast.Reindex:
     """`REINDEX [(options)] {INDEX | TABLE | SCHEMA | DATABASE | SYSTEM} [CONCURRENTLY] name`."""
     position = cursor.advance().position
+    is_concurrent = False
     if cursor.accept("("):
         while cursor.symbol not in (")", END):
-            cursor.advance()
+            if cursor.advance().value == "concurrently":
+                is_concurrent = str(cursor.token.value).lower() not in ("false", "off", "0")
         cursor.expect(")")
     kind = cursor.token.value
     if kind not in ("index", "table", "schema", "database", "system"):
         raise cursor.error("INDEX", "TABLE", "SCHEMA", "DATABASE", "SYSTEM")
     cursor.advance()
-    cursor.accept("CONCURRENTLY")
-    return ast.Reindex(kind, parse_table(cursor), position)
+    is_concurrent |= bool(cursor.accept("CONCURRENTLY"))
+    return ast.Reindex(kind, parse_table(cursor), position, is_concurrent)
 
 
 _OPTIONS: Final = frozenset({"FULL", "FREEZE", "VERBOSE", "ANALYZE", "ANALYSE"})

@@ -379,6 +379,13 @@ class PeerFrame(betterproto2.Message):
     The newest format that the sender reads; see mynode/base/versions.py. Programs with only format 1 send 0.
     """
 
+    rules: "dict[str, str]" = betterproto2.field(
+        9, betterproto2.TYPE_MAP, map_meta=betterproto2.map_meta(betterproto2.TYPE_STRING, betterproto2.TYPE_STRING)
+    )
+    """
+    The versions of the rules by which the sender computes index entries; see mynode/values/rules.py.
+    """
+
 
 default_message_pool.register_message("mynode.v1", "PeerFrame", PeerFrame)
 

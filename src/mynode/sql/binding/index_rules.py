@@ -1,0 +1,146 @@
+"""Which rules (`values.rules`) an index or a partition key depends on, and what a node with other rules may do.
+
+Invariants:
+- A node reads an index, or skips a partition, only if the recorded rules are its own.
+- While another member may rely on recorded rules that are not this node's, this node computes no entry and no
+  partition. Once nobody relies on them, it writes by its own rules, until the migration or REINDEX has rebuilt all.
+
+Releases before 0.4.0 recorded nothing. The migration rebuilds all their indexes with expressions. Until then, those
+that only use rules of which all nodes of f7b6e3a had today's version stay in use.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+from typing import Final
+from zoneinfo import ZoneInfo
+
+from mynode.base.sql_errors import PrerequisiteStateError, SqlError
+from mynode.mvcc.cluster_version import OLDER_MEMBERS, named_nodes
+from mynode.relation.computed import Compute
+from mynode.relation.schema import Index, Table
+from mynode.sql.binding.index_expressions import BoundIndex
+from mynode.sql.binding.late import routines
+from mynode.sql.binding.session_context import as_stored
+from mynode.sql.functions.volatility import converts_times
+from mynode.sql.plan.expressions import Call, Constant, Expression, walk
+from mynode.values import rules
+from mynode.values.rules import Rules, differing, own_rules
+from mynode.values.time_zones import zone_named
+from mynode.values.types import BPCHAR, FLOAT, INTERVAL, REAL, TEXTS, Category, Row
+
+_PATTERNS: Final = (rules.REGULAR_EXPRESSIONS, rules.UNICODE)
+_BY_NAMES: Final = {
+    """~ ~* !~ !~* similar regexp_count regexp_instr regexp_like regexp_match regexp_matches regexp_replace
+    regexp_split_to_array regexp_split_to_table regexp_substr substring like_regex""": _PATTERNS,
+    """to_tsvector json_to_tsvector jsonb_to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery
+    ts_headline ts_lexize""": (rules.STEMMERS, rules.UNICODE),
+    "initcap normalize parse_ident quote_ident unaccent show_trgm similarity": (rules.UNICODE,),
+    """^ acos acosd acosh asin asind asinh atan atan2 atan2d atand atanh cbrt cos cosd cosh cot cotd exp ln log log10
+    pow power sin sind sinh tan tand tanh""": (rules.MATHEMATICS,),
+}
+_BY_NAME: Final = {name: subjects for names, subjects in _BY_NAMES.items() for name in names.split()}
+"""The subjects that a function, an operator or a word of SQL may need."""
+_WORDS_OF_ZONES: Final = ("zone", "timezone", "timestamptz", "make_timestamptz", "to_timestamp", "execute")
+"""A body is resolved only when it runs, so its words must tell what it may need."""
+_SAME_IN_OLDER_RELEASES: Final = {rules.STEMMERS: "2.2.0", rules.UNICODE: "17.0.0", rules.FUNCTIONS: "1"}
+_SESSION: Final = "settings of sessions"
+"""Older releases allowed some casts that depend on them. Such an index is computed in UTC, and no query can use it."""
+
+
+def rules_of(index: Index, bound: BoundIndex) -> Rules:
+    """What the index must record if this node builds it."""
+    return own_rules(_subjects(index, bound)) if index.has_rules else ()
+
+
+def other_rules(index: Index, bound: BoundIndex) -> frozenset[str]:
+    """The subjects in which the rules of its entries may differ from this node's."""
+    if index.rules or not index.has_rules:
+        return differing(index.rules)
+    unknown = _subjects(index, bound) - {rules.MATHEMATICS}  # A node keeps its machine when it is upgraded.
+    return differing(tuple((subject, _SAME_IN_OLDER_RELEASES.get(subject, "unknown")) for subject in unknown))
+
+
+def is_readable(index: Index, bound: BoundIndex) -> bool:
+    """Whether queries on this node can rely on the index."""
+    return not other_rules(index, bound) and _SESSION not in dict(index.rules)
+
+
+def guarded(table: Table, index: Index, bound: BoundIndex, compute: Compute) -> Compute:
+    """`compute`, which raises `PrerequisiteStateError` instead if its results could mislead another node."""
+    if _SESSION in _subjects(index, bound):
+        compute = partial(_in_stored_session, compute)
+    if not (subjects := other_rules(index, bound)):
+        return compute
+
+    def checked(row: Row) -> Row | None:
+        if others := OLDER_MEMBERS.get()(subjects if index.rules else ()):
+            what = f'index "{index.name}"' if index.name else "the partition key"
+            raise PrerequisiteStateError(
+                f'{what} of table "{table.name}" was built with other rules than this node has',
+                detail=f"They differ in: {', '.join(sorted(subjects))}. They may be those of {named_nodes(others)}.",
+                hint="Write through another node, or run the same version on all nodes, which then rebuild it.",
+            )
+        return compute(row)
+
+    return checked
+
+
+def _in_stored_session(compute: Compute, row: Row) -> Row | None:
+    with as_stored(in_utc=True):
+        return compute(row)
+
+
+def _subjects(index: Index, bound: BoundIndex) -> set[str]:
+    found = {rules.FUNCTIONS}
+    if index.has_trigrams:
+        found.add(rules.UNICODE)
+    for word in routines.words_of_copies(index) if index.routine_copies else ():
+        found.update((rules.TIME_ZONES,) if word in _WORDS_OF_ZONES else _BY_NAME.get(word, ()))
+    for part in filter(None, (*bound.keys, bound.condition)):
+        for node in walk(part):
+            if isinstance(node, Call) and node.function.routine is None:
+                found.update(_of_call(node))
+    return found
+
+
+def _of_call(call: Call) -> Iterator[str]:
+    function, types = call.function, [argument.type for argument in call.arguments]
+    name = function.name.partition(" ")[0]
+    if name == "timezone":
+        yield from _of_zone(call.arguments[0])
+    elif name in ("@?", "@@") or name.startswith("jsonb_path_"):
+        path = call.arguments[1]
+        if path.type.name == "jsonpath" and (not isinstance(path, Constant) or "like_regex" in str(path.value)):
+            yield from _PATTERNS
+    elif (subjects := _BY_NAME.get(name, ())) == (rules.MATHEMATICS,):
+        yield from subjects if function.result is FLOAT else ()
+    elif subjects != _PATTERNS or (len(types) > 1 and types[1].category is not Category.NUMBER):
+        yield from subjects
+    if function.extension == "pg_trgm":
+        yield rules.UNICODE
+    if converts_times(function, types):
+        yield _SESSION
+    is_comparison = function.is_operator and name in ("=", "<>", "<", "<=", ">", ">=")
+    if not is_comparison and any(
+        part.base is BPCHAR or part.collation is not None or (part.base is REAL and function.result.base in TEXTS)
+        for type_ in types
+        for part in type_.parts()
+    ):
+        yield rules.TEXTS_OF_TYPES
+
+
+def _of_zone(name: Expression) -> Iterator[str]:
+    if name.type.base is INTERVAL:
+        return
+    if not isinstance(name, Constant):
+        yield rules.TIME_ZONES
+        return
+    try:
+        zone = zone_named(str(name.value))
+    except SqlError:  # It may be known to a later release.
+        yield rules.TIME_ZONES
+        return
+    if isinstance(zone, ZoneInfo):
+        yield rules.of_zone(zone.key)

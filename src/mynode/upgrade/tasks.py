@@ -1,0 +1,19 @@
+"""What a step of the `migration` returns."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Task(NamedTuple):
+    """One conversion.
+
+    Attributes:
+        subject: the object, as the operator reads it, such as `index public.by_day`.
+        sql: a statement without rows, which the superuser runs in the object's database.
+        rules: the task waits until all members have the same versions of these subjects (`values.rules`).
+    """
+
+    subject: str
+    sql: str
+    rules: frozenset[str] = frozenset()
