@@ -14,6 +14,8 @@ TABLES = (
     "INSERT INTO t VALUES (8, 80), (9, 90)",
     "INSERT INTO child VALUES (1, 8)",
     "INSERT INTO late VALUES (9, 1)",
+    "CREATE TABLE parts (id INTEGER) PARTITION BY RANGE (id)",
+    "CREATE TABLE low PARTITION OF parts DEFAULT",
     "CREATE FUNCTION total() RETURNS BIGINT LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT sum(n) FROM t); END'",
 )
 LEVELS = "read committed", "serializable"
@@ -33,6 +35,8 @@ WAITS = [
         "INSERT INTO t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET n = 12 WHERE t.n = 11 RETURNING n",
         [12],
     ),
+    ("UPDATE t SET note = 'x' WHERE id = 1", "INSERT INTO t VALUES (3, 10)", "23505"),
+    ("LOCK low IN SHARE MODE; INSERT INTO parts VALUES (1)", "DELETE FROM parts RETURNING id", [1]),
     ("DELETE FROM child", "DELETE FROM t WHERE id = 8 RETURNING id", [8]),
     ("DELETE FROM child", "UPDATE t SET id = 7 WHERE id = 8 RETURNING id", [7]),
     ("DELETE FROM late", "SET CONSTRAINTS ALL IMMEDIATE; DELETE FROM t WHERE id = 9 RETURNING id", [9]),
@@ -48,7 +52,7 @@ WAITS = [
     ("LOCK t; UPDATE t SET n = n + 1", "INSERT INTO late (n) SELECT sum(n) FROM t RETURNING n", [204]),
     ("LOCK t; UPDATE t SET n = n + 1", "INSERT INTO late (n) VALUES (total()) RETURNING n", [204]),
 ]
-RESET = "TRUNCATE t, child, late", *(sql for sql in TABLES if sql.startswith("INSERT"))
+RESET = "TRUNCATE t, child, late, parts", *(sql for sql in TABLES if sql.startswith("INSERT"))
 
 
 @pytest.mark.parametrize("level", LEVELS)
@@ -68,6 +72,7 @@ async def test_an_answer_waits_for_the_transaction_that_changes_it(nursery, auto
 async def test_a_skipped_row_neither_waits_for_its_locks_nor_gets_one(nursery, autojump_clock, level, begin):
     async with users(nursery, *TABLES, level=level) as (_, (a, b, _)):
         await a("BEGIN", "SELECT FROM t FOR UPDATE")
+        assert await b("INSERT INTO t VALUES (1, 11)", within_s=1) == "23505"
         assert await b(*begin, SKIPPING, within_s=1) == []
         assert await a("DELETE FROM t WHERE id = 1", "COMMIT", within_s=1) == []
 

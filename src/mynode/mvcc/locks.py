@@ -182,7 +182,7 @@ class LockNotes(Struct):
         keeps_view: whether the statement fails if what it has read changes, instead of running again.
         intents: the tables in which it looks for rows to change or to lock, with the modes that this needs.
         uses: tables with modes: ACCESS SHARE if it reads them, ROW EXCLUSIVE if it may insert rows, and ROW SHARE if
-            the parent of a foreign key is missing there.
+            it looks for the other end of a foreign key there.
         awaited: the rows on whose existence its answer depends. Beyond `limits.MAX_ROW_LOCKS`, their tables.
         wanted: the locks that it needs beyond those on the rows that it writes.
         whole: the tables in which it needs more than `limits.MAX_ROW_LOCKS` allows, with the modes of these rows.
@@ -194,6 +194,7 @@ class LockNotes(Struct):
         reads_exactly: whether the read set must end at the last row that was used, because any later one can conflict.
         builds_online: whether the session builds an index of a big table in batches, while others write to it.
         are_ignored: whether nobody will ask for these locks, as for a plain query in a transaction.
+        is_read_only: whether a routine or `set_config` has made the transaction READ ONLY during the statement.
         is_copy: whether it inserts rows of a COPY.
         loaded: the tables that earlier statements have made loaded; see `transactions.loads`.
         statements: how many statements have begun; functions and triggers run more than one.
@@ -210,7 +211,7 @@ class LockNotes(Struct):
     recheck: Recheck | None = None
     open_newest: Callable[[], ReadView] | None = None
     intents: Mapping[bytes, Modes] = _NO_LOCKS
-    uses: frozenset[tuple[bytes, Modes]] = frozenset()
+    uses: frozenset[tuple[bytes, Modes]] | set[tuple[bytes, Modes]] = frozenset()
     awaited: dict[bytes, None] | None = None
     wanted: Locks = {}
     whole: Locks = {}
@@ -223,6 +224,7 @@ class LockNotes(Struct):
     reads_exactly: bool = False
     builds_online: bool = False
     are_ignored: bool = False
+    is_read_only: bool = False
     is_copy: bool = False
     loaded: Set[bytes] = frozenset()
     statements: int = 0
@@ -260,6 +262,12 @@ class LockNotes(Struct):
         else:
             for key in keys:
                 self.need(key, modes)
+
+    def use(self, table: bytes, modes: Modes) -> None:
+        """Add to `uses`, which may be that of a plan so far."""
+        if not isinstance(uses := self.uses, set):
+            uses = self.uses = set(uses)
+        uses.add((table, modes))
 
     def wait_for(self, key: bytes) -> None:
         """Note that the answer is not final while another transaction has changed this row."""

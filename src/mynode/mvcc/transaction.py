@@ -149,7 +149,7 @@ class Transaction:
 
         A command that changes nothing that others can read `is_harmless`, and fails only for the second reason.
         """
-        if not self.record_reads or (self.is_read_only and not is_harmless):
+        if not self.record_reads or ((self.is_read_only or self.notes.is_read_only) and not is_harmless):
             raise ReadOnlyTransactionError(f"cannot execute {command} in a read-only transaction")
 
     def check_may_change_rows(self, command: str) -> None:
@@ -251,10 +251,13 @@ class Transaction:
         if self.writes.find(key) is None:
             self.notes.need(key, FOR_KEY_SHARE)
 
-    def is_in_the_way(self, row_key: bytes) -> None:
-        """Note that the statement skips or refuses something because this row exists. It waits for the row's writer."""
-        if self.writes.find(row_key) is None:
-            self.notes.wait_for(row_key)
+    def is_in_the_way(self, key: bytes) -> None:
+        """Note that the statement skips or refuses something because this row or entry exists.
+
+        It waits for whoever has written the key. Its read of the key is then no reason for a lock or a guard.
+        """
+        if self.writes.find(key) is None:
+            self.notes.wait_for(key)
 
     def has_written_in(self, low: bytes, high: bytes) -> bool:
         """Whether it may have written a key with low <= key < high."""

@@ -24,7 +24,7 @@ from mynode.base.limits import MAX_KEY_BYTES
 from mynode.base.pausing import with_pauses
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
-from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_UPDATE, Modes
+from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_UPDATE, Modes
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, IndexExpressions, RowTerms, index_expressions
@@ -222,10 +222,11 @@ class IndexEntries:
     def _add(self, transaction: Transaction, row: Row, row_key: bytes) -> bool:
         key = self._key(row, row_key)
         if self.index.is_unique:
-            is_taken = transaction.get(key) not in (None, row_key)
-            transaction.notes.need(key, FOR_KEY_SHARE if is_taken else FOR_NO_KEY_UPDATE)
-            if is_taken:
+            if (other := transaction.get(key)) is not None and other != row_key:
+                transaction.is_in_the_way(key)
+                transaction.is_in_the_way(other)
                 return False
+            transaction.notes.need(key, FOR_NO_KEY_UPDATE)
         transaction.put(key, row_key)
         return True
 

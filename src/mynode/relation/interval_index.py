@@ -260,7 +260,7 @@ class _Overlapping(Frozen):
 def _relied_on(transaction: Transaction, row_key: bytes) -> bytes:
     """Wait for whoever is changing the row that excludes a new one."""
     transaction.get(row_key)
-    transaction.notes.ask(row_key, FOR_SHARE)
+    transaction.is_in_the_way(row_key)
     return row_key
 
 

@@ -192,7 +192,7 @@ class Reference:
                 row[ordinal] = value
             found = self._index.has(transaction, tuple(row), locks=True)
         if not found:  # Whoever has locked the whole table may be adding the row.
-            transaction.notes.uses |= {(self.parent.low, ROW_SHARE)}
+            transaction.notes.use(self.parent.low, ROW_SHARE)
         return found
 
     def first_child(self, transaction: Transaction, wanted: Mapping[Row, object]) -> Row | None:
@@ -205,6 +205,7 @@ class Reference:
 
     def children(self, transaction: Transaction, wanted: Mapping[Row, object]) -> Iterator[tuple[bytes, Row]]:
         """The keys and rows of the children that refer to a parent with one of the `wanted` values."""
+        transaction.notes.use(self.child.low, ROW_SHARE)
         if self._path is None:
             yield from self._scanned(transaction, frozenset(wanted))
             return

@@ -17,7 +17,7 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlError, UniqueViolationError
 from mynode.mvcc import row_versions
-from mynode.mvcc.locks import FOR_KEY_SHARE, FOR_UPDATE
+from mynode.mvcc.locks import FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import decode_relation, encode_table
@@ -103,7 +103,7 @@ class TableRows:
         """
         key = self.key_of(row)
         if transaction.get(key) is not None:
-            transaction.notes.need(key, FOR_KEY_SHARE)  # The row may be about to go.
+            transaction.is_in_the_way(key)
             raise self._duplicate(row)
         if transaction.writes.find(key):  # The write will no longer show that a row was deleted here.
             transaction.notes.need(key, FOR_UPDATE)

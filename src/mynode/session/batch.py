@@ -58,7 +58,7 @@ from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
-from mynode.mvcc.keyspace import ROWS, TABLE_BYTES
+from mynode.mvcc.keyspace import ROWS, TABLE_BYTES, table_of
 from mynode.mvcc.locks import ACCESS_SHARE, AWAIT, NOWAIT, ROW_EXCLUSIVE, LockNotes, Locks
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
@@ -393,7 +393,7 @@ class Batch:
         notes = self._transaction.notes
         locks = [*notes.intents.items(), *notes.uses]
         for key in notes.awaited or ():
-            locks += (key, AWAIT), (key[:TABLE_BYTES], ROW_EXCLUSIVE)
+            locks += (key, AWAIT), (table_of(key), ROW_EXCLUSIVE)
         if not has_written:
             locks += [(key, modes) for key, modes in notes.wanted.items() if not modes & NOWAIT]
         if must_wait(session, self._members, self._transaction.view, locks, has_written):

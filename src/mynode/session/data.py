@@ -35,6 +35,7 @@ from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MI
 from mynode.base.measures import Measures
 from mynode.base.pausing import in_place
 from mynode.base.sql_errors import (
+    ActiveTransactionError,
     CannotChangeSettingError,
     NoActiveTransactionError,
     UndefinedSettingError,
@@ -539,7 +540,7 @@ class SessionData:
             AUTHORIZATION: self.identity.user,
             IN_HOT_STANDBY: "on" if is_standby else "off",
             ISOLATION: self.isolation,
-            READ_ONLY: "on" if is_read_only else "off",
+            READ_ONLY: "on" if is_read_only else self.state.settings.get(READ_ONLY),
         }
 
     def get(self, name: str, position: int | None = None) -> str:
@@ -561,7 +562,9 @@ class SessionData:
         settings = self.state.settings
         if name in (ISOLATION, READ_ONLY):
             value = read_value(name, text, position) or settings.get(f"default_{name}")
-            if self.block is not None:
+            if name == READ_ONLY and (self.block is None or settings.get(READ_ONLY) == "on"):
+                self._set_read_only(value)
+            elif self.block is not None:
                 self.block.set_modes(*((value, None) if name == ISOLATION else (None, value == "on")))
             return value
         if name == AUTHORIZATION:
@@ -576,11 +579,22 @@ class SessionData:
             self._own_names |= {name}
         return settings.get(name) if "." in name else self.get(name)
 
+    def _set_read_only(self, value: str) -> None:
+        """READ ONLY for a statement outside a transaction block, or for a routine with a SET clause."""
+        settings = self.state.settings
+        if value == "on":
+            self.use(settings.set(READ_ONLY, value, local=True))
+        elif settings.get(READ_ONLY) == "on":
+            raise ActiveTransactionError("transaction read-write mode must be set before any query")
+
     @contextmanager
     def clause(self, name: str, text: str, catalog: Catalog) -> Iterator[None]:
         """See `SessionSettings.clause`."""
         before, names = self.state.settings, (name, ROLE) if name == AUTHORIZATION else (name,)
-        self.set(name, text, local=True, catalog=catalog)
+        if name == READ_ONLY:
+            self._set_read_only(read_value(name, text, None) or "off")
+        else:
+            self.set(name, text, local=True, catalog=catalog)
         self.use(self.state.settings.in_clause(names))
         try:
             yield

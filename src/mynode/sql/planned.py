@@ -18,7 +18,7 @@ from mynode.relation.catalog import Catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
 from mynode.relation.keys import routine_record_key, row_prefix, table_record_key
 from mynode.relation.names import RelationKey
-from mynode.relation.roles import INSERT, SELECT
+from mynode.relation.roles import INSERT
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import Table, View
@@ -254,7 +254,6 @@ def plan_statement(
 def _uses(tables: TableNames, *, may_insert: bool) -> frozenset[tuple[bytes, Modes]]:
     """The privileges tell the tables that a statement names from those that only its foreign keys lead to."""
     named = [(need.object, need.privilege) for need in tables.needs.values() if isinstance(need.object, Table)]
-    named += [(table, SELECT) for table in tables.used.values() if table.partition is not None]
     return frozenset(
         (row_prefix(table.id), ROW_EXCLUSIVE if may_insert and privilege == INSERT else ACCESS_SHARE)
         for table, privilege in named

@@ -154,8 +154,10 @@ class PreparedStatement:
         notes.statements += 1
         if self._intents and notes.intents is not self._intents:
             notes.intents = {**notes.intents, **self._intents} if notes.intents else self._intents
-        if not self.uses <= notes.uses:
-            notes.uses = notes.uses | self.uses if notes.uses else self.uses
+        if not notes.uses:
+            notes.uses = self.uses
+        elif not self.uses <= notes.uses:
+            notes.uses = {*notes.uses, *self.uses}
         self._enter(context)
         context.parameters = self._convert(context.parameters)
         return self._execute(context) if identity() is FIRST_IDENTITY else _discreetly(self._execute, context)

@@ -35,8 +35,10 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Mapping, Set
 from dataclasses import replace
-from itertools import chain
+from itertools import chain, filterfalse
 from typing import Final, TypeAlias
+
+from msgspec import structs
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_COPIED_LOCKS, MAX_ROW_LOCKS
@@ -185,6 +187,9 @@ def needs_of(
                 records[key] = value
     guarded = None if statement.records_searches else statement.reads
     if guarded is not None:
+        if notes.awaited:
+            others = filterfalse(notes.awaited.__contains__, guarded.keys)
+            guarded = structs.replace(guarded, keys=dict.fromkeys(others))
         rows.update((key, FOR_SHARE) for key in with_pauses(guarded.keys) if key not in rows and is_of_table(key))
         for low in [low for low, _ in guarded.ranges] + [each.low for each in notes.predicates]:
             if is_of_table(low):

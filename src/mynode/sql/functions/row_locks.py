@@ -17,7 +17,9 @@ class _Context(Protocol):
     transaction: Transaction
 
 
-def _is_free(conflicts: Modes, context: _Context, key: bytes) -> bool:
+def _is_free(conflicts: Modes, context: _Context, key: bytes | None) -> bool:
+    if key is None:  # An outer join has found no row.
+        return True
     notes = context.transaction.notes
     notes.skips_locked = True
     if key in notes.busy or (notes.claimed is not None and notes.claimed(context.transaction.view, key) & conflicts):
@@ -26,22 +28,27 @@ def _is_free(conflicts: Modes, context: _Context, key: bytes) -> bool:
     return True
 
 
-def _lock(context: _Context, key: bytes, table: str, clause: str) -> bool:
+def _lock(context: _Context, key: bytes | None, table: str, clause: str) -> bool:
     transaction = context.transaction
     mode = clause.removesuffix(" NOWAIT").removesuffix(" SKIP LOCKED")
     transaction.check_writable(f"SELECT FOR {mode}", is_harmless=True)
     if mode != clause and key in transaction.notes.busy:
         raise LockNotAvailableError(f'could not obtain lock on row in relation "{table}"')
-    transaction.notes.ask(key, ROW_MODES[mode] | (0 if mode == clause else NOWAIT))
+    if key is not None:
+        transaction.notes.ask(key, ROW_MODES[mode] | (0 if mode == clause else NOWAIT))
     return True
 
 
 IS_FREE: Final = {
-    name: Function("row_is_free", (BYTEA,), BOOLEAN, partial(_is_free, CONFLICTS[mode]), takes_context=True)
+    name: Function(
+        "row_is_free", (BYTEA,), BOOLEAN, partial(_is_free, CONFLICTS[mode]), strict=False, takes_context=True
+    )
     for name, mode in ROW_MODES.items()
 }
 """By the words after FOR: whether SKIP LOCKED keeps the row with this key."""
-LOCK_ROW: Final = Function("lock_row", (BYTEA, TEXT, TEXT), BOOLEAN, _lock, takes_context=True, volatile=True)
+LOCK_ROW: Final = Function(
+    "lock_row", (BYTEA, TEXT, TEXT), BOOLEAN, _lock, strict=False, takes_context=True, volatile=True
+)
 """Notes the lock on the row with this key, in this table, that the words after FOR ask for. Always true."""
 LOCK_FOR_OUTER: Final = replace(LOCK_ROW)
 """The same in a view or sub-query, if the query around it may take over the call."""

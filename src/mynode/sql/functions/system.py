@@ -27,6 +27,8 @@ from mynode.sql.functions.function import Function
 from mynode.values.time_zones import session_zone, to_local
 from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row, SqlType
 
+_READ_ONLY: Final = "transaction_read_only"
+
 
 @dataclass(slots=True)
 class Segment:
@@ -214,6 +216,13 @@ HAS_SET: Final = "has set"
 """A key in `ExecutionContext.kept` once the statement has called `set_config`."""
 
 
+def follow_read_only(context: SystemContext) -> None:
+    """Let READ ONLY hold at once for a statement that has set it. A plain query cannot write anyway."""
+    notes = context.transaction.notes
+    if context.transaction.record_reads and not notes.are_ignored:
+        notes.is_read_only = settings_of(context).get(_READ_ONLY) == "on"
+
+
 def _set_config(context: SystemContext, name: str | None, text: str | None, is_local: bool | None) -> str:
     """A NULL value means RESET."""
     if name is None:
@@ -222,7 +231,10 @@ def _set_config(context: SystemContext, name: str | None, text: str | None, is_l
     catalog = context.catalog() if name in ("role", "session_authorization", "session_replication_role") else None
     context.forget_results()
     context.kept[HAS_SET] = True
-    return settings_of(context).set(name, text, local=bool(is_local), catalog=catalog)
+    value = settings_of(context).set(name, text, local=bool(is_local), catalog=catalog)
+    if name == _READ_ONLY:
+        follow_read_only(context)
+    return value
 
 
 def _reload(context: SystemContext) -> bool:

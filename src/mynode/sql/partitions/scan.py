@@ -20,6 +20,8 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
+from mynode.mvcc.locks import ACCESS_SHARE, Modes
+from mynode.relation.keys import row_prefix
 from mynode.relation.paths import AccessPath, access_paths, primary_path
 from mynode.relation.schema import KeyColumn, Table
 from mynode.sql import plan
@@ -99,6 +101,11 @@ class PartitionScans:
         leaves = self._leaves(self._root, lambda value: (value.value,) if isinstance(value, Constant) else ())
         return list(map(self._plan, leaves))
 
+    def _modes(self, context: ExecutionContext) -> Modes:
+        """The lock that a scanned partition needs: that of the partitioned table."""
+        intended = context.transaction.notes.intents.get(row_prefix(self._root.table.id)) if self._scan.is_locked else 0
+        return intended or ACCESS_SHARE
+
     def operator(
         self, build: Callable[[plan.QueryNode, Table], Batches], first_rows: FirstRows = usual_first_rows
     ) -> Batches:
@@ -111,6 +118,7 @@ class PartitionScans:
             if leaf not in built:
                 built[leaf] = build(self._plan(leaf), leaf.table)
             read_definition(leaf.table, context.transaction)
+            context.transaction.notes.use(row_prefix(leaf.table.id), self._modes(context))
             yield from built[leaf](context)
 
         def run(context: ExecutionContext) -> Iterator[list[Row]]:

@@ -117,7 +117,7 @@ def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[Lock
                 "FOR UPDATE cannot be applied to the nullable side of an outer join", position=name.position
             )
     found: list[LockedRows] = []
-    for name_in_from, source in ((each.name, source) for each in scope.sources for source in _always_there(each)):
+    for name_in_from, source in ((each.name, source) for each in scope.sources for source in _with_hidden(each)):
         clauses = clauses_for(query.locking, name_in_from)
         if clauses and source.row_key is not None:
             table = next(table for table in tables.used.values() if table.oid == source.oid)
@@ -133,9 +133,12 @@ def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[Lock
     return found
 
 
-def _always_there(source: Source) -> list[Source]:
-    """The source and those that it hides, except on the optional side of an outer join."""
-    return [] if source.optional else [source, *chain.from_iterable(map(_always_there, source.joined))]
+def _with_hidden(source: Source) -> list[Source]:
+    """The source and those that it hides. On the optional side of an outer join, their keys can be NULL."""
+    hidden = list(chain.from_iterable(map(_with_hidden, source.joined)))
+    if source.optional:
+        hidden = [replace(each, row_key=each.row_key and replace(each.row_key, nullable=True)) for each in hidden]
+    return [source, *hidden]
 
 
 def free_rows(node: plan.QueryNode, locked: Sequence[LockedRows]) -> plan.QueryNode:

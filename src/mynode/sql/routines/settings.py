@@ -20,6 +20,7 @@ from mynode.relation.names import (
 from mynode.relation.roles import DEFINER, identity, use_identity
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.system import follow_read_only
 from mynode.sql.plan.result import Completion
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
@@ -51,6 +52,7 @@ def refresh(context: ExecutionContext) -> None:
     if context.settings is not None:
         who = identity()
         context.settings.set_variables()
+        follow_read_only(context)
         if who.login_id == DEFINER:
             use_identity(who)
             use_search_path(for_role(search_path(), who.role))
