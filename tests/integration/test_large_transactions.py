@@ -13,6 +13,7 @@ from mynode.machine.commands import FoldCommand, StageCommand, TransactionComman
 from mynode.mvcc import keyspace
 from mynode.relation.index_check import check_indexes
 from mynode.session.api import CancelRequest, short_id
+from mynode.transactions.load_probes import LoadProbes
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.crowd import watch_shortcut
 
@@ -132,6 +133,13 @@ async def test_loads_with_interleaved_keys_do_not_wait_for_each_other(autojump_c
         assert await one.execute(TOTALS) == [(2 * ROWS, 2 * ROWS + 2)]
 
 
+@pytest.fixture
+def lost_probes(monkeypatch):
+    """Validation alone must keep a load and other writers apart."""
+    monkeypatch.setattr(LoadProbes, "holds_back", lambda *_: False)
+
+
+@pytest.mark.usefixtures("lost_probes")
 @pytest.mark.parametrize(("row", "key", "loser"), [(f"{ROWS}, -1", "t_pkey", 0), ("-1, 0", "t_u_key", 1)])
 async def test_of_a_load_and_another_writer_of_its_key_the_second_commit_fails(autojump_clock, row, key, loser):
     async with three_nodes("read committed") as (_, *clients):
@@ -144,6 +152,7 @@ async def test_of_a_load_and_another_writer_of_its_key_the_second_commit_fails(a
         assert await clients[loser].execute(TOTALS) == [(ROWS if loser else 1, 0)]
 
 
+@pytest.mark.usefixtures("lost_probes")
 async def test_a_load_does_not_find_its_row_by_the_entry_of_another_writer_of_its_key(autojump_clock):
     async with three_nodes("read committed") as (_, one, other):
         for sql in ("CREATE INDEX ON t (v)", "BEGIN", "SAVEPOINT empty", LOAD):

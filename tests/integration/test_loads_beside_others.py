@@ -3,21 +3,15 @@
 import pytest
 import trio
 
-from mynode.transactions.load_probes import LoadProbes
-from tests.integration.test_large_transactions import small_limits  # noqa: F401
+from tests.integration.test_large_transactions import lost_probes, small_limits  # noqa: F401
 from tests.support.waiting import users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, u INTEGER)"
 LOAD = "INSERT INTO t SELECT g, g FROM generate_series(1, 5000) g"
 
 
-@pytest.fixture
-def lost_probes(monkeypatch):
-    """Validation alone must keep a load and other writers apart."""
-    monkeypatch.setattr(LoadProbes, "holds_back", lambda *_: False)
-
-
-async def test_unique_index_that_is_newer_than_a_load_that_was_rolled_back(nursery, autojump_clock, lost_probes):
+@pytest.mark.usefixtures("lost_probes")
+async def test_unique_index_that_is_newer_than_a_load_that_was_rolled_back(nursery, autojump_clock):
     async with users(nursery, TABLE) as (_, (other, loader, _)):
         assert await loader("BEGIN", "SAVEPOINT s", LOAD, "ROLLBACK TO s") == []
         assert await other("CREATE UNIQUE INDEX ON t (u)") == []
@@ -37,14 +31,16 @@ async def test_large_update_does_not_pass_a_row_lock(nursery, autojump_clock):
         assert (updated, await waiting.result(), await holder("COMMIT")) == ("40001", [], [])
 
 
-async def test_locked_key_that_came_and_went_beside_a_load(nursery, autojump_clock, lost_probes):
+@pytest.mark.usefixtures("lost_probes")
+async def test_locked_key_that_came_and_went_beside_a_load(nursery, autojump_clock):
     async with users(nursery, TABLE) as (_, (other, loader, _)):
         assert await other("BEGIN", "INSERT INTO t VALUES (4500, 0)", "UPDATE t SET id = -1 WHERE id = 4500") == []
         assert await loader("BEGIN", LOAD, "COMMIT") == []
         assert await other("COMMIT") == "23505"
 
 
-async def test_loaded_duplicate_that_is_deleted_again(nursery, autojump_clock, lost_probes):
+@pytest.mark.usefixtures("lost_probes")
+async def test_loaded_duplicate_that_is_deleted_again(nursery, autojump_clock):
     async with users(nursery, TABLE) as (_, (other, loader, _)):
         assert await loader("BEGIN", LOAD) == []
         assert await other("INSERT INTO t VALUES (4500, 0)") == []

@@ -350,10 +350,9 @@ RECHECKS = [
     ("UPDATE t SET n = n + 1", "SELECT n FROM t WHERE n % 30 <> 11 ORDER BY id LIMIT 1 FOR UPDATE", [21]),
     ("UPDATE t SET n = 1 WHERE id = 1; INSERT INTO t VALUES (0, 0)", "SELECT n FROM t WHERE id < 2 FOR SHARE", [1]),
     ("UPDATE t SET id = 7 WHERE id = 1", "UPDATE t SET n = 11 WHERE n = 10 RETURNING id", [7]),
-    # The next three differ from PostgreSQL, which follows a row and not its primary key.
-    ("DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (4, 10)", "DELETE FROM t WHERE n = 10 RETURNING id", [4]),
-    ("DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (1, 11)", "DELETE FROM t WHERE id = 1 RETURNING n", [11]),
-    ("UPDATE t SET id = 7 WHERE id = 1; INSERT INTO t VALUES (1, 11)", "DELETE FROM t WHERE n = 10 RETURNING id", []),
+    ("DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (4, 10)", "DELETE FROM t WHERE n = 10 RETURNING id", []),
+    ("DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (1, 11)", "DELETE FROM t WHERE id = 1 RETURNING n", []),
+    ("UPDATE t SET id = 7 WHERE id = 1; INSERT INTO t VALUES (1, 11)", "DELETE FROM t WHERE n = 10 RETURNING id", [7]),
     ("INSERT INTO t VALUES (4, 40)", UPSERT, "23505"),
     ("INSERT INTO t VALUES (4, 40)", MERGE.format(4, "t.id = s.id"), "23505"),
     ("UPDATE t SET n = 11 WHERE id = 1", MERGE.format(10, "t.n = s.id") + "; SELECT count(*) FROM t", [4]),

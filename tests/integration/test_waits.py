@@ -87,6 +87,23 @@ async def test_after_a_rollback_the_row_is_still_in_the_way(nursery, autojump_cl
         assert (await skipping.result(), await deleting.result()) == ([], "23503")
 
 
+@pytest.mark.parametrize("level", LEVELS)
+async def test_a_routine_waits_before_it_catches_a_duplicate_or_a_timeout(nursery, autojump_clock, level):
+    function = """CREATE FUNCTION attempt(sql TEXT) RETURNS TEXT LANGUAGE plpgsql AS $$
+        BEGIN EXECUTE sql; RETURN 'done';
+        EXCEPTION WHEN unique_violation OR lock_not_available THEN RETURN SQLSTATE; END $$"""
+    inserting = "SELECT attempt('INSERT INTO t VALUES (1, 11)')"
+    async with users(nursery, *TABLES, function, level=level) as (_, (a, b, _)):
+        await a("BEGIN", "SELECT FROM t FOR UPDATE")
+        assert await b(inserting, within_s=1) == ["23505"]
+        await a("DELETE FROM t WHERE id = 1", "LOCK TABLE child")
+        await b("BEGIN", "SET LOCAL lock_timeout = 100")
+        assert await b(inserting) == await b("SELECT attempt('INSERT INTO parts SELECT id FROM child')") == ["55P03"]
+        waiting = await b.waits("ROLLBACK", inserting)
+        await a("COMMIT")
+        assert await waiting.result() == ["done"]
+
+
 async def test_too_many_skipped_rows_wait_for_all_who_delete(nursery, autojump_clock, monkeypatch):
     monkeypatch.setattr("mynode.mvcc.locks.MAX_ROW_LOCKS", 2)
     skipping = "INSERT INTO t (id) VALUES (9), (8), (2), (1) ON CONFLICT DO NOTHING RETURNING id"

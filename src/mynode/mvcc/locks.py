@@ -275,6 +275,11 @@ class LockNotes(Struct):
             awaited = self.awaited = {}
         awaited[key if len(awaited) < MAX_ROW_LOCKS else table_of(key)] = None
 
+    def wait_for_those_of(self, other: LockNotes) -> None:
+        """Add the `awaited` rows of a part of the statement."""
+        for key in with_pauses(other.awaited) if other.awaited else ():
+            self.wait_for(key)
+
     def need_whole(self, table: bytes, modes: Modes) -> None:
         """Note that too many rows of the table need these modes."""
         self.whole[table] = self.whole.get(table, 0) | modes
@@ -295,7 +300,7 @@ class LockNotes(Struct):
     @property
     def has_locks(self) -> bool:
         """Whether `swap` would hand over anything."""
-        return bool(self.wanted or self.whole or self.intents or self.predicates)
+        return bool(self.wanted or self.whole or self.intents or self.predicates or self.uses or self.awaited)
 
     def swap(self, other: LockNotes) -> None:
         """Exchange the notes from which locks follow, so that those of a part of the statement stay apart."""
@@ -303,6 +308,8 @@ class LockNotes(Struct):
         self.whole, other.whole = other.whole, self.whole
         self.intents, other.intents = other.intents, self.intents
         self.predicates, other.predicates = other.predicates, self.predicates
+        self.uses, other.uses = other.uses, self.uses
+        self.awaited, other.awaited = other.awaited, self.awaited
 
     def add(self, other: LockNotes) -> None:
         """Add what `swap` has set apart."""
@@ -313,6 +320,9 @@ class LockNotes(Struct):
             self.need_whole(table, modes)
         self.intents = {**self.intents, **other.intents} if self.intents else other.intents
         self.predicates += other.predicates
+        for table, modes in other.uses:
+            self.use(table, modes)
+        self.wait_for_those_of(other)
         if len(wanted) > self._most:
             self._escalate()
 

@@ -362,7 +362,8 @@ class Coordinator:
 
     def _needs_of_part(self, part: Transaction, written: Mapping[bytes, bytes | None]) -> Needs:
         room = min(self._room, MAX_ROW_LOCKS - len(self.locks.held))
-        return needs_of(part, written, self._committed_catalog(part), {}, large=self._large, room=room)
+        catalog, locked = self._committed_catalog(part), self._locked_for(part)
+        return needs_of(part, written, catalog, {}, large=self._large, room=room, locked=locked)
 
     def has_queried(self, table_ids: Iterable[int]) -> None:
         """A query reads these tables. Whoever wants ACCESS EXCLUSIVE on them must wait for this transaction."""

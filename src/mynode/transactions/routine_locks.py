@@ -81,6 +81,7 @@ class RoutineLocks:
         if undoes is None:
             transaction.add_notes(begun)
         elif not self.is_eager:  # An eager run has had these locks, or has given up waiting for them.
+            transaction.notes.wait_for_those_of(begun.notes)
             for key in with_pauses(transaction.lasting_writes.written_since(undoes)):
                 if ROWS <= key < INDEXES:
                     (begun.notes.need_whole if len(key) == TABLE_BYTES else begun.notes.need)(key, FOR_NO_KEY_UPDATE)
@@ -129,6 +130,8 @@ class RoutineLocks:
         elif granted is not None:
             self.newest = granted
             self.is_outdated |= not (needs.guard.holds(granted) and needs.definitions.holds(granted))
+            if needs.awaited is not None:  # A row that others merely update all the time is still in its way.
+                self.is_outdated |= None in map(granted.get, with_pauses(needs.awaited.reads.keys))
         if self.busy or self.is_outdated:  # No handler catches this.
             raise SerializationFailureError("the statement must run again")
 
