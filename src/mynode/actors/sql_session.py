@@ -178,7 +178,8 @@ class _Statement:
             detail = f"It was not done in {self._limit_ms:g} ms."
             return QueryCanceledError("canceling statement due to statement timeout", detail=detail)
         waited = f"within {client_ms / 1000:g} s"
-        if isinstance(self._open.effect, OpenFreshView):
+        is_behind = self._services.access.newest_view.version < self._request.floor  # as a node that is cut off stays
+        if isinstance(self._open.effect, OpenFreshView) or (is_behind and isinstance(self._open.effect, OpenView)):
             return NoQuorumError(
                 f"no quorum: the leader could not be confirmed {waited}",
                 hint="The statement was not executed. Check the nodes with `mynode status`, then send it again.",

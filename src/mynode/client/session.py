@@ -121,6 +121,12 @@ class Session:
         self._state, self._state_link = state, None
 
     @property
+    def address(self) -> str | None:
+        """The node to which the newest statement was last sent; None if it was sent to none."""
+        node = (self._newest and self._newest.node) or self._node
+        return None if node is None else node.transport.address
+
+    @property
     def has_state(self) -> bool:
         """Whether the session has changed settings, prepared statements, or listens."""
         return self._state != self._first_state or self._subscription.is_listening

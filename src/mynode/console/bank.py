@@ -108,7 +108,7 @@ class Bank:
                 await session.execute("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")  # whatever the default is
                 await work(session)
         except MyNodeError as error:
-            if error.retryable or isinstance(error, _PASSING):
+            if type(error).retryable or isinstance(error, _PASSING):  # No instance is retryable in a transaction.
                 return False
             problem = error.message
         except Exception as error:

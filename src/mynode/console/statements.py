@@ -8,7 +8,7 @@ Invariants:
 - The session's settings and prepared statements last from node to node, and from box to box.
 - A statement that can commit is sent only after a majority has just answered. Otherwise a leader that has lost its
   majority would put it into its log, and commit it whenever the others return.
-- A statement has no time limit while a majority answers. It is cancelled when none does.
+- A statement has no time limit while a majority answers its node. It is cancelled when none does.
 - Each statement gets one answer. If it may have taken effect despite its error, the answer says so.
 """
 
@@ -163,10 +163,10 @@ class SqlBox:
         if self._is_lost:
             return self._end_lost(sql)
         if self._status is TransactionStatus.IDLE and kind is not StatementKind.ROLLBACK:
-            await self._await_majority("The statement was not executed.")
+            await self._await_majority(self._node, "The statement was not executed.")
         elif self._status is TransactionStatus.OPEN and kind is StatementKind.COMMIT:
             try:
-                await self._await_majority("The transaction was rolled back.")
+                await self._await_majority(self._session.address, "The transaction was rolled back.")
             except MyNodeError:
                 self._session.abandon()
                 raise
@@ -235,34 +235,42 @@ class SqlBox:
         async with move_on_when(self._cancelled.wait):
             while True:
                 await trio.sleep(PROBE_INTERVAL_S)
-                if (error := await self._probe(RUNNING_TIMEOUT_S, "The statement was cancelled.")) is not None:
+                node = self._session.address
+                error = await self._probe(node, RUNNING_TIMEOUT_S, "The statement was cancelled.")
+                if error is not None and node == self._session.address:
                     return error
         return _cancelled()
 
-    async def _await_majority(self, hint: str) -> None:
+    async def _await_majority(self, node: str | None, hint: str) -> None:
         """Return once a majority has answered. Otherwise raise an error with this hint."""
         error: MyNodeError | None = None
         async with move_on_when(self._cancelled.wait):
-            error = await self._probe(MAJORITY_TIMEOUT_S, hint)
+            error = await self._probe(node, MAJORITY_TIMEOUT_S, hint)
         if self._cancelled.is_set():
             raise _cancelled(hint)
         if error is not None:
             raise error
 
-    async def _probe(self, within_s: float, hint: str) -> NoQuorumError | None:
-        """Ask for a majority, at the box's node. Returns an error with this hint if none answers in time."""
+    async def _probe(self, node: str | None, within_s: float, hint: str) -> NoQuorumError | None:
+        """Ask a node, or any, for a majority. Returns an error with this hint if none answers in time.
+
+        A node that is cut off uses up the time of an attempt. So the first is short, and the client moves on after it.
+        """
+        node = node if node in self._client.addresses else None
         state = SessionState(Settings({DATABASE: self._settings.get(DATABASE)})).encoded()
-        async with self._open_session(self._node, state) as session:
-            try:
-                await session.execute(_PROBE, timeout=within_s)
-            except MyNodeError as error:
-                # Any other error is an answer. If it concerns the page's statement too, that statement reports it.
-                if isinstance(error, _NO_MAJORITY):
-                    where = "" if self._node is None else f" through {self._node}"
-                    problem = f"no majority of the nodes has answered{where} within {within_s} s"
-                    is_news = error.retryable and not error.message.startswith("no quorum")
-                    return NoQuorumError(problem, detail=error.message if is_news else None, hint=hint)
-        return None
+        async with self._open_session(node, state) as session:
+            for share in (0.2, 0.3, 0.5):
+                try:
+                    await session.execute(_PROBE, timeout=share * within_s)
+                except _NO_MAJORITY as error:
+                    detail = error.message if error.retryable and not error.message.startswith("no quorum") else None
+                    continue
+                except MyNodeError:
+                    pass  # It is an answer, too. If it also concerns the page's statement, that will report it.
+                return None
+        where = "" if node is None else f" through {node}"
+        problem = f"no majority of the nodes has answered{where} within {within_s} s"
+        return NoQuorumError(problem, detail=detail, hint=hint)
 
 
 def _cancelled(hint: str | None = None) -> QueryCanceledError:

@@ -38,6 +38,21 @@ async def test_a_bank_waits_for_a_broken_cluster_and_for_a_lock(nursery, autojum
         assert await until(bank, "closed") is None
 
 
+async def test_a_bank_outlasts_the_loss_of_the_majority(nursery, autojump_clock):
+    cluster = InProcessCluster(2, seed=1, nursery=nursery)
+    await cluster.start_all()
+    async with open_client(cluster.transports()) as client:
+        bank = Bank(client, nursery)
+        bank.open()
+        await until(bank, "running")
+        cluster.network.partition([1], [2])
+        await trio.sleep(2 * bank_module.TIMEOUT_S + 1)
+        assert bank.report()["state"] == "waiting"
+        cluster.network.heal()
+        await until(bank, "running")
+        bank.close()
+
+
 async def test_a_change_of_its_table_stops_only_the_bank_and_it_starts_again(nursery, autojump_clock):
     cluster = InProcessCluster(1, seed=1, nursery=nursery)
     await cluster.start_all()

@@ -140,6 +140,18 @@ async def test_a_write_that_loses_its_majority_ends_and_its_outcome_is_unknown(n
         assert (await page.outcome(within_s=15), page.answers[0]["unknown"]) == ("40003", True)
 
 
+async def test_the_box_leaves_a_node_that_is_cut_off(nursery, autojump_clock):
+    async with opened(nursery) as (cluster, _, page):
+        in_transaction, elsewhere = Page(page.client, nursery), Page(page.client, nursery)
+        await in_transaction("BEGIN")
+        cluster.network.partition([1], [2, 3])
+        elsewhere.node = cluster.address(2)
+        assert await elsewhere("INSERT INTO t VALUES (2)") == []  # The client now knows more than node 1.
+        in_transaction.start("TABLE t")
+        assert await page("TABLE t", within_s=3) == ["1", "2"]
+        assert (await in_transaction.outcome(within_s=15), in_transaction.known["transaction"]) == ("57P03", "failed")
+
+
 async def test_a_long_statement_runs_alone_until_it_is_cancelled(nursery, autojump_clock):
     async with opened(nursery) as (cluster, (_, other, _), page):
         page.node = cluster.address(other)
