@@ -98,6 +98,11 @@ class Reference:
         """The constraint and the child table, as the error about a changed parent names them."""
         return self.foreign_key.name, self.child.table.name
 
+    @property
+    def has_index(self) -> bool:
+        """Whether `children` needs no scan of their whole table."""
+        return self._path is not None
+
     def _unique_key(self) -> tuple[tuple[int, ...], IndexEntries | None]:
         """The parent's primary key, or else its unique index, that consists of the referenced columns.
 

@@ -26,6 +26,7 @@ from mynode.sql.execution import (
     copied,
     foreign_keys,
     insert_or,
+    merge,
     numbered_rows,
     operators,
     schema_changes,
@@ -53,7 +54,7 @@ from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn, is_volatile
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import is_volatile_plan, nodes, nodes_read_whole, only_inserts, volatile_sources
+from mynode.sql.plan.parts import assigned_by, is_volatile_plan, nodes, nodes_read_whole, only_inserts, volatile_sources
 from mynode.values.types import Row
 
 if TYPE_CHECKING:
@@ -108,7 +109,7 @@ class Builder(QueryBuilder):
     def _statement(self, node: plan.Plan) -> Execute:
         if isinstance(node, plan.CatalogChange):
             return schema_changes.change_catalog(node)
-        if isinstance(node, (plan.Select, plan.Update, plan.Delete)):
+        if isinstance(node, (plan.Select, plan.Update, plan.Delete, plan.Merge)):
             self._read_whole.update(map(id, nodes_read_whole(node.input)))
         elif isinstance(node, (plan.Insert, plan.CreateTableAs)):
             self._stored_whole.update(map(id, nodes_read_whole(node.input)))
@@ -144,13 +145,11 @@ class Builder(QueryBuilder):
                 return _looking_back(node, deleted)
             case plan.WithChanges(common, statement):
                 self._among_changes = True
+                self.uses_routines |= any(map(self._fires, (*(each.change for each in common), statement)))
                 steps, main = [self._step(change.change) for change in common], self._step(statement)
                 return with_changes.with_changes(node, steps, main, uses_routines=self.uses_routines)
-            case plan.Merge(changes=merges):
-                self._among_changes = self._in_merge = True
-                # The triggers of one clause would miss the rows that `changes.update` places only at the end.
-                self.uses_routines |= any(_fires_triggers(each) for each in merges if isinstance(each, plan.ChangePlan))
-                return with_changes.merged(list(map(self._step, merges)))
+            case plan.Merge():
+                return self._merge(node)
             case plan.CreateTableAs():
                 self._carried = carried.carried_in(node.input, set())
                 return schema_changes.create_table_as(node, self.query(node.input))
@@ -208,8 +207,7 @@ class Builder(QueryBuilder):
 
     def _routed(self, node: plan.ChangePlan) -> Execute:
         """A change of a partitioned table."""
-        tables = [rows.table for rows in self.tables.values()]
-        self.uses_routines |= any(each.may_fire("INSERT") if only_inserts(node) else each.triggers for each in tables)
+        self.uses_routines |= self._fires(node)
         source = self._source(node) if isinstance(node, plan.Insert) else self._changed(node)
         new_rows = self._upsert(node)
         return _looking_back(
@@ -222,8 +220,44 @@ class Builder(QueryBuilder):
                 new_rows,
                 self._guards(node),
                 is_interleaved=self._is_interleaved,
+                uses_routines=self.uses_routines,
             ),
         )
+
+    def _fires(self, node: plan.Select | plan.ChangePlan) -> bool:
+        """Whether a part of the statement can fire triggers."""
+        if isinstance(node, plan.Select) or node.table.partitioning is None:
+            return not isinstance(node, plan.Select) and _fires_triggers(node)
+        tables = [rows.table for rows in self.tables.values()]
+        return any(each.may_fire("INSERT") if only_inserts(node) else each.triggers for each in tables)
+
+    def _merge(self, node: plan.Merge) -> Execute:
+        self.uses_routines |= any(map(self._fires, node.changes))
+        self._among_changes = self._in_merge = True
+        self._is_interleaved = self._calls_writers
+        source, columns = self.query(node.input), node.input.columns
+        clauses = [
+            merge.Clause(
+                each.is_matched,
+                None if each.condition is None else self._per_row(each.condition, columns),
+                each.event,
+                self._per_row(each.row, columns),
+            )
+            for each in node.clauses
+        ]
+        if not self.uses_routines:
+            return merge.in_batches(source, clauses, list(map(self._statement, node.changes)))
+        assigned = [ordinal for each in node.changes for ordinal in assigned_by(each)]
+        guards = {moment: guard for each in node.changes for moment, guard in self._guards(each).items()}
+        if node.table.partitioning is not None:
+            return merge.row_by_row(
+                source, clauses, partitions.writers(node.table, assigned, self._partitioned, guards)
+            )
+        rules = next((each.rules for each in node.changes if not isinstance(each, plan.Delete)), None)
+        # Those of DELETE and UPDATE, which come first, reach as far as any.
+        references = self._foreign_keys(next((each.foreign_keys for each in node.changes if each.foreign_keys), None))
+        writers = routines.writers(rules, self.tables[node.table.key], assigned, references, guards)
+        return merge.row_by_row(source, clauses, writers)
 
     def _step(self, node: plan.Select | plan.ChangePlan) -> with_changes.Step:
         return id(node), self._statement(node)
@@ -350,10 +384,12 @@ class Builder(QueryBuilder):
 
     def _changed(self, node: plan.Update | plan.Delete) -> Batches:
         rows = self._source(node, len(node.table.columns))
-        return changes.once_each(rows, len(node.table.columns), in_merge=self._in_merge) if node.repeats else rows
+        return changes.once_each(rows, len(node.table.columns)) if node.repeats else rows
 
     def _source(self, node: plan.Insert | plan.Update | plan.Delete, key_ordinal: int | None = None) -> Batches:
         """The input of a change. If RETURNING can tell, as `currval` can, each row is computed just before its turn."""
+        if self._in_merge:
+            return merge.collected(type(node).__name__.upper())
         if node.returning is None or self._among_changes or self._measures or self._bets:
             return self._found(node.input, key_ordinal)
         values = node.returning.values
@@ -379,7 +415,7 @@ class Builder(QueryBuilder):
             rows = self.query(node)
             if self._bets:
                 rows = hedging.before_writes(rows, self._bets[1], has_bets=node is self._bets[0])
-            return with_changes.as_before(rows, key_ordinal, in_merge=self._in_merge) if self._among_changes else rows
+            return with_changes.as_before(rows, key_ordinal) if self._among_changes else rows
         rows_of = self._at_once(node)
         if self._is_interleaved:
             return self.query(node) if rows_of is None else lambda context: iter([rows_of(context.before_statement())])

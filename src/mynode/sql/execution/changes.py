@@ -8,17 +8,18 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
-from mynode.base.sql_errors import CardinalityError, TriggeredDataChangeError
+from mynode.base.sql_errors import TriggeredDataChangeError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.rows import FEWEST_BATCHED, TableRows
+from mynode.relation.schema import Table
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck
@@ -46,6 +47,29 @@ class Target(Frozen):
     check: RowCheck
     foreign_keys: ForeignKeys | None
     check_upsert: RowCheck | None = None
+
+
+class RowWriter(Protocol):
+    """Writes single rows of one table with their triggers, during one execution.
+
+    A row has the table's columns. `record` is the row's record when the statement found it. The result is the row that
+    was written or deleted, and then its key; None if a trigger has skipped it.
+    """
+
+    def begin(self, event: str) -> None:
+        """Fire the BEFORE statement triggers for INSERT, UPDATE or DELETE."""
+
+    def insert(self, proposed: Row) -> Row | None:
+        """Insert a row."""
+
+    def update(self, key: bytes, record: bytes | None, given: Row) -> Row | None:
+        """Give a row these values."""
+
+    def delete(self, key: bytes, record: bytes | None) -> Row | None:
+        """Delete a row."""
+
+    def end(self) -> None:
+        """All rows are written: settle their foreign keys, and queue the AFTER statement triggers."""
 
 
 class BulkInsert(Frozen):
@@ -218,11 +242,8 @@ def delete(rows: TableRows, foreign_keys: ForeignKeys | None, source: Batches, r
     return run
 
 
-def once_each(source: Batches, key_ordinal: int, *, in_merge: bool = False) -> Batches:
-    """The first row with each key. A row of the table can appear several times if it is joined with others.
-
-    In a MERGE, a repeated key raises `CardinalityError`.
-    """
+def once_each(source: Batches, key_ordinal: int) -> Batches:
+    """The first row with each key. A row of the table can appear several times if it is joined with others."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         keys, others = KeySet(context.transaction.writes), set[Value]()
@@ -236,11 +257,14 @@ def once_each(source: Batches, key_ordinal: int, *, in_merge: bool = False) -> B
                 elif not isinstance(key, bytes) and key not in others:  # A view has its old row there.
                     others.add(key)
                     first.append(row)
-                elif in_merge:
-                    raise merged_twice()
             yield first
 
     return run
+
+
+def fires_before_statement(table: Table) -> bool:
+    """Whether the table has a trigger that can write before a change has found its rows."""
+    return any(each.timing == "BEFORE" and not each.for_each_row for each in table.triggers)
 
 
 def changed_by_routine(action: str = "updated or deleted") -> TriggeredDataChangeError:
@@ -248,14 +272,6 @@ def changed_by_routine(action: str = "updated or deleted") -> TriggeredDataChang
     return TriggeredDataChangeError(
         f"tuple to be {action} was already modified by an operation triggered by the current command",
         hint="Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
-    )
-
-
-def merged_twice() -> CardinalityError:
-    """The error for a row that several source rows of a MERGE match."""
-    return CardinalityError(
-        "MERGE command cannot affect row a second time",
-        hint="Ensure that not more than one source row matches any one target row.",
     )
 
 

@@ -14,13 +14,15 @@ For example, `order` refers to `customer` with ON DELETE CASCADE, and `item` ref
 A large statement keeps its notes in the temporary file: those of new rows whose parent does not exist yet, and those of
 deleted parents, which are then handled in portions; and the rows that actions change. Only changed keys of
 parents must fit into memory, because one can take the place of another.
+
+If triggers could tell, each row is handled in its turn instead (`routines.queued_references`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from itertools import chain, islice
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from mynode.base import intake
 from mynode.base.frozen import Frozen
@@ -35,7 +37,7 @@ from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ReferentialAction
-from mynode.sql.binding.late import partitions, routines
+from mynode.sql.binding.late import partitions
 from mynode.sql.execution.acting import as_owner
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.deferral import reference_of
@@ -48,7 +50,7 @@ from mynode.values.types import Row
 
 _PORTION: Final = MAX_ROW_LOCKS
 """How many notes of one kind are kept in memory."""
-_Moves: TypeAlias = dict[Row, Row | None]
+Moves: TypeAlias = dict[Row, Row | None]
 """Maps the old referenced values of changed rows to their new values, or to None for deleted rows."""
 
 
@@ -66,9 +68,16 @@ class CascadedTable(Frozen):
 
 
 class ForeignKeys:
-    """The foreign keys that a statement must check, by table id. Shared by all its executions."""
+    """The foreign keys that a statement must check, by table id. Shared by all its executions.
 
-    __slots__ = ("cascaded", "incoming", "outgoing")
+    Attributes:
+        incoming, outgoing: in the order of their tables, and of their creation.
+        cascades_fire: whether a table that actions change has triggers.
+        is_observed: whether triggers may run between the events of foreign keys.
+        kept: what the executions of actions share.
+    """
+
+    __slots__ = ("cascaded", "cascades_fire", "incoming", "is_observed", "kept", "outgoing")
 
     def __init__(
         self, tables: Mapping[RelationKey, TableRows], cascaded: Mapping[int, CascadedTable], catalog: Catalog
@@ -76,7 +85,13 @@ class ForeignKeys:
         self.cascaded = cascaded
         self.outgoing: dict[int, list[Reference]] = {}
         self.incoming: dict[int, list[Reference]] = {}
-        for child in tables.values():
+        self.kept: dict[object, Any] = {}
+        self.cascades_fire = any(each.rows.table.triggers for each in cascaded.values())
+        self.is_observed = self.cascades_fire or any(
+            rows.table.partition or any(each.timing == "AFTER" for each in rows.table.triggers)
+            for rows in tables.values()
+        )
+        for child in sorted(tables.values(), key=lambda rows: rows.table.oid):
             for foreign_key in child.table.foreign_keys:
                 parent = tables.get(foreign_key.table)
                 if parent is None or child.table.partitioning is not None:
@@ -117,8 +132,8 @@ class Consequences:
         self._foreign_keys = foreign_keys
         self._context = context
         self._transaction: Transaction = context.transaction
-        self._waiting: dict[Reference, _Moves] = {}
-        self._late: list[tuple[Reference, Iterable[_Moves]]] = []
+        self._waiting: dict[Reference, Moves] = {}
+        self._late: list[tuple[Reference, Iterable[Moves]]] = []
         self._unchecked: list[tuple[Reference, bytes, Row]] = []
         self._doubtful: dict[Reference, Backlog] = {}
         """The values and keys of new rows whose parent did not exist when `_unchecked` was full."""
@@ -135,15 +150,15 @@ class Consequences:
 
     def updated(self, table_id: int, key: bytes, old: Row, new: Row) -> None:
         """Note that a row has new values, and is now at the key."""
-        for reference in self._foreign_keys.outgoing.get(table_id, ()):
-            values = reference.of_child(new)
-            if values is not None and values != reference.of_child(old):
-                self._refers(reference, key, values)
         for reference in self._foreign_keys.incoming.get(table_id, ()):
             before, after = reference.of_parent(old), reference.of_parent(new)
             if before is not None and (before != after or _differs_in_form(reference, old, new)):
                 new_key = tuple([new[ordinal] for ordinal in reference.parent_columns])
                 self._moved(reference, before, new_key)
+        for reference in self._foreign_keys.outgoing.get(table_id, ()):
+            values = reference.of_child(new)
+            if values is not None and values != reference.of_child(old):
+                self._refers(reference, key, values)
 
     def deleted(self, table_id: int, old: Row) -> None:
         """Note that a row was deleted."""
@@ -208,8 +223,8 @@ class Consequences:
         while self._waiting:
             reference = next(iter(self._waiting))
             moves = self._waiting.pop(reference)
-            deletions: _Moves = {before: after for before, after in moves.items() if after is None}
-            updates: _Moves = {before: after for before, after in moves.items() if after is not None}
+            deletions: Moves = {before: after for before, after in moves.items() if after is None}
+            updates: Moves = {before: after for before, after in moves.items() if after is not None}
             if (more := self._deleted.pop(reference, None)) is not None:
                 self._transaction.notes.need_whole(reference.child.low, FOR_SHARE)
                 self._act(reference, reference.foreign_key.on_delete, chain((deletions,), _portions(more)))
@@ -225,7 +240,8 @@ class Consequences:
                     gone[before] = None
             if gone and not self._deferred(reference, gone):
                 self._refuse(reference, gone)
-        self._check_references()
+        doubtful = ((each, noted) for each, backlog in self._doubtful.items() for noted in backlog.drain())
+        self._check_children(chain(doubtful, self._without_parents()))
 
     def _deferred(self, reference: Reference, missing: Iterable[Row]) -> bool:
         """Whether the foreign key is deferred. If so, the missing parents are noted, to be checked at COMMIT."""
@@ -240,7 +256,7 @@ class Consequences:
             deferral.note(reference.child.table, reference.foreign_key, values)
         return True
 
-    def _act(self, reference: Reference, action: ReferentialAction, portions: Iterable[_Moves]) -> None:
+    def _act(self, reference: Reference, action: ReferentialAction, portions: Iterable[Moves]) -> None:
         if action is ReferentialAction.NO_ACTION:
             self._late.append((reference, portions))
             return
@@ -248,55 +264,49 @@ class Consequences:
             if action is ReferentialAction.RESTRICT:
                 self._refuse(reference, moves)
                 continue
-            table = self._foreign_keys.cascaded[reference.child.table.id]
-            if (
-                action is ReferentialAction.CASCADE
-                and None in moves.values()
-                and not table.rows.table.may_fire("DELETE")
-            ):
-                self._delete_children(reference, moves, table.rows)
-            else:
-                with as_owner(reference.defined_on, self._context, is_action=True):
-                    self._change_children(reference, action, moves, table)
+            self._change_children(reference, action, moves)
+            if action is ReferentialAction.SET_DEFAULT:
+                self._late.append((reference, (moves,)))  # the default can be the old value that was deleted
 
-    def _delete_children(self, reference: Reference, moves: _Moves, rows: TableRows) -> None:
-        children = Backlog(self._context.memory)
-        for key, row in reference.children(self._transaction, moves):
+    def _children(self, reference: Reference, moves: Moves) -> Iterator[tuple[bytes, Row]]:
+        return reference.children(self._transaction, moves)
+
+    def _change_children(self, reference: Reference, action: ReferentialAction, moves: Moves) -> None:
+        """Carry out an action on a table without triggers."""
+        table, children = self._foreign_keys.cascaded[reference.child.table.id], Backlog(self._context.memory)
+        for key, row in self._children(reference, moves):
             children.append((*row, key))
-        for batch in children.drain_batches():
+        if action is ReferentialAction.CASCADE and None in moves.values():
+            self._delete(table.rows, children)
+        elif children:
+            with as_owner(reference.defined_on, self._context, is_action=True):
+                self._update(reference, action, moves, table, children)
+
+    def _delete(self, rows: TableRows, children: Backlog) -> None:
+        for batch in filter(None, children.drain_batches()):
             removed = [child[:-1] for child in batch]
-            rows.remove_all(self._transaction, removed, list(map(_key, batch)))
+            rows.remove_all(self._transaction, removed, list(map(key_of, batch)))
             for child in with_pauses(removed):
                 self.deleted(rows.table.id, child)
 
-    def _change_children(
-        self, reference: Reference, action: ReferentialAction, moves: _Moves, table: CascadedTable
+    def _update(
+        self, reference: Reference, action: ReferentialAction, moves: Moves, table: CascadedTable, children: Backlog
     ) -> None:
-        children, width = Backlog(self._context.memory), len(table.rows.table.columns)
-        for key, row in reference.children(self._transaction, moves):
-            children.append((*row, key))
-        if action is ReferentialAction.CASCADE and None in moves.values():
-            routines.cascade(self._context, self, table, reference, ((_key(each), None) for each in children.drain()))
-            return
+        width = len(table.rows.table.columns)
         changes = (
-            (_key(each), each[:-1], self._new_row(reference, action, moves, table, each[:-1]))
+            (key_of(each), each[:-1], self._new_row(reference, action, moves, table, each[:-1]))
             for each in children.drain()
         )
         if table.rows.table.partition is not None:
             staying = Backlog(self._context.memory)
             for portion in intake.batches(changes, _PORTION // 16):
-                for key, old, new in partitions.move_cascaded(self._context, reference, portion):
+                for key, old, new in partitions.move_cascaded(self._context, reference, self._foreign_keys, portion):
                     staying.append((*old, *new, key))
-            changes = ((_key(each), each[:width], each[width:-1]) for each in staying.drain())
-        if table.rows.table.may_fire("UPDATE"):
-            routines.cascade(self._context, self, table, reference, ((key, new) for key, _, new in changes))
-        else:
-            self._rewrite(table, changes)
-        if action is ReferentialAction.SET_DEFAULT:
-            self._late.append((reference, (moves,)))  # the default can be the old value that was deleted
+            changes = ((key_of(each), each[:width], each[width:-1]) for each in staying.drain())
+        self._rewrite(table, changes)
 
     def _new_row(
-        self, reference: Reference, action: ReferentialAction, moves: _Moves, table: CascadedTable, row: Row
+        self, reference: Reference, action: ReferentialAction, moves: Moves, table: CascadedTable, row: Row
     ) -> Row:
         """The new values of a referring row after the action."""
         new = list(row)
@@ -336,10 +346,10 @@ class Consequences:
                 self.updated(rows.table.id, key, old, new)
         for noted in moved.drain():
             old, new = noted[:width], noted[width:-1]
-            self.updated(rows.table.id, rows.insert(transaction, new, _key(noted)), old, new)
+            self.updated(rows.table.id, rows.insert(transaction, new, key_of(noted)), old, new)
         for index, backlog in added.items():
             for noted in backlog.drain():
-                index.add(transaction, noted[:-1], _key(noted))
+                index.add(transaction, noted[:-1], key_of(noted))
 
     def _refuse(self, reference: Reference, moves: Mapping[Row, object]) -> None:
         """Raises `ForeignKeyViolationError` if a row still refers to one of these values."""
@@ -352,14 +362,13 @@ class Consequences:
                 subject=reference.subject,
             )
 
-    def _check_references(self) -> None:
-        """Check that the new rows which still exist refer to existing rows."""
+    def _check_children(self, orphans: Iterable[tuple[Reference, Row]]) -> None:
+        """Check that those of these new rows which still exist have parents by now. Each has its values and its key."""
         known: set[tuple[Reference, Row]] = set()
         displaced: dict[Reference, Backlog] = {}
-        doubtful = ((each, noted) for each, backlog in self._doubtful.items() for noted in backlog.drain())
-        for reference, noted in chain(doubtful, self._without_parents()):
+        for reference, noted in orphans:
             pause_if_due()
-            record = self._transaction.read_again(_key(noted))
+            record = self._transaction.read_again(key_of(noted))
             values = None if record is None else reference.of_child(reference.child.decode(record))
             if values != noted[:-1]:  # An action or a routine may have given the row another key.
                 self._backlog(displaced, reference).append(noted[:-1])
@@ -382,13 +391,14 @@ class Consequences:
             raise nothing_referred_to(reference, reference.of_child(row) or ())
 
 
-def _portions(deleted: Backlog) -> Iterator[_Moves]:
+def _portions(deleted: Backlog) -> Iterator[Moves]:
     values = deleted.drain()
     while portion := dict.fromkeys(islice(values, _PORTION)):
         yield portion
 
 
-def _key(noted: Row) -> bytes:
+def key_of(noted: Row) -> bytes:
+    """The key at the end of a noted row."""
     return key if isinstance(key := noted[-1], bytes) else unreachable("a noted row ends with its key")
 
 

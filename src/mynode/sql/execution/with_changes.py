@@ -11,16 +11,18 @@ the others from the last to the first, each after those whose rows it needs.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence, Set
+from contextlib import contextmanager
 from typing import Final, TypeAlias
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ExclusionViolationError, UniqueViolationError
+from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
 from mynode.relation.indexes import IndexEntries
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.execution.changes import changed_by_routine, merged_twice
+from mynode.sql.execution.changes import changed_by_routine
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.execution.recursion import FoundRows
@@ -55,14 +57,13 @@ def with_changes(node: plan.WithChanges, changes: Sequence[Step], statement: Ste
             context.outer[column] = (FoundRows([row for batch in returned for row in batch]),)
 
     def run(context: ExecutionContext) -> Execution:
-        _begin(context)
-        run_all(earlier, context)
+        with as_one_statement(context):
+            run_all(earlier, context)
+            if not is_query:
+                returned, completion = _finished(statement, context)
+                run_all(later, context)
         if is_query:
-            _settle(context)
             return (yield from statement[1](context.before_statement()))
-        returned, completion = _finished(statement, context)
-        run_all(later, context)
-        _settle(context)
         yield from returned
         return completion
 
@@ -83,50 +84,44 @@ def _turns(node: plan.WithChanges) -> dict[PlanColumn, int]:
     return turns
 
 
-def merged(changes: Sequence[Step]) -> Execute:
-    """MERGE: runs the changes of its WHEN clauses."""
-
-    def run(context: ExecutionContext) -> Execution:
-        yield from ()
-        _begin(context)
-        context.transaction.notes.is_merge = True
-        count = sum(_finished(step, context)[1].rows_affected for step in changes)
-        _settle(context)
-        return Completion(f"MERGE {count}", count)
-
-    return run
-
-
 def checking_unique(execute: Execute, tables: Iterable[TableRows]) -> Execute:
     """Checks DEFERRABLE keys and exclusions after the changes, which a statement completes before it returns rows."""
     if not any(index.deferrable for rows in tables for index in rows.table.indexes):
         return execute
 
     def run(context: ExecutionContext) -> Execution:
-        transaction, deferral = context.transaction, context.deferral
-        added: dict[tuple[IndexEntries, Row], None] = {}
-        transaction.postponed = added
-        try:
+        with unique_at_end(context):
             execution = execute(context)
-            first: list[Row] | Completion = next(execution)
-        except StopIteration as ended:
-            first = ended.value
-        finally:
-            transaction.postponed = None
-        for entries, values in with_pauses(added):
-            is_final = deferral is None or not deferral.is_deferred(entries.index)
             try:
-                entries.check(transaction, values, is_final=is_final)
-            except UniqueViolationError, ExclusionViolationError:
-                if deferral is None or is_final:
-                    raise
-                deferral.note(entries.table, entries.index, values)
+                first: list[Row] | Completion = next(execution)
+            except StopIteration as ended:
+                first = ended.value
         if isinstance(first, Completion):
             return first
         yield first
         return (yield from execution)
 
     return run
+
+
+@contextmanager
+def unique_at_end(context: ExecutionContext) -> Iterator[None]:
+    """A block in which rows can violate DEFERRABLE keys and exclusions. They are checked, or deferred, at its end."""
+    transaction, deferral = context.transaction, context.deferral
+    added: dict[tuple[IndexEntries, Row], None] = {}
+    transaction.postponed = added
+    try:
+        yield
+    finally:
+        transaction.postponed = None
+    for entries, values in with_pauses(added) if added else ():
+        is_final = deferral is None or not deferral.is_deferred(entries.index)
+        try:
+            entries.check(transaction, values, is_final=is_final)
+        except UniqueViolationError, ExclusionViolationError:
+            if deferral is None or is_final:
+                raise
+            deferral.note(entries.table, entries.index, values)
 
 
 def _finished(step: Step, context: ExecutionContext) -> tuple[KeptBatches, Completion]:
@@ -144,23 +139,23 @@ def _finished(step: Step, context: ExecutionContext) -> tuple[KeptBatches, Compl
             return returned, completion
 
 
-def _begin(context: ExecutionContext) -> None:
+@contextmanager
+def as_one_statement(context: ExecutionContext) -> Iterator[Transaction]:
+    """A block for several changes, whose foreign keys are checked at its end. Gives the data as it was before."""
     context.before = context.transaction.at_present()
     context.unsettled, context.transaction.notes.is_compound = [], True
-
-
-def _settle(context: ExecutionContext) -> None:
+    yield context.before
     waiting, context.unsettled = context.unsettled, None
-    for settle in waiting or ():
+    for settle in waiting:
         settle()
 
 
-def as_before(source: Batches, key_ordinal: int | None, *, in_merge: bool) -> Batches:
+def as_before(source: Batches, key_ordinal: int | None) -> Batches:
     """The rows of the source as they were before the whole statement.
 
     Args:
         key_ordinal: the ordinal of the key of the row to change, if there is one. A statement changes each row only
-            once, as in PostgreSQL: rows that another change has written are left out, or raise an error in a MERGE.
+            once, as in PostgreSQL: rows that another change has written are left out.
             A row that a trigger or function has written always raises an error.
     """
 
@@ -184,8 +179,6 @@ def as_before(source: Batches, key_ordinal: int | None, *, in_merge: bool) -> Ba
                         claimed.add(key)
                 elif claimed is not None and not any(key in keys for keys in context.kept[_CLAIMED]):
                     raise changed_by_routine()
-                elif in_merge:
-                    raise merged_twice()
             yield unchanged
 
     return run

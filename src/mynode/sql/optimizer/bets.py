@@ -40,7 +40,7 @@ _REPEATABLE: Final = ("lock_row", "clock_timestamp", "gen_random_uuid")
 
 
 def can_restart(node: plan.Plan, *, calls_writers: bool) -> bool:
-    """Whether the first of its `tops_of` can run again. Not in a MERGE, whose clauses must find the same rows."""
+    """Whether the first of its `tops_of` can run again."""
     node = node.plan if isinstance(node, plan.Explain) else node
     is_change = isinstance(node, (plan.Insert, plan.Update, plan.Delete, plan.WithChanges))
     if not (isinstance(node, plan.Select) or (is_change and not calls_writers)):

@@ -156,12 +156,21 @@ def _change_plan(node: plan.DataPlan | plan.SchemaPlan, change: Rule) -> plan.Da
             return plan.WithChanges(changed, _change_data_plan(statement, change))
         case plan.CreateTableAs():
             return replace(node, input=change(node.input))
-        case plan.Merge(changes=merges):
-            return replace(node, changes=tuple(_change_data_plan(merge, change) for merge in merges))
+        case plan.Merge():
+            top = change(node.input)
+            clauses = tuple(
+                replace(
+                    each,
+                    condition=each.condition and _change_per_row(each.condition, change),
+                    row=_change_per_row(each.row, change),
+                )
+                for each in node.clauses
+            )
+            return plan.Merge(node.table, top, clauses, tuple(_change_data_plan(each, change) for each in node.changes))
     return node
 
 
-def _change_data_plan(node: plan.Select | plan.ChangePlan, change: Rule) -> plan.Select | plan.ChangePlan:
+def _change_data_plan[T: plan.Select | plan.ChangePlan](node: T, change: Rule) -> T:
     top = change(node.input)
     changed = node if top is node.input else replace(node, input=top)
     if not isinstance(changed, plan.Select) and changed.returning is not None and changed.returning.values.query:

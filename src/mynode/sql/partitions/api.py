@@ -8,10 +8,12 @@ from mynode.sql.partitions.catalog_tables import ancestors as ancestors
 from mynode.sql.partitions.catalog_tables import described as described
 from mynode.sql.partitions.catalog_tables import hashed as hashed
 from mynode.sql.partitions.catalog_tables import tree as tree
+from mynode.sql.partitions.changes import CascadeWriter as CascadeWriter
 from mynode.sql.partitions.changes import change as change
 from mynode.sql.partitions.changes import insert_all as insert_all
 from mynode.sql.partitions.changes import move_cascaded as move_cascaded
 from mynode.sql.partitions.changes import within_bounds as within_bounds
+from mynode.sql.partitions.changes import writers as writers
 from mynode.sql.partitions.definitions import check_attachment as check_attachment
 from mynode.sql.partitions.definitions import check_index_attachment as check_index_attachment
 from mynode.sql.partitions.definitions import with_key as with_key

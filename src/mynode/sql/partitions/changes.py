@@ -32,8 +32,9 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import in_session, session_context
 from mynode.sql.binding.stored_expressions import row_rules
 from mynode.sql.execution.build import Builder
-from mynode.sql.execution.changes import changed_by_routine, finish, microseconds
+from mynode.sql.execution.changes import RowWriter, changed_by_routine, finish, fires_before_statement, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow, in_batches
+from mynode.sql.execution.foreign_keys import ForeignKeys
 from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck, failing_row
@@ -43,7 +44,7 @@ from mynode.sql.partitions.inheritance import counterpart, inherited_trigger, or
 from mynode.sql.partitions.tree import Node, converter, ordinals_in, read_definition
 from mynode.sql.partitions.tree import node_of as node_of
 from mynode.sql.plan.expressions import Call, ColumnValue, PlanColumn
-from mynode.sql.plan.parts import only_inserts
+from mynode.sql.plan.parts import assigned_by, only_inserts
 from mynode.sql.plan.result import Completion
 from mynode.sql.planning import references
 from mynode.sql.planning.conflicts import arbiters
@@ -129,7 +130,7 @@ class _Leaves:
 class _Writer:
     """Writes rows of one partition, during one execution."""
 
-    def __init__(self, leaf: _Leaf, assigned: Collection[int], context: ExecutionContext) -> None:
+    def __init__(self, leaf: _Leaf, assigned: Collection[int], context: ExecutionContext, *, queues: bool) -> None:
         table, foreign_keys = leaf.rows.table, leaf.target.foreign_keys
         for used in leaf.used:
             read_definition(used, context.transaction)
@@ -137,7 +138,8 @@ class _Writer:
             context.routines.activation.changing += leaf.used
             context.routines.activation.check_tables_in_use(context.unrecorded_catalog())
         self.leaf = leaf
-        self.consequences = None if foreign_keys is None else foreign_keys.begin(context)
+        begin = routines.consequences_of if queues else ForeignKeys.begin
+        self.consequences = None if foreign_keys is None else begin(foreign_keys, context)
         self.assigned = [leaf.ordinals[ordinal] for ordinal in assigned]
         self._context = context
         self._table = replace(table, triggers=tuple(each for each in table.triggers if each.for_each_row))
@@ -154,9 +156,11 @@ class _Writer:
         """Fire the BEFORE triggers. Returns the row to write or delete; None to skip it."""
         return self._firing(event).before(old, new) if event in self._events else old if new is None else new
 
-    def after(self, event: str, old: Row | None, new: Row | None) -> None:
+    def after(self, event: str, old: Row | None, new: Row | None, references: Callable[[], None] | None) -> None:
         if event in self._events:
-            self._firing(event).after(old, new)
+            self._firing(event).after(old, new, references)
+        elif references is not None:
+            references()
 
     def checked(self, row: Row) -> Row:
         return self.leaf.target.check([row], self._context)[0]
@@ -179,9 +183,8 @@ class _Writer:
             key = rows.insert(transaction, row, origin)
         else:
             rows.insert_at(transaction, key := self._next_row_id(), row, origin)
-        if self.consequences is not None:
-            self.consequences.inserted(rows.table.id, key, row)
-        self.after("INSERT", None, row)
+        noted = None if self.consequences is None else partial(self.consequences.inserted, rows.table.id, key, row)
+        self.after("INSERT", None, row, noted)
         return key
 
     def insert_all(self, proposed: Sequence[Row]) -> list[Row]:
@@ -229,22 +232,28 @@ class _Writer:
 
     def replace(self, key: bytes, old: Row, new: Row) -> bytes:
         key = replace_row(self.leaf.rows, self._context.transaction, key, new)
-        if self.consequences is not None:
-            self.consequences.updated(self._table.id, key, old, new)
-        self.after("UPDATE", old, new)
+        consequences = self.consequences
+        noted = None if consequences is None else partial(consequences.updated, self._table.id, key, old, new)
+        self.after("UPDATE", old, new, noted)
         return key
 
-    def remove(self, key: bytes, old: Row) -> bytes:
-        """Delete a row, and return its origin. The caller tells `consequences` what has become of it."""
+    def remove(self, key: bytes, old: Row, *, moves: bool) -> bytes:
+        """Delete a row, and return its origin. If it `moves`, the caller tells `consequences` what has become of it."""
         origin = self.leaf.rows.take_out(self._context.transaction, key)
-        self.after("DELETE", old, None)
+        noted = None if moves or self.consequences is None else partial(self.consequences.deleted, self._table.id, old)
+        self.after("DELETE", old, None, noted)
         return origin
 
 
 class _Change:
-    """One execution of a change. Rows have the columns of the partitioned table, and results end with the row's key."""
+    """The `RowWriter` of a partitioned table.
 
-    def __init__(self, leaves: _Leaves, assigned: Collection[int], context: ExecutionContext) -> None:
+    Args:
+        queues: whether the statement has routines, and so a queue of `routines.events`.
+    """
+
+    def __init__(self, leaves: _Leaves, assigned: Collection[int], context: ExecutionContext, *, queues: bool) -> None:
+        self._queues = queues
         self._leaves = leaves
         self._root = leaves.root
         self._assigned = assigned
@@ -257,19 +266,23 @@ class _Change:
     def begin(self, event: str) -> None:
         """Fire the table's BEFORE statement triggers. Those of its partitions do not fire."""
         table = self._root.table
+        if event in self._statements and not self._statements[event].is_closed:
+            return
         if table.may_fire(event) and (triggers := tuple(each for each in table.triggers if not each.for_each_row)):
             self._statements[event] = routines.Firing(
                 replace(table, triggers=triggers), event, self._assigned, self._context
             )
 
-    def settle(self) -> None:
+    def end(self) -> None:
         for writer in self._writers.values():
             if writer.consequences is not None:
                 writer.consequences.settle()
+        for firing in reversed(self._statements.values()):
+            firing.end()
 
     def _writer(self, node: Node) -> _Writer:
         if node not in self._writers:
-            self._writers[node] = _Writer(self._leaves.of(node), self._assigned, self._context)
+            self._writers[node] = _Writer(self._leaves.of(node), self._assigned, self._context, queues=self._queues)
         return self._writers[node]
 
     def _routed(self, row: Row) -> tuple[_Writer, Row]:
@@ -294,7 +307,7 @@ class _Change:
             self._statements[event].after(old, new)
         return *(new or old or ()), key
 
-    def insert(self, proposed: Row, conflicts: _Conflicts | None) -> Row | None:
+    def insert(self, proposed: Row, conflicts: _Conflicts | None = None) -> Row | None:
         """With DO UPDATE, the result has `plan.Insert.xmax` after the key."""
         writer, own = self._routed(proposed)
         row = writer.proposed(own)
@@ -366,9 +379,7 @@ class _Change:
             return None
         if self._context.routines:
             self._found(key, record)
-        writer.remove(key, old)
-        if writer.consequences is not None:
-            writer.consequences.deleted(writer.leaf.rows.table.id, old)
+        writer.remove(key, old, moves=False)
         return self._done("DELETE", writer.leaf.to_root(old), None, key)
 
     def update(self, key: bytes, record: bytes | None, given: Row, *, is_upsert: bool = False) -> Row | None:
@@ -395,7 +406,7 @@ class _Change:
         return self._done("UPDATE", leaf.to_root(old), leaf.to_root(new), new_key)
 
     def _move(self, source: _Writer, key: bytes, old: Row, new: Row) -> Row | None:
-        origin = source.remove(key, old)
+        origin = source.remove(key, old, moves=True)
         target, own = self._routed(new)
         row, leaf = target.proposed(own), source.leaf
         if row is None:
@@ -433,11 +444,12 @@ def change(
     guards: Mapping[plan.Moment, RowCheck],
     *,
     is_interleaved: bool = False,
+    uses_routines: bool = False,
 ) -> Execute:
     """The function that executes the change; see `routines.changes.change`."""
     event, width = type(node).__name__.upper(), len(node.table.columns)
     clause = node.on_conflict if isinstance(node, plan.Insert) else None
-    setting = node if isinstance(node, plan.Update) else None if clause is None else clause.update
+    assigned, has_first = assigned_by(node), uses_routines and fires_before_statement(node.table)
     leaves = _Leaves(node_of(node.table, catalog), catalog, only_inserts=only_inserts(node))
     leaves.guards = guards
     conflicts = None if clause is None else _Conflicts(clause.written, leaves.root, on_conflict)
@@ -464,20 +476,23 @@ def change(
             read = (context.before or context.transaction).read_again
             return [None] * len(rows) if event == "INSERT" else (read(_key(row[width])) for row in with_pauses(rows))
 
-        batches: Iterable[tuple[Sequence[Row], Iterable[bytes | None]]]
-        if context.routines is None:
-            batches = ((rows, records_of(rows)) for rows in source(context))
-        elif is_interleaved:
-            batches = (([row], records_of([row])) for rows in source(context) for row in rows)
-        else:  # Routines can write the table, so all rows are found first, and RETURNING follows each row.
-            batches = []
-            for rows in source(context):
-                context.memory.keep(rows)
-                batches += [([row], [record]) for row, record in zip(rows, records_of(rows), strict=False)]
-        running = _Change(leaves, () if setting is None else setting.assigned, context)
+        if has_first and context.before is None:
+            context.before = context.transaction.at_present()
+        running = _Change(leaves, assigned, context, queues=uses_routines)
         running.begin(event)
         if clause is not None and clause.update is not None:
             running.begin("UPDATE")
+        found = source(context.before_statement() if has_first else context)
+        batches: Iterable[tuple[Sequence[Row], Iterable[bytes | None]]]
+        if context.routines is None:
+            batches = ((rows, records_of(rows)) for rows in found)
+        elif is_interleaved:
+            batches = (([row], records_of([row])) for rows in found for row in rows)
+        else:  # Routines can write the table, so all rows are found first, and RETURNING follows each row.
+            batches = []
+            for rows in found:
+                context.memory.keep(rows)
+                batches += [([row], [record]) for row, record in zip(rows, records_of(rows), strict=False)]
         count, returned = 0, KeptBatches()
         is_plain = conflicts is None and not guards and context.routines is None
         for given, records in batches:
@@ -487,11 +502,20 @@ def change(
             count += len(done)
             if returning is not None:
                 returning.add(returned, done, context)
-        running.settle()
+        running.end()
         yield from finish(None, returned)
         return Completion(f"INSERT 0 {count}" if event == "INSERT" else f"{event} {count}", count)
 
     return run
+
+
+def writers(
+    table: Table, assigned: Collection[int], catalog: Catalog, guards: Mapping[plan.Moment, RowCheck]
+) -> Callable[[ExecutionContext], RowWriter]:
+    """Makes the writer for each execution of a statement with routines."""
+    leaves = _Leaves(node_of(table, catalog), catalog, only_inserts=False)
+    leaves.guards = guards
+    return partial(_Change, leaves, assigned, queues=True)
 
 
 def insert_all(node: plan.Insert, catalog: Catalog) -> Callable[[Sequence[Row]], Execute]:
@@ -505,22 +529,38 @@ def insert_all(node: plan.Insert, catalog: Catalog) -> Callable[[Sequence[Row]],
     return lambda rows: partial(run, rows)
 
 
+class CascadeWriter(_Change):
+    """Writes the rows of a foreign key's action to the table that has the key. Updates have a partition's columns."""
+
+    def __init__(
+        self, reference: Reference, foreign_keys: ForeignKeys, context: ExecutionContext, *, queues: bool = True
+    ) -> None:
+        catalog, child = context.unrecorded_catalog(), reference.child.table
+        root, _ = origin(reference.foreign_key.name, node_of(child, catalog))
+        if (key := (_Leaves, root.table.key)) not in foreign_keys.kept:
+            foreign_keys.kept[key] = _Leaves(root, catalog, only_inserts=False)
+        ordinals = ordinals_in(root.table, child)
+        assigned = [ordinals[ordinal] for ordinal in reference.child_columns]
+        super().__init__(foreign_keys.kept[key], assigned, context, queues=queues)
+        self._to_root = converter(child, root.table)
+
+    def update(self, key: bytes, record: bytes | None, given: Row, *, is_upsert: bool = False) -> Row | None:
+        """See `RowWriter.update`."""
+        return super().update(key, record, self._to_root(given), is_upsert=is_upsert)
+
+
 def move_cascaded(
-    context: ExecutionContext, reference: Reference, changes: Sequence[tuple[bytes, Row, Row]]
+    context: ExecutionContext, reference: Reference, keys: ForeignKeys, changes: Sequence[tuple[bytes, Row, Row]]
 ) -> list[tuple[bytes, Row, Row]]:
     """Carry out those updates of a foreign key's action that take rows out of their partition. Returns the others."""
-    catalog = context.unrecorded_catalog()
-    leaf = node_of(reference.child.table, catalog)
+    leaf = node_of(reference.child.table, context.unrecorded_catalog())
     leaving = {key: new for key, _, new in with_pauses(changes) if not leaf.contains(new)}
     if leaving:
-        root, _ = origin(reference.foreign_key.name, leaf)
-        to_root, ordinals = converter(leaf.table, root.table), ordinals_in(root.table, leaf.table)
-        assigned = [ordinals[ordinal] for ordinal in reference.child_columns]
-        running = _Change(_Leaves(root, catalog, only_inserts=False), assigned, context)
+        writer = CascadeWriter(reference, keys, context, queues=False)
         for key, new in with_pauses(leaving.items()):
-            running.update(key, context.transaction.read_again(key), to_root(new))
+            writer.update(key, context.transaction.read_again(key), new)
         unsettled, context.unsettled = context.unsettled, None
-        running.settle()
+        writer.end()
         context.unsettled = unsettled
     return [each for each in changes if each[0] not in leaving]
 

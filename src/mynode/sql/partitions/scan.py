@@ -26,6 +26,7 @@ from mynode.relation.paths import AccessPath, access_paths, primary_path
 from mynode.relation.schema import KeyColumn, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.scan import FirstRows, usual_first_rows
@@ -50,6 +51,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.planning import references
 from mynode.values.compare import has_labels
 from mynode.values.types import Row
 
@@ -77,6 +79,8 @@ def with_partition_scans(node: plan.Plan, tables: TableNames) -> plan.Plan:
             for leaf in nodes[table.key].leaves():
                 if leaf.table.triggers or any(index.deferrable for index in leaf.table.indexes):
                     tables.known(leaf.table.key)
+                if leaf.table.referenced_by:
+                    references.of_delete(leaf.table, tables, ColumnIds())
     return rewrite_plan(node, rule)
 
 

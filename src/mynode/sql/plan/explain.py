@@ -184,9 +184,14 @@ def _statement(node: plan.DataPlan | plan.SchemaPlan, measures: Measures) -> _Sh
             )
             shown = _statement(statement, measures)
             return replace(shown, inputs=(*below, *shown.inputs))
-        case plan.Merge(target, merges):
-            merging = _Shown(f"Merge on {target.name}", inputs=tuple(_statement(merge, measures) for merge in merges))
-            return _measured(merging, node, measures)
+        case plan.Merge(target):
+            parts = (part for each in node.clauses for part in (each.condition, each.row) if part is not None)
+            below = (
+                _shown(node.input, measures),
+                *(each for part in parts for each in _labelled("When", part, measures)),
+            )
+            facts = {"Node Type": "ModifyTable", "Operation": "Merge", "Relation Name": target.name}
+            return _measured(_Shown(f"Merge on {target.name}", inputs=below, facts=facts), node, measures)
         case plan.Insert() | plan.Update() | plan.Delete():
             operation, table = type(node).__name__, node.table.name
             below = (_shown(node.input, measures), *_per_row(node, measures))

@@ -197,6 +197,13 @@ def only_inserts(node: plan.ChangePlan) -> bool:
     return isinstance(node, plan.Insert) and (node.on_conflict is None or node.on_conflict.update is None)
 
 
+def assigned_by(node: plan.ChangePlan) -> tuple[int, ...]:
+    """The ordinals of the columns after SET, also in ON CONFLICT."""
+    if isinstance(node, plan.Insert) and node.on_conflict is not None and node.on_conflict.update is not None:
+        return node.on_conflict.update.assigned
+    return node.assigned if isinstance(node, plan.Update) else ()
+
+
 def address_of(scan: plan.Scan) -> tuple[Expression, ...]:
     """The `ctid` of the scan's rows, if it has one by which they can be found."""
     if scan.key is None or scan.table.partitioning is not None:

@@ -286,11 +286,33 @@ class WithChanges(Frozen):
     statement: Select | ChangePlan
 
 
+class MergeClause(Frozen):
+    """A WHEN of MERGE. Its parts are computed from the `Merge.input`.
+
+    Attributes:
+        condition: has a row only if the clause applies; None if it always does.
+        event: INSERT, UPDATE or DELETE; None for DO NOTHING.
+        row: the input of the change for that event.
+    """
+
+    is_matched: bool
+    condition: PerRow | None
+    event: str | None
+    row: PerRow
+
+
 class Merge(Frozen):
-    """MERGE: the changes for its WHEN clauses. None of them sees what the others write."""
+    """MERGE: for each row of the input, the first clause that applies hands a row to one of the changes.
+
+    Attributes:
+        input: the source, joined with the table. It begins with the key of the matched row, or with NULL.
+        changes: at most one of each kind, in the order DELETE, UPDATE, INSERT. Their own inputs have no rows.
+    """
 
     table: Table
-    changes: tuple[Select | ChangePlan, ...]
+    input: QueryNode
+    clauses: tuple[MergeClause, ...]
+    changes: tuple[ChangePlan, ...]
 
 
 class Rewrite(Frozen):

@@ -83,18 +83,9 @@ class _ChangedRows(Frozen):
 class ChangePlanner:
     """Plans one INSERT, UPDATE or DELETE."""
 
-    __slots__ = ("_ids", "_in_merge", "_parameters", "_queries", "_tables")
+    __slots__ = ("_ids", "_parameters", "_queries", "_tables")
 
-    def __init__(
-        self,
-        tables: TableNames,
-        parameters: ParameterTypes,
-        ids: ColumnIds,
-        queries: QueryPlanner,
-        *,
-        in_merge: bool = False,
-    ) -> None:
-        self._in_merge = in_merge
+    def __init__(self, tables: TableNames, parameters: ParameterTypes, ids: ColumnIds, queries: QueryPlanner) -> None:
         self._tables = tables
         self._parameters = parameters
         self._ids = ids
@@ -115,8 +106,6 @@ class ChangePlanner:
     def _target(self, statement: ast.Change) -> Target:
         view = self._tables.view(statement.table.table)
         table = view.as_table if view else self._tables.find_stored(statement.table.table)
-        if self._in_merge and (view or table.query):
-            raise FeatureNotSupportedError(f'cannot execute MERGE on relation "{table.name}"')
         if view is not None:
             return writable_views.target_of(view, statement, self._tables, self._ids)
         if table.query is not None:
@@ -179,11 +168,7 @@ class ChangePlanner:
         if statement.paths:
             return self._rows_in_parts(table, columns, statement)
         targets = _target_columns(table, statement.columns)
-        ignored = {
-            ordinal
-            for ordinal, column in enumerate(table.columns)
-            if column.identity not in (None, Identity.SERIAL) and statement.overriding is ast.Overriding.USER_VALUE
-        }
+        ignored = _ignored(table, statement)
         if isinstance(source, ast.Values):
             try:
                 return self._given_rows(table, columns, statement, source, targets, ignored)
@@ -243,18 +228,7 @@ class ChangePlanner:
         targets: Sequence[int],
         ignored: Container[int],
     ) -> plan.QueryNode:
-        rows_given: list[dict[int, ast.Expression | ast.Default]] = []
-        for values in source.rows:
-            pause_if_due()
-            _check_width(len(values), targets, statement)
-            cells: dict[int, ast.Expression | ast.Default] = {
-                target: node
-                for target, node in zip(targets, values, strict=False)
-                if target not in ignored and not isinstance(node, ast.Default)
-            }
-            for target, given_node in cells.items():
-                _refuse_generated(table.columns[target], statement, given_node.position)
-            rows_given.append(cells)
+        rows_given = [_cells(table, statement, values, targets, ignored) for values in source.rows]
         binder = self._queries.binder(Scope(), "VALUES")
 
         def bind(at: int, nodes: Sequence[ast.Expression | ast.Default]) -> list[Expression]:
@@ -292,6 +266,12 @@ class ChangePlanner:
             row = (given.get(ordinal) or default_of(column, self._ids) for ordinal, column in enumerate(table.columns))
             rows.append((tuple(row), binder.take_pending()))
         return value_rows(rows, columns, self._ids)
+
+    def _single_row(self, table: Table, statement: ast.Insert, binder: Binder) -> tuple[Expression, ...]:
+        """The new row of an INSERT with DEFAULT VALUES, or with one row of VALUES."""
+        values = statement.source.rows[0] if isinstance(statement.source, ast.Values) else ()
+        cells = _cells(table, statement, values, _target_columns(table, statement.columns), _ignored(table, statement))
+        return self._inserted_row(table, binder, cells)
 
     def _inserted_row(
         self, table: Table, binder: Binder, given: dict[int, ast.Expression | ast.Default]
@@ -353,8 +333,22 @@ class ChangePlanner:
         returning = self._returning(statement.returning, scope, (*new_columns, key, *others), computed)
         passed = (key, *_returned(others, returning))
         new_rows = plan.Project(rows, (*values, *map(ColumnValue, passed)), (*new_columns, *passed))
+        return self._update_of(statement, target, new_rows, tuple(new_values), returning, repeats=changed.repeats)
+
+    def _update_of(
+        self,
+        statement: ast.Update,
+        target: Target,
+        new_rows: plan.QueryNode,
+        ordinals: tuple[int, ...],
+        returning: plan.Returning | None,
+        *,
+        repeats: bool,
+    ) -> plan.Update:
+        """The plan that writes these rows. `ordinals` are those of the columns after SET."""
+        table = target.table
         key_columns = table.primary_key.columns if table.primary_key else ()
-        assigned = _with_generated(table, new_values.keys())
+        assigned = _with_generated(table, ordinals)
         moves = any(ordinal in assigned for ordinal in key_columns)
         foreign_keys = references.of_update(table, assigned, self._tables, self._ids)
         return plan.Update(
@@ -362,10 +356,10 @@ class ChangePlanner:
             new_rows,
             row_rules(table, self._ids),
             moves,
-            changed.repeats,
+            repeats,
             foreign_keys,
             returning,
-            tuple(new_values),
+            ordinals,
             self._guards(statement, target),
         )
 
@@ -449,8 +443,7 @@ class ChangePlanner:
             else routines.rows_of_view(scan, target.tables, QueryPlanner(target.tables, self._parameters, self._ids))
         )
         if self._tables.may_have_policies:
-            commands = ("SELECT",) if self._in_merge else policies.commands_of(statement)
-            node = policies.visible(node, scan, commands, target.tables, self._ids)
+            node = policies.visible(node, scan, policies.commands_of(statement), target.tables, self._ids)
         node, source = target.rows(node, scan)
         scope, others = Scope((source,)), Scope()
         if sources:
@@ -462,8 +455,6 @@ class ChangePlanner:
             node = self._queries.filtered(node, scope, where)
         if statement.current_of is not None:
             node = plan.Filter(node, self._is_current(scan, statement.current_of, target))
-        if self._in_merge and self._tables.may_have_policies:
-            node = policies.merged(node, scan, statement, target.tables, self._ids)
         return _ChangedRows(node, scan, scope, others)
 
     def _is_current(self, scan: plan.Scan, cursor: ast.Identifier, target: Target) -> Expression:
@@ -532,6 +523,35 @@ def _target_columns(table: Table, names: tuple[ast.Identifier, ...] | None) -> t
             raise DuplicateColumnError(f'column "{name.name}" specified more than once', position=name.position)
         targets.append(target)
     return tuple(targets)
+
+
+def _ignored(table: Table, statement: ast.Insert) -> set[int]:
+    """The ordinals of the columns whose values OVERRIDING USER VALUE replaces."""
+    return {
+        ordinal
+        for ordinal, column in enumerate(table.columns)
+        if column.identity not in (None, Identity.SERIAL) and statement.overriding is ast.Overriding.USER_VALUE
+    }
+
+
+def _cells(
+    table: Table,
+    statement: ast.Insert,
+    values: Sequence[ast.Expression | ast.Default],
+    targets: Sequence[int],
+    ignored: Container[int],
+) -> dict[int, ast.Expression | ast.Default]:
+    """The values of one row of VALUES that count, by the ordinals of their columns."""
+    pause_if_due()
+    _check_width(len(values), targets, statement)
+    cells: dict[int, ast.Expression | ast.Default] = {
+        target: node
+        for target, node in zip(targets, values, strict=False)
+        if target not in ignored and not isinstance(node, ast.Default)
+    }
+    for target, node in cells.items():
+        _refuse_generated(table.columns[target], statement, node.position)
+    return cells
 
 
 def _assigned_names(assignments: Sequence[ast.Assignment | ast.RowAssignment]) -> Iterator[ast.Identifier]:

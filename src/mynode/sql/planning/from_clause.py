@@ -347,7 +347,7 @@ class FromPlanner:
         pending = binder.take_pending()
         if pending:
             pairs = self._joined(join.kind, left.node, right.node, None)
-            return Rows(_join_with_subqueries(pairs, condition, pending, join.position), scope)
+            return Rows(join_with_subqueries(pairs, condition, pending, join.position), scope)
         return Rows(self._joined(join.kind, left.node, right.node, condition), scope)
 
     def _marked(self, rows: Rows) -> Rows:
@@ -508,7 +508,7 @@ def _join_node(
     return plan.Join(plan.JoinKind.INNER, left, right, condition)
 
 
-def _join_with_subqueries(
+def join_with_subqueries(
     pairs: plan.Join | plan.LookupJoin, condition: Expression, pending: Sequence[Pending], position: int
 ) -> plan.QueryNode:
     """The join `pairs`, with a condition that contains sub-queries.

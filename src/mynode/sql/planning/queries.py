@@ -330,15 +330,9 @@ class QueryPlanner:
 
     def filtered(self, node: plan.QueryNode, scope: Scope, where: ast.Expression) -> plan.QueryNode:
         """The rows that pass a WHERE."""
-        for ordinal, part in enumerate(
-            where.operands if isinstance(where, ast.Logical) and where.in_order else [where]
-        ):
-            binder = self.binder(scope, "WHERE")
-            condition = binder.row_filter(part, "WHERE")
-            node = plan.Filter(
-                with_subqueries(plan.Barrier(node) if ordinal else node, binder.take_pending()), condition
-            )
-        return node
+        binder = self.binder(scope, "WHERE")
+        condition = binder.row_filter(where, "WHERE")
+        return plan.Filter(with_subqueries(node, binder.take_pending()), condition)
 
     def _windowed(self, node: plan.QueryNode, chosen: Selection, query: ast.Query) -> tuple[plan.QueryNode, Selection]:
         """The node with columns for the window functions, and the expressions with these columns."""

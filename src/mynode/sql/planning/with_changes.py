@@ -7,15 +7,13 @@ INSERT INTO archive SELECT * FROM moved                       Insert(archive)
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from typing import TypeAlias
 
 from mynode.base.sql_errors import DuplicateAliasError, FeatureNotSupportedError
 from mynode.sql import plan
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.plan.expressions import is_volatile
-from mynode.sql.plan.parts import expressions, inputs
 from mynode.sql.planning.from_clause import called
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.recursion import LastRows, in_order, refuse_recursive_change
@@ -52,23 +50,6 @@ def with_changes(
     last = statement.statement
     done = plan.Select(queries.query(last)) if isinstance(last, ast.Query) else plan_change(last, queries)
     return plan.WithChanges(tuple(changes), done)
-
-
-def check_repeatable(clauses: Sequence[plan.ChangePlan], position: int) -> None:
-    """Each WHEN clause of a MERGE finds its own rows. Raises `FeatureNotSupportedError` if they could disagree."""
-    for clause in clauses if len(clauses) > 1 else ():
-        source = clause.input
-        while isinstance(source, (plan.Project, plan.Apply)):  # The new values can be volatile.
-            source = source.input
-        waiting: list[plan.QueryNode] = [source]
-        for node in waiting:  # The list grows during the loop.
-            if any(map(is_volatile, expressions(node))):
-                raise FeatureNotSupportedError(
-                    "a MERGE with several actions cannot choose its rows with volatile functions",
-                    position=position,
-                    hint="Call them in a sub-query: USING (SELECT *, random() AS chance FROM ...) AS source.",
-                )
-            waiting += () if isinstance(node, plan.Shared) else inputs(node)
 
 
 def _refuse_rows(name: str) -> plan.QueryNode:

@@ -133,12 +133,15 @@ def visible(
 
 
 def merged(
-    node: plan.QueryNode, scan: plan.Scan, statement: ast.Change, tables: TableNames, ids: ColumnIds
-) -> plan.QueryNode:
-    """The rows of a MERGE's action. A visible row that the action may not change is an error."""
+    value: Expression, scan: plan.Scan, action: ast.Change, tables: TableNames, ids: ColumnIds, pending: list[Pending]
+) -> Expression:
+    """A value of a MERGE's action. It fails for a visible row that the action may not change. Extends `pending`."""
     policies = _Policies(scan.table, scan.table_columns, tables, ids)
-    checks = policies.required(commands_of(statement)[0], of_new=False, what="target row", kind=" (USING expression)")
-    return _filtered(plan.Barrier(node), checks, policies.pending) if checks else node
+    checks = policies.required(commands_of(action)[0], of_new=False, what="target row", kind=" (USING expression)")
+    pending += policies.pending
+    types = (*[BOOLEAN] * len(checks), value.type)
+    last = Function("policy", types, value.type, lambda *values: values[-1], strict=False, nullable=True)
+    return Call(last, (*checks, value)) if checks else value
 
 
 def commands_of(statement: ast.Change) -> tuple[str, ...]:

@@ -1,25 +1,24 @@
 """What the routines of one statement share, and what happens around every statement that runs routines.
 
     Activation   one for a client's statement: its transaction, notices, cursors, and the stack of running routines
-      Running    one for each statement with routines, at any depth: its AFTER triggers that wait for its end
+      Running    one for each statement with routines, at any depth: the `events` that wait for its end
       Frame      one for each call: its variables (`frames`)
 
 A statement must not see what the functions that it calls write. So if it calls a VOLATILE function, its scans read a
 copy of the transaction from its start (`ExecutionContext.before`), while the functions use the transaction itself.
+A STABLE function reads that copy too, and so does not see the rows that its statement has changed.
 """
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING
 
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_NOTICE_CHARS
-from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ObjectInUseError, StatementTooComplexError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
@@ -31,10 +30,9 @@ from mynode.sql.binding.names import TableNames
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Memory
 from mynode.sql.execution.deferral import Deferral
 from mynode.sql.execution.output import KeptBatches
-from mynode.sql.execution.spool import Backlog
 from mynode.sql.plan.result import Completion, Notice
+from mynode.sql.routines.events import Events
 from mynode.sql.syntax import ast
-from mynode.values.types import Row
 
 if TYPE_CHECKING:
     from mynode.sql.routines.frames import Frame
@@ -117,51 +115,14 @@ def in_use(table: Table) -> ObjectInUseError:
     return ObjectInUseError(f'cannot change "{table.name}" because it is being used by active queries in this session')
 
 
-FireForRow: TypeAlias = Callable[[Row, Row], object]
-"""Takes the old and the new row. One that the event does not have is empty."""
-
-
 class Running:
-    """One running statement that calls functions or fires triggers.
+    """One running statement that calls functions or fires triggers."""
 
-    Attributes:
-        after_statement: the AFTER statement triggers that wait for its end.
-        begun: each table and event whose BEFORE statement triggers have fired, with its transition tables, if any.
-    """
-
-    __slots__ = ("_after_rows", "_firings", "activation", "after_statement", "begun")
+    __slots__ = ("activation", "events")
 
     def __init__(self, activation: Activation, memory: Memory) -> None:
         self.activation = activation
-        self._firings: list[FireForRow] = []
-        self._after_rows = Backlog(memory)
-        """Each begins with its ordinal in `_firings`, and the length of the old row. The two rows follow."""
-        self.after_statement: deque[Callable[[], object]] = deque()
-        self.begun: dict[tuple[str, str], Any] = {}
-
-    def queue_for(self, fire: FireForRow) -> FireForRow:
-        """A function that has an AFTER trigger fired for a row at the end. The rows wait in the temporary file."""
-        ordinal = len(self._firings)
-        self._firings.append(fire)
-        return lambda old, new: self._after_rows.append((ordinal, len(old), *old, *new))
-
-    def finish(self) -> None:
-        """Fire the AFTER triggers."""
-        while self._after_rows:
-            for noted in self._after_rows.drain():
-                match noted:
-                    case (int(ordinal), int(length), *values):
-                        self._firings[ordinal](tuple(values[:length]), tuple(values[length:]))
-        while self.after_statement:
-            pause_if_due()
-            self.after_statement.popleft()()
-
-    def close(self) -> None:
-        """Forget the triggers, which refer to the statement's context, and free their transition tables."""
-        for tables in filter(None, self.begun.values()):
-            tables.close()
-        self._firings.clear()
-        self.after_statement.clear()
+        self.events = Events(memory)
 
 
 def running_in(context: ExecutionContext) -> Running:
@@ -181,7 +142,8 @@ def with_routines(
     need_schemas(tree, calls, tables)
     calls_writers = any(routine.volatility == "v" for routine, _ in calls)
     is_query = isinstance(node, plan.Select)
-    freezes = calls_writers and bool(tables.used)
+    calls_readers = any(routine.volatility == "s" for routine, _ in calls)
+    freezes = (calls_writers or (calls_readers and not is_query)) and bool(tables.used)
     changing = list(tables.used.values()) if isinstance(node, (plan.DataPlan, plan.Explain)) and not is_query else []
     altering = [node.table] if isinstance(node, plan.AlterTable) and node.table is not None else []
 
@@ -197,7 +159,7 @@ def with_routines(
                 batches.add(next(execution))
         except StopIteration as ended:
             completion: Completion = ended.value
-            running.finish()
+            running.events.run(context.transaction.writes)
             return completion
         finally:
             activation.changing, activation.altering = outer
@@ -209,7 +171,7 @@ def with_routines(
         own_deferral = Deferral() if context.deferral is None else None
         context.deferral = context.deferral or own_deferral
         batches = KeptBatches()
-        with _reporting(activation), closing(running):
+        with _reporting(activation), closing(running.events):
             if is_query and not calls_writers:
                 completion = yield from execute(context)
             else:  # No row leaves before the statement can no longer be run again.

@@ -7,8 +7,8 @@ from mynode.sql.routines.catalog_tables import FILLINGS as FILLINGS
 from mynode.sql.routines.catalog_tables import described as described
 from mynode.sql.routines.catalog_tables import is_visible_routine as is_visible_routine
 from mynode.sql.routines.catalog_tables import routine_oid as routine_oid
-from mynode.sql.routines.changes import cascade as cascade
 from mynode.sql.routines.changes import change as change
+from mynode.sql.routines.changes import writers as writers
 from mynode.sql.routines.data_types import checking_elements as checking_elements
 from mynode.sql.routines.data_types import restricting as restricting
 from mynode.sql.routines.definitions import named_in_grant as named_in_grant
@@ -26,6 +26,7 @@ from mynode.sql.routines.operators import bind_operator as bind_operator
 from mynode.sql.routines.operators import older_operator as older_operator
 from mynode.sql.routines.operators import with_implicit_casts as with_implicit_casts
 from mynode.sql.routines.query_edits import with_column_names as with_column_names
+from mynode.sql.routines.queued_references import consequences_of as consequences_of
 from mynode.sql.routines.resolution import bind_call as bind_call
 from mynode.sql.routines.resolution import candidates_for as candidates_for
 from mynode.sql.routines.resolution import is_built_in_call as is_built_in_call

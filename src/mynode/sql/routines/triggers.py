@@ -1,6 +1,6 @@
 """Fires triggers. Those of one kind fire in the order of their names.
 
-    BEFORE statement ─► each row: BEFORE or INSTEAD OF, the write ─► foreign keys ─► AFTER rows ─► AFTER statement
+    BEFORE statement ─► each row: BEFORE or INSTEAD OF, the write ─► the queue of `events`
 
 The WHEN of an AFTER trigger is tested when the row is written. A deferred trigger waits in the transaction's
 `Deferral`. Each trigger runs as the role that has changed the row, even if another one is current by then.
@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Any, Final
+
+from msgspec import Struct
 
 from mynode.base.sql_errors import DatatypeMismatchError, InsufficientPrivilegeError, UndefinedFunctionError
 from mynode.relation.catalog import Catalog
@@ -29,6 +31,7 @@ from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import DataType, plans_of, rows_of
 from mynode.sql.routines.errors import RoutineError
+from mynode.sql.routines.events import FOREIGN_KEYS, Handler
 from mynode.sql.routines.invocation import Instance
 from mynode.values.arrays import Vector
 from mynode.values.packing import pack
@@ -88,6 +91,7 @@ class _Ready:
         about = trigger.name, trigger.timing, "ROW" if trigger.for_each_row else "STATEMENT", event
         tables: dict[str, tuple[Any, SqlType]] = {}
         if changed is not None and (trigger.old_table or trigger.new_table):
+            changed.is_closed = True
             type_ = array_of(self._row.type) or TEXT_ARRAY
             pairs = zip((trigger.old_table, trigger.new_table), (changed.old, changed.new), strict=True)
             tables = {name: (table, type_) for name, table in pairs if name is not None}
@@ -119,17 +123,38 @@ class _Ready:
 
 
 class _Changed:
-    """The rows of the transition tables. A spool can stand in for an array, because only `unnest` reads it."""
+    """The rows of the transition tables. A spool can stand in for an array, because only `unnest` reads it.
 
-    __slots__ = ("new", "old")
+    Attributes:
+        is_closed: whether a trigger has seen them. The rows of later actions then count as another statement's.
+    """
+
+    __slots__ = ("is_closed", "new", "old")
 
     def __init__(self, memory: Memory) -> None:
         self.old: Spool[Record] = Spool(memory)
         self.new: Spool[Record] = Spool(memory)
+        self.is_closed = False
 
     def close(self) -> None:
         self.old.close()
         self.new.close()
+
+
+class _Statement(Struct):
+    """All changes of one table by one event during a statement. They fire its statement triggers together.
+
+    Attributes:
+        ends: how many of them have ended. Only the last that has queued the AFTER triggers fires them.
+    """
+
+    changed: _Changed | None = None
+    has_begun: bool = False
+    ends: int = 0
+
+    @property
+    def is_closed(self) -> bool:
+        return self.changed is not None and self.changed.is_closed
 
 
 class Firing:
@@ -140,31 +165,57 @@ class Firing:
         assigned: for UPDATE, the ordinals of the columns after SET.
     """
 
-    __slots__ = ("_after", "_before", "_changed", "_context", "_event", "_names", "_who")
+    __slots__ = (
+        "_after", "_before", "_changed", "_context", "_event", "_last", "_names", "_queue_last", "_statement", "_who",
+    )  # fmt: skip
 
     def __init__(self, table: Table, event: str, assigned: Collection[int], context: ExecutionContext) -> None:
         self._event = event
         self._context = context
         self._who = identity()
-        running = running_in(context)
+        events = running_in(context).events
         ready = _triggers(table, event, assigned, context)
-        self._before = [each for each in ready if each.trigger.for_each_row and each.trigger.timing != "AFTER"]
-        after = [each for each in ready if each.trigger.for_each_row and each.trigger.timing == "AFTER"]
-        self._after = [(each, running.queue_for(partial(self._fire_after, each))) for each in after]
-        is_first = (table.key, event) not in running.begun
-        self._changed: _Changed | None = running.begun.setdefault((table.key, event), None)
-        has_tables = any(each.trigger.old_table or each.trigger.new_table for each in ready)
-        if has_tables and self._changed is None:
-            self._changed = running.begun[table.key, event] = _Changed(context.memory)
+        statement: _Statement | None = events.kept.get(key := (_Statement, table.key, event))
+        if statement is None or statement.is_closed:
+            statement = events.kept[key] = _Statement()
+        if statement.changed is None and any(each.trigger.old_table or each.trigger.new_table for each in ready):
+            statement.changed = _Changed(context.memory)
+            events.held.append(statement.changed)
+        self._statement, self._changed = statement, statement.changed
         self._names = () if self._changed is None else tuple(column.name for column in table.columns)
-        last = []
-        for each in ready if is_first else ():
-            if not each.trigger.for_each_row and each.applies(None, None, context):
-                if each.trigger.timing == "BEFORE":
+        self._before: list[_Ready] = []
+        self._after: list[tuple[_Ready, Handler]] = []
+        self._last: list[_Ready] = []
+        first: list[_Ready] = []
+        for each in ready:
+            if each.trigger.timing != "AFTER":
+                (self._before if each.trigger.for_each_row else first).append(each)
+            elif each.trigger.for_each_row:
+                self._after.append((each, events.queue_for(partial(self._fire_after, each))))
+            else:
+                self._last.append(each)
+        self._queue_last = events.queue_for(self._fire_last) if self._last else None
+        if first and not statement.has_begun:
+            statement.has_begun = True
+            for each in first:
+                if each.applies(None, None, context):
                     each.fire(event, None, None, None, context)
-                else:
-                    last.append(partial(each.fire_as, self._who, event, None, None, self._changed, context))
-        running.after_statement.extendleft(reversed(last))
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether more rows need a new `Firing`, because a trigger has seen the transition tables."""
+        return self._statement.is_closed
+
+    def end(self) -> None:
+        """The change has written its rows: queue the AFTER statement triggers. More rows can follow."""
+        if self._queue_last is not None:
+            self._statement.ends += 1
+            self._queue_last((self._statement.ends,), ())
+
+    def _fire_last(self, ends: Row, _: Row) -> None:
+        for each in self._last if ends == (self._statement.ends,) else ():
+            if each.applies(None, None, self._context):
+                each.fire_as(self._who, self._event, None, None, self._changed, self._context)
 
     def before(self, old: Row | None, new: Row | None) -> Row | None:
         """Fire the BEFORE or INSTEAD OF triggers for a row. Returns the row to write or delete; None to skip it."""
@@ -176,17 +227,18 @@ class Firing:
                 new = None if new is None else returned
         return old if new is None else new
 
-    def after(self, old: Row | None, new: Row | None) -> None:
-        """Note that a row was written."""
+    def after(self, old: Row | None, new: Row | None, references: Callable[[], None] | None = None) -> None:
+        """Note that a row was written. `references` notes that for its foreign keys, and is called in their turn."""
         context, changed = self._context, self._changed
-        if not self._after and changed is None:
-            return
         deferral = context.deferral
         if changed is not None:
             for table, row in (changed.old, old), (changed.new, new):
                 if row is not None:
                     table.add((Record(self._names, row),), estimated_bytes((row,)))
         for each, queue in self._after:
+            if references is not None and each.trigger.name > FOREIGN_KEYS:
+                references()
+                references = None
             if not each.applies(old, new, context):
                 continue
             if deferral is not None and deferral.is_deferred(each.trigger):
@@ -199,6 +251,8 @@ class Firing:
                 deferral.postpone((each.trigger, partial(each.fire_as, self._who, self._event, old, new, changed)))
             else:
                 queue(old or (), new or ())
+        if references is not None:
+            references()
 
     def _fire_after(self, ready: _Ready, old: Row, new: Row) -> None:
         rows = None if self._event == "INSERT" else old, None if self._event == "DELETE" else new
@@ -233,7 +287,7 @@ def truncate(tables: Sequence[Table], execute: Execute) -> Execute:
         outer, activation.changing = activation.changing, [*activation.changing, *tables]
         try:
             for table in tables:
-                Firing(table, "TRUNCATE", (), context)
+                Firing(table, "TRUNCATE", (), context).end()
         finally:
             activation.changing = outer
         return execute(context)

@@ -24,6 +24,7 @@ from mynode.sql.catalog import show
 from mynode.sql.planning import with_changes
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
+from mynode.sql.planning.merge import MergePlanner
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.with_uses import WithUses
 from mynode.sql.schema import (
@@ -166,13 +167,7 @@ class Planner:
             case ast.Insert() | ast.Update() | ast.Delete():
                 return self._change(statement, self._queries())
             case ast.Merge():
-                queries = self._queries().after_with(statement.common_tables, statement)
-                merges = tuple(
-                    ChangePlanner(self._tables, self._parameters, self.ids, queries, in_merge=True).change(change)
-                    for change in statement.changes
-                )
-                with_changes.check_repeatable(merges, statement.position)
-                return plan.Merge(self._tables.find(statement.table.table), merges)
+                return MergePlanner(self._tables, self._parameters, self.ids, self._queries()).merge(statement)
             case ast.WithChanges():
                 return with_changes.with_changes(statement, self._queries(), self._change, self.ids)
         assert_never(statement)

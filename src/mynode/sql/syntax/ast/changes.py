@@ -165,14 +165,25 @@ class WithChanges(Located):
     position: int
 
 
-class Merge(Located):
-    """`[WITH ...] MERGE INTO table USING source ON condition WHEN ...`.
+class MergeClause(Located):
+    """`WHEN [NOT] MATCHED [AND condition] THEN action`.
 
     Attributes:
-        changes: one statement for each WHEN clause. `parser.merge` shows an example.
+        action: None for DO NOTHING. It has only its assignments, or its columns and one row of values.
     """
 
+    is_matched: bool
+    condition: Expression | None
+    action: Change | None
+    position: int
+
+
+class Merge(Located):
+    """`[WITH common_tables] MERGE INTO table USING sources ON condition clauses`."""
+
     table: NamedTable
-    changes: tuple[Change, ...]
+    sources: tuple[TableReference, ...]
+    condition: Expression
+    clauses: tuple[MergeClause, ...]
     position: int
     common_tables: tuple[CommonTable, ...] = ()

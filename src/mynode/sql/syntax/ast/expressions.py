@@ -274,17 +274,11 @@ class Chain(Located):
 
 
 class Logical(Located):
-    """`a AND b AND ...` or `a OR b OR ...` as one node, so that a thousand conditions are not a thousand deep.
-
-    Attributes:
-        in_order: as a WHERE that stands for a part of MERGE, it computes each operand only for the rows that pass
-            those before it.
-    """
+    """`a AND b AND ...` or `a OR b OR ...` as one node, so that a thousand conditions are not a thousand deep."""
 
     operator: LogicalOperator
     operands: tuple[Expression, ...]
     position: int
-    in_order: bool = False
 
 
 class IsNull(Located):
