@@ -29,7 +29,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_ROW_LOCKS
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import ForeignKeyViolationError
+from mynode.base.sql_errors import FeatureNotSupportedError, ForeignKeyViolationError
 from mynode.mvcc.locks import FOR_SHARE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
@@ -168,8 +168,17 @@ class Consequences:
                 self._moved(reference, values, None)
 
     def left(self, table_id: int, old: Row, new: Row, above: Container[RelationKey]) -> None:
-        """Note that a row went to another partition. It is still in the tables `above`, and gone from the others."""
+        """Note that a row went to another partition. It is still in the tables `above`, and gone from the others.
+
+        Raises `FeatureNotSupportedError` if it leaves a partitioned table to which others refer.
+        """
         for reference in self._foreign_keys.incoming.get(table_id, ()):
+            if (referenced := reference.foreign_key.table) not in above and referenced != reference.parent.table.key:
+                raise FeatureNotSupportedError(
+                    "cannot move tuple across partitions when a non-root ancestor of the source partition is directly "
+                    "referenced in a foreign key",
+                    hint="Let the foreign key refer to the table that the UPDATE names.",
+                )
             if (values := reference.of_parent(old)) is not None:
                 new_key = tuple([new[ordinal] for ordinal in reference.parent_columns])
                 self._moved(reference, values, new_key if reference.foreign_key.table in above else None)
@@ -294,8 +303,7 @@ class Consequences:
     ) -> None:
         width = len(table.rows.table.columns)
         changes = (
-            (key_of(each), each[:-1], self._new_row(reference, action, moves, table, each[:-1]))
-            for each in children.drain()
+            (key_of(each), each[:-1], self._new_row(reference, action, moves, each[:-1])) for each in children.drain()
         )
         if table.rows.table.partition is not None:
             staying = Backlog(self._context.memory)
@@ -305,15 +313,15 @@ class Consequences:
             changes = ((key_of(each), each[:width], each[width:-1]) for each in staying.drain())
         self._rewrite(table, changes)
 
-    def _new_row(
-        self, reference: Reference, action: ReferentialAction, moves: Moves, table: CascadedTable, row: Row
-    ) -> Row:
+    def _new_row(self, reference: Reference, action: ReferentialAction, moves: Moves, row: Row) -> Row:
         """The new values of a referring row after the action."""
         new = list(row)
         new_key: Row | None = None
         if action is ReferentialAction.SET_DEFAULT:
-            defaults = table.defaults(self._context)
-            new_key = tuple([defaults[ordinal] for ordinal in reference.child_columns])
+            top = self._foreign_keys.cascaded[reference.defined_on.id]  # A partition's own defaults do not count.
+            names = [column.name for column in top.rows.table.columns]
+            defaults = dict(zip(names, top.defaults(self._context), strict=True))
+            new_key = tuple([defaults[reference.child.table.columns[each].name] for each in reference.child_columns])
         elif action is ReferentialAction.CASCADE:
             values = reference.of_child(row)
             new_key = None if values is None else moves[values]

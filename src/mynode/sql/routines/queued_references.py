@@ -158,8 +158,7 @@ class _Queued(Consequences):
             self._refuse(reference, moves)
 
     def _cascade(self, reference: Reference, action: ReferentialAction, moves: Moves) -> None:
-        table, transaction = self._foreign_keys.cascaded[reference.child.table.id], self._transaction
-        child = table.rows.table
+        child, transaction = reference.child.table, self._transaction
         if not (child.triggers or (child.partition and self._foreign_keys.cascades_fire)):
             self._change_children(reference, action, moves)
             return
@@ -175,7 +174,7 @@ class _Queued(Consequences):
                 if deletes:
                     writer.delete(key_of(noted), record)
                 else:
-                    writer.update(key_of(noted), record, self._new_row(reference, action, moves, table, noted[1:-1]))
+                    writer.update(key_of(noted), record, self._new_row(reference, action, moves, noted[1:-1]))
             writer.end()
 
     def _writer(self, reference: Reference, event: str) -> RowWriter:
