@@ -52,19 +52,27 @@ async def test_setval_holds_everywhere_at_once_and_causes_no_conflict(nursery, a
     await third.execute("COMMIT")
 
 
-async def test_cache_gives_each_node_its_block(nursery, autojump_clock):
-    _, _, clients = await started(nursery)
-    await clients[0].execute("CREATE SEQUENCE s CACHE 10")
-    assert [await value(client, "SELECT nextval('s')") for client in clients * 2] == [1, 11, 21, 2, 12, 22]
+async def test_a_cache_grows_in_each_session_of_a_follower(nursery, autojump_clock):
+    _, _, (at_leader, client, _) = await started(nursery)
+    await client.execute("ALTER SEQUENCE t_id_seq CACHE 4")
+    order = [client, at_leader] * 8
+    assert [await value(each, NEXTVAL) for each in order][::2] == [1, 3, 4, 7, 8, 9, 10, 15]
 
 
-async def test_after_setval_a_session_gets_no_older_number_from_the_cache_of_the_leader(nursery, autojump_clock):
+async def test_the_numbers_of_a_session_rise_although_the_leader_takes_some_for_it(nursery, autojump_clock):
     _, _, (_, client, _) = await started(nursery)
     await client.execute("ALTER SEQUENCE t_id_seq CACHE 20")
-    for _ in range(4):  # From the second on, they run in the leader's batcher.
-        await client.execute(INSERT)
-    await client.execute("SELECT setval('t_id_seq', 1000)")
-    assert await value(client, INSERT) == 1001
+    taken = [await value(client, sql) for sql in [NEXTVAL, NEXTVAL, *[INSERT] * 4] * 3]
+    assert taken == sorted(set(taken))
+
+
+async def test_a_new_session_gets_no_cached_number_from_before_setval(nursery, autojump_clock):
+    cluster, leader, (at_leader, *_) = await started(nursery)
+    await at_leader.execute("ALTER SEQUENCE t_id_seq CACHE 20")
+    follower = cluster.nodes[leader % 3 + 1]
+    await SqlClient(follower).execute(f"{NEXTVAL} FROM generate_series(1, 4)")
+    await at_leader.execute("SELECT setval('t_id_seq', 1000)")
+    assert await value(SqlClient(follower), NEXTVAL) == 1001
 
 
 async def test_a_neighbour_does_not_refill_the_cache_with_numbers_from_before_setval(nursery, autojump_clock):

@@ -362,7 +362,6 @@ class Node:
             locks=self._locks_inbox,
             members=lambda: self.raft.membership.members,
             backends=self.registry.backends,
-            pool=self._engine.numbers,
             compact=self._checkpointer.want_compaction,
             now=self.clock.now,
             random=self._surroundings.random,

@@ -3,12 +3,15 @@
 | the sequence                                   | its next number comes from                                        |
 |------------------------------------------------|-------------------------------------------------------------------|
 | was created or restarted in this transaction   | the counter's record in the write set; nobody else can see it     |
-| has a CACHE above 1                            | that many numbers, which the node takes from the leader at once   |
 | any other, on the leader                       | the leader's block (`number_keeper`), without waiting             |
 | any other, on another node                     | the leader, by a message                                          |
+| the same with a CACHE above 1                  | up to that many, which the session takes from the leader at once  |
 
 A statement that knows how many numbers its rows need asks for all at once. Any other asks for more with each message,
 and returns the rest when it has run.
+
+Cached numbers are filed under the number that came before them. Only the session whose last number that is can find
+them. So its numbers rise, even if the leader has taken some for it in between, and a new session sees every `setval`.
 """
 
 from __future__ import annotations
@@ -72,6 +75,7 @@ class _Run:
     next: int
     left: int
     block: int
+    size: int
 
     def take(self) -> int:
         number = self.next
@@ -80,34 +84,31 @@ class _Run:
         return number
 
 
+type _Place = tuple[int, int | None]
+"""A counter, and the number before the cached ones. None for ids and oids, which all sessions of a node share."""
+
+
 class NumberPool:
     """What the statements of a node share.
 
     Attributes:
         source: set by the node.
-        cached: the node's numbers of sequences with CACHE, by counter.
+        cached: the numbers of sequences with CACHE.
     """
 
-    __slots__ = ("_resets", "cached", "source")
+    __slots__ = ("cached", "source")
     source: NumberSource
 
     def __init__(self) -> None:
-        self.cached: dict[int, _Run] = {}
-        self._resets = [0] * COUNTERS_IN_MEMORY
-
-    def resets(self, counter: int) -> int:
-        """How often `forget` was called for this counter, or for the few that share its slot."""
-        return self._resets[counter % COUNTERS_IN_MEMORY]
+        self.cached: dict[_Place, _Run] = {}
 
     def forget(self, counter: int) -> None:
         """The counter has been set, so its cached numbers are outdated."""
-        self.cached.pop(counter, None)
-        self._resets[counter % COUNTERS_IN_MEMORY] += 1
+        self.cached = {place: run for place, run in self.cached.items() if place[0] != counter}
 
-    def keep(self, counter: int, run: _Run) -> None:
-        """Keep numbers for later statements. Only the counters that took most recently have any."""
-        self.cached.pop(counter, None)
-        self.cached[counter] = run
+    def keep(self, place: _Place, run: _Run) -> None:
+        """Keep numbers for later statements. Only those who took most recently have any."""
+        self.cached[place] = run
         if len(self.cached) > COUNTERS_IN_MEMORY:
             del self.cached[next(iter(self.cached))]
 
@@ -179,25 +180,29 @@ class Numbers:
 
         Ids from the catalog's own counter are smaller.
         """
-        return self._take(_IDS)
+        return self._take(_IDS, is_shared=True)
 
     def take_oid(self) -> int:
         """An oid for a large object. It may be in use, because clients can choose oids and the numbers wrap around."""
-        return self._take(_OIDS)
+        return self._take(_OIDS, is_shared=True)
 
-    def _take(self, sequence: Sequence) -> int:
+    def _take(self, sequence: Sequence, *, is_shared: bool = False) -> int:
         pool, counter, numbering = self._pool, sequence.counter, Numbering.of(sequence)
-        source = pool.source
-        run = pool.cached.get(counter)
-        if run is not None and run.left and run.numbering == numbering:
-            return run.take()
-        count = min(sequence.cache, LARGEST_COUNTER_BLOCK)
+        source, count = pool.source, 1
+        if sequence.cache > 1:
+            run = pool.cached.pop((counter, None if is_shared else self.last.get(sequence.id)), None)
+            if run is not None and run.left and run.numbering == numbering:
+                pool.keep((counter, None if is_shared else run.next), run)
+                return run.take()
+            # A session's cache doubles each time it is used up, so it wastes no more numbers than it has used.
+            wanted = sequence.cache if is_shared else 1 if run is None or source.is_here() else 2 * run.size
+            count = min(wanted, sequence.cache, LARGEST_COUNTER_BLOCK)
         grant = source.take(counter, numbering, count)
         if grant is not None and count == 1:
             if len(self._taken) < LARGEST_COUNTER_BLOCK:
                 self._taken.append((counter, grant))
             return grant.first
-        spare, resets = None, pool.resets(counter)
+        spare = None
         if grant is None:
             spare = borrowed(pool.spare)
             used = spare.used[counter] = spare.used.get(counter, -1) + 1
@@ -209,11 +214,11 @@ class Numbers:
             grant = answer if isinstance(answer, Grant) else unreachable("numbers are granted")
         if not grant.count:
             raise _exhausted(sequence)
-        run = _Run(numbering, grant.first, grant.count, grant.block)
+        run = _Run(numbering, grant.first, grant.count, grant.block, grant.count)
         if spare is not None and sequence.cache == 1:
             spare.runs[counter] = run
-        elif pool.resets(counter) == resets:  # Otherwise the numbers may be from before a `setval`.
-            pool.keep(counter, run)
+        elif sequence.cache > 1:
+            pool.keep((counter, None if is_shared else run.next), run)
         return run.take()
 
     def give_back(self) -> None:

@@ -62,7 +62,6 @@ from mynode.relation.counter_records import (
     TakeNumbers,
     WriteState,
 )
-from mynode.relation.counters import NumberPool
 from mynode.session.backends import Backends, node_of
 from mynode.session.vacuum import Vacuum
 from mynode.sql.functions.backends import BackendRow
@@ -129,7 +128,6 @@ class ErrandsActor:
         locks: Inbox[LocksMessage],
         members: Callable[[], Iterable[NodeId]],
         backends: Backends,
-        pool: NumberPool,
         compact: Callable[[Version], Compaction],
         now: Callable[[], datetime],
         random: Random,
@@ -143,7 +141,7 @@ class ErrandsActor:
         self._asked: dict[int, _Ask] = {}
         self._number = 0
         self._last_served: dict[NodeId, int] = {}
-        self.numbers = NumbersActor(access=access, leader=leader, pool=pool, random=random)
+        self.numbers = NumbersActor(access=access, leader=leader, random=random)
         self.take = self.numbers.take
         self._locks = locks
         self._members = members

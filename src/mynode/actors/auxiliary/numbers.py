@@ -32,7 +32,6 @@ from mynode.relation.counter_records import (
     TakeNumbers,
     WriteState,
 )
-from mynode.relation.counters import NumberPool
 from mynode.relation.number_keeper import NumberKeeper, Reservation
 from mynode.transactions.lock_messages import TurnedAway
 
@@ -59,13 +58,10 @@ class NumbersActor:
     Invariant: `_keeper` has only blocks that were reserved since `_change`, when this node became the leader.
     """
 
-    def __init__(
-        self, *, access: StateAccess, leader: AsyncValue[LeaderChange | None], pool: NumberPool, random: Random
-    ) -> None:
+    def __init__(self, *, access: StateAccess, leader: AsyncValue[LeaderChange | None], random: Random) -> None:
         self.inbox: Inbox[NumberMessage] = Inbox(_MOST_WAITING)
         self._access = access
         self._leader = leader
-        self._pool = pool
         self._random = random
         self._change: LeaderChange | None = None
         self._keeper: NumberKeeper | None = None
@@ -125,8 +121,6 @@ class NumbersActor:
             task = queue.popleft()
             try:
                 result = await self._result(task.errand)
-                if isinstance(task.errand, WriteState):  # Batches take cached numbers here, for sessions on all nodes.
-                    self._pool.forget(counter)
                 task.answer(result)
             except SerializationFailureError as error:
                 task.answer(Failed.of(error))
