@@ -18,6 +18,7 @@ and when a function takes a part of it:
 from __future__ import annotations
 
 import re
+import struct
 import zoneinfo
 from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
@@ -75,18 +76,21 @@ _ABBREVIATIONS: Final = {
 }
 """PostgreSQL's zone abbreviations and their minutes east of UTC, except those whose offset has changed over time."""
 _OFFSETS: Final = {name: minutes for minutes, names in _ABBREVIATIONS.items() for name in names.split()}
-_CHANGING: Final = {
-    "art": "America/Argentina/Buenos_Aires",
-    "irkt": "Asia/Irkutsk",
-    "krat": "Asia/Krasnoyarsk",
-    "msk": "Europe/Moscow",
-    "novt": "Asia/Novosibirsk",
-    "sgt": "Asia/Singapore",
-    "vet": "America/Caracas",
-    "vlat": "Asia/Vladivostok",
-    "yekt": "Asia/Yekaterinburg",
-}
-"""The most common abbreviations whose offset has changed. Each maps to a zone that no longer has summer time."""
+_OF_ZONES: Final = """
+    America/Argentina/Buenos_Aires=art,arst America/Asuncion=pyt America/Caracas=vet America/Guyana=gyt
+    America/Santiago=clt Antarctica/Davis=davt Antarctica/Mawson=mawt Asia/Anadyr=anast,anat Asia/Ashgabat=tmt
+    Asia/Baku=azst,azt Asia/Bishkek=kgt Asia/Colombo=lkt Asia/Irkutsk=irkst,irkt Asia/Kamchatka=petst,pett
+    Asia/Krasnoyarsk=krast,krat Asia/Magadan=magst,magt Asia/Novosibirsk=novst,novt Asia/Omsk=omsst,omst
+    Asia/Singapore=sgt Asia/Tbilisi=gest,get Asia/Ulaanbaatar=ulat Asia/Vladivostok=vlast,vlat
+    Asia/Yakutsk=yakst,yakt Asia/Yekaterinburg=yekt Asia/Yerevan=amst Atlantic/Stanley=fkst,fkt
+    Australia/Lord_Howe=lhdt Europe/Volgograd=volt Indian/Chagos=iot Pacific/Easter=easst,east Pacific/Fakaofo=tkt
+    Pacific/Kiritimati=lint Pacific/Kosrae=kost Pacific/Niue=nut Pacific/Rarotonga=ckt"""
+_CHANGING: Final = {name: each.split("=")[0] for each in _OF_ZONES.split() for name in each.split("=")[1].split(",")}
+"""The abbreviations whose offset has changed. As in PostgreSQL, each stands for the time of its zone."""
+_MOSCOW_STANDARD_TIME: Final = struct.pack(
+    ">4s16x6I2i2BiBBiBB4s", b"TZif", 0, 0, 0, 2, 2, 4, 1301180400, 1414274400, 1, 0, 10800, 0, 0, 14400, 0, 0, b"MSK"
+)
+"""`MSK` as a zone file (RFC 8536): 3 hours east, but 4 from 2011 to 2014. Unlike Moscow, it never had summer time."""
 _WITH_SUMMER_TIME: Final = {
     "CET": "Europe/Brussels",
     "EET": "Europe/Athens",
@@ -212,6 +216,8 @@ def _zone(name: str) -> tzinfo | None:
     minutes = _OFFSETS.get(name.lower().removeprefix("etc/"))
     if minutes is not None:
         return timezone(timedelta(minutes=minutes)) if minutes else UTC
+    if name.upper() == "MSK":
+        return zoneinfo.ZoneInfo.from_file(BytesIO(_MOSCOW_STANDARD_TIME), "MSK")
     name = _CHANGING.get(name.lower(), name)
     if (known := _names().get(name.lower().removeprefix("posix/"))) is not None:
         return database_zone(known)
