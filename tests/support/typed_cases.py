@@ -140,7 +140,7 @@ class TypedCase:
         if value is None:
             return f"CAST(NULL AS {column.type})"
         if isinstance(value, bytes):
-            return f"X'{value.hex()}'"
+            return f"BYTEA '\\x{value.hex()}'"
         return f"CAST('{value}' AS {column.type})"
 
     # --- checks -------------------------------------------------------------------------------------------------------

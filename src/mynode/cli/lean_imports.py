@@ -47,7 +47,7 @@ _OWN: Final = """
     sql.execution.set_operations sql.planning.with_changes sql.optimizer.copies sql.syntax.other_databases
     sql.optimizer.array_parameters sql.optimizer.index_constants sql.optimizer.narrowing sql.planning.conflicts
     sql.planning.set_operations sql.schema.foreign_keys sql.schema.moving values.json_paths
-    sql.binding.index_rules sql.functions.json_oids sql.schema.generated sql.syntax.parser.sequences
+    sql.binding.index_rules sql.functions.shown sql.schema.generated sql.syntax.parser.sequences
     sql.execution.with_queries sql.planning.recursion session.databases session.repeated
     transactions.loads transactions.lock_order sql.schema.analyze sql.schema.truncate session.as_of
     sql.plan.expression_text sql.execution.function_rows sql.syntax.parser.maintenance

@@ -25,7 +25,7 @@ import numbers
 import operator
 import sys
 import uuid
-from collections.abc import Collection, Iterable, Sequence, Set, Sized
+from collections.abc import Callable, Sequence, Set, Sized
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import partial, singledispatch
@@ -35,9 +35,10 @@ from mynode.values.citext import Citext
 from mynode.values.datetimes import with_offset
 from mynode.values.documents import Json
 from mynode.values.intervals import interval_of
+from mynode.values.padding import result_padding
 from mynode.values.ranges import Multirange, Range
 from mynode.values.text import format_text
-from mynode.values.types import CITEXT, JSON, JSONB, Row, Value
+from mynode.values.types import CITEXT, JSON, JSONB, Value
 
 
 @singledispatch
@@ -134,14 +135,11 @@ def _(parameter: datetime) -> Value:
 # --- results ---------------------------------------------------------------------------------------------------------
 
 
-def needs_change(type_name: str) -> bool:
-    """Whether `as_python` changes the values of a column with this type."""
-    return type_name.endswith("[]") or "range" in type_name or type_name in (JSON.name, JSONB.name, CITEXT.name)
-
-
-def as_python(rows: Iterable[Row], columns: Collection[int]) -> list[Row]:
-    """A result's rows with arrays as lists, and JSON and CITEXT as text. `columns` are the ordinals to change."""
-    return [tuple([_changed(value) if index in columns else value for index, value in enumerate(row)]) for row in rows]
+def result_change(type_name: str) -> Callable[[Any], Any] | None:
+    """What a program gets for the values of a column: arrays as lists, JSON as text, a CHAR(n) with its spaces."""
+    if type_name.endswith("[]") or "range" in type_name or type_name in (JSON.name, JSONB.name, CITEXT.name):
+        return _changed
+    return result_padding(type_name)
 
 
 def _changed(value: Any) -> Any:

@@ -26,11 +26,12 @@ from mynode.base.invariant import unreachable
 from mynode.client.link import Attempt, Link
 from mynode.client.nodes import Node, NodeSet
 from mynode.client.parameters import Call
-from mynode.client.plain_values import as_python, needs_change
+from mynode.client.plain_values import result_change
 from mynode.client.result import Result
 from mynode.client.retry import RetryState
 from mynode.client.subscription import Subscription
 from mynode.session.api import ColumnInfo, Row, StatementReply, StatementRequest
+from mynode.values.padding import Convert, changed_rows
 
 ANSWER_MARGIN_S: Final = 0.25
 """The node's time limit is shorter than the client's by this much, or by a tenth if that is less. So the node's more
@@ -141,8 +142,8 @@ class Statement:
         self._tried: set[int] = set()
         self._attempt: Attempt | None = None
         self._is_question = self._has_committed = False
-        self._changed_columns: Sequence[int] = ()
-        """The indexes of the result columns whose values `as_python` converts."""
+        self._changes: Sequence[Convert | None] = ()
+        """The `result_change` of each column."""
         self.link: Link | None = None
         self.node: Node | None = None
         self.reply: StatementReply | None = None
@@ -350,12 +351,10 @@ class Statement:
             raise error
         self._nodes.saw(reply.version)
         if reply.columns is not None:
-            self._changed_columns = [
-                index for index, column in enumerate(reply.columns) if needs_change(column.type_name)
-            ]
-        if not self._changed_columns or not reply.rows:
+            self._changes = [result_change(column.type_name) for column in reply.columns]
+        if not any(self._changes) or not reply.rows:
             return reply
-        return replace(reply, rows=as_python(reply.rows, self._changed_columns))
+        return replace(reply, rows=changed_rows(reply.rows, self._changes))
 
     async def _gather(self) -> Result:
         reply = await self._take_reply()

@@ -44,6 +44,7 @@ from mynode.values.types import (
     JSONB,
     JSONPATH,
     LATE_TYPES,
+    LOOSE_TEXTS,
     MACADDR,
     NUMERIC,
     OID,
@@ -77,7 +78,10 @@ from mynode.values.types import (
 
 Encode: TypeAlias = Callable[[Any], bytes]
 UNKNOWN_OID: Final = UNKNOWN.oid
-_NOT_BOUND: Final = frozenset((RECORD.oid, RECORD.array_oid, *(type_.oid for type_ in TEXTS)))
+_LOOSE: Final = {
+    **dict.fromkeys((RECORD.oid, RECORD.array_oid, *(type_.oid for type_ in TEXTS))),
+    **{type_.oid: name for name, type_ in LOOSE_TEXTS.items()},
+}
 
 
 class _Binary(Frozen):
@@ -349,8 +353,8 @@ def type_name_of(oid: int) -> str | None:
 
 @lru_cache(PLAN_CACHE_ENTRIES)
 def bound_types(oids: tuple[int, ...]) -> TypeNames:
-    """The names of the types that parameters are bound to; none for texts, which can stand for a value of any type."""
-    found = tuple([None if oid in _NOT_BOUND else type_name_of(oid) for oid in oids])
+    """The names of the types that parameters are bound to. A text can also stand for a value of another type."""
+    found = tuple([_LOOSE[oid] if oid in _LOOSE else type_name_of(oid) for oid in oids])
     return found if any(found) else ()
 
 

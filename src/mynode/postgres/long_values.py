@@ -32,7 +32,7 @@ def encoded(encoders: Sequence[Encode], row: Row) -> list[Pieces | None]:
 def _pieces(encode: Encode, value: Value) -> Iterable[bytes]:
     if isinstance(value, (Json, Jsonb)):  # The empty document stands for the prefix of binary JSONB.
         return chain((encode(type(value)("")),), map(str.encode, portions(value.text, _PIECE)))
-    if isinstance(value, str) and encode in (text_of, str.encode):
+    if type(value) is str and encode in (text_of, str.encode):
         return map(encode, portions(value, _PIECE))
     if isinstance(value, bytes) and value:
         parts = enumerate(map(encode, portions(value, _PIECE)))

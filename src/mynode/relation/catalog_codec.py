@@ -185,6 +185,8 @@ def _view_fields(view: View) -> _Fields:
         fields["triggers"] = encode_triggers(view.triggers)
     if any(column.default for column in view.columns):
         fields["defaults"] = [column.default for column in view.columns]
+    if any(column.domain for column in view.columns):
+        fields["domains"] = [column.domain and _encode_user_type(column.domain) for column in view.columns]
     return _commented(fields, view) | _access(view) | _column_comments(view.columns)
 
 
@@ -201,9 +203,10 @@ def _with_comments(columns: tuple[ViewColumn, ...], comments: tuple[str | None, 
 
 def _decode_view(fields: _Fields) -> View:
     defaults = fields.get("defaults") or [None] * len(fields["columns"])
+    domains = fields.get("domains") or [None] * len(defaults)
     columns = tuple(
-        ViewColumn(name, _decode_type(type_), default=default)
-        for (name, type_), default in zip(fields["columns"], defaults, strict=True)
+        ViewColumn(name, _decode_type(type_), domain and _decode_user_type(domain), default)
+        for (name, type_), domain, default in zip(fields["columns"], domains, defaults, strict=True)
     )
     uses = tuple(ViewUse(*use) for use in fields["uses"])
     return View(
@@ -386,6 +389,7 @@ def _encode_column(column: Column, table: RelationKey) -> _Fields:
             "sequence": sequence and sequence != usual and _sequence_fields(sequence),
             "generated": column.generated,
             "collation": column.collation,
+            "spaces": BPCHAR in column.type.parts() and not column.drops_spaces,
         },
         required=("slot",),
     )
@@ -406,6 +410,8 @@ def _decode_column(fields: _Fields, table: RelationKey) -> Column:
         fields.get("generated"),
         fields.get("collation"),
     )
+    if "spaces" not in fields and BPCHAR in column.type.parts():
+        column = replace(column, drops_spaces=True)
     if "domain" in fields:
         column = replace(column, domain=_decode_user_type(fields["domain"]))
     if "sequence" in fields:

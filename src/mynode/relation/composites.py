@@ -1,24 +1,41 @@
-"""Values of composite types in the records of rows. Each is bytes: the msgpack array of its entries."""
+"""Values of composite types in the records of rows. Each is bytes: the msgpack array of its entries.
+
+A `bpchar` without a length is stored with its trailing spaces, which no value has in memory (`values.padding`).
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from operator import call
 
 import msgpack
 
-from mynode.relation.schema import Table
+from mynode.relation.schema import Column, Table
 from mynode.values.arrays import change_elements
 from mynode.values.packing import pack, unpack_value
+from mynode.values.padding import for_parts, spelled, with_spaces
 from mynode.values.records import Record
 from mynode.values.text import parse_text
-from mynode.values.types import Row, SqlType, Value, has_rows
+from mynode.values.types import BPCHAR, Row, SqlType, Value, has_rows
 
 
 def converting(table: Table, convert: Callable[[SqlType, Value], Value]) -> Callable[[Row], Row] | None:
-    """A function that converts each value of a row; None if the table has no column of a composite type."""
-    types = [column.type for column in table.columns]
-    return (lambda row: tuple(map(convert, types, row))) if any(map(has_rows, types)) else None
+    """A function that converts each value of a row; None if the table has no column that needs it."""
+    if not any(column.is_converted for column in table.columns):
+        return None
+    steps = [_step(column, convert) for column in table.columns]
+    return lambda row: tuple(map(call, steps, row))
+
+
+def _step(column: Column, convert: Callable[[SqlType, Value], Value]) -> Callable[[Value], Value]:
+    of_rows, change = partial(convert, column.type), spelled if convert is packed else with_spaces
+    of_texts = None if column.drops_spaces else for_parts(column.type, lambda each: change if each is BPCHAR else None)
+    if of_texts is None:
+        return of_rows
+    if convert is packed:
+        return lambda value: None if value is None else of_rows(of_texts(value))
+    return lambda value: None if value is None else of_texts(of_rows(value))
 
 
 def packed(type_: SqlType, value: Value) -> Value:

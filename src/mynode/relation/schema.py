@@ -18,7 +18,7 @@ from mynode.relation.names import PUBLIC, RelationKey, relation_key
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, DefaultGrants, Grant
 from mynode.relation.routines import Trigger
 from mynode.values.rules import Rules
-from mynode.values.types import SqlType, Value, record_of
+from mynode.values.types import BPCHAR, SqlType, Value, has_rows, record_of
 
 NO_ID = 0
 """The id of a table, index or sequence that is not in the catalog yet."""
@@ -104,6 +104,10 @@ class Sequence(Frozen):
         return begin + (count - 1 - in_first_round) % in_each_round * self.increment
 
 
+def _has_no_length(type_: SqlType) -> bool:
+    return (type_.element or type_) is BPCHAR
+
+
 class Column(Frozen):
     """A column of a table.
 
@@ -117,6 +121,7 @@ class Column(Frozen):
         missing: the column's value in rows that were written before the column was added.
         comment: set by COMMENT ON.
         collation: "C" or an alias of it, for programs that read the schema. Other collations are a part of `type`.
+        drops_spaces: a `bpchar` without a length loses its trailing spaces, because the column is older than 0.4.0.
     """
 
     name: str
@@ -131,6 +136,12 @@ class Column(Frozen):
     generated: str | None = None
     collation: str | None = None
     domain: UserType | None = None
+    drops_spaces: bool = False
+
+    @property
+    def is_converted(self) -> bool:
+        """Whether records hold its values in another form; see `composites`."""
+        return has_rows(self.type) or (_has_no_length(self.type) and not self.drops_spaces)
 
 
 class PrimaryKey(Frozen):
@@ -425,7 +436,7 @@ class Table(Frozen):
         """The query of a materialized view, with the table's current names and owner."""
         if self.query is None:
             return None
-        columns = tuple(ViewColumn(column.name, column.type) for column in self.columns)
+        columns = tuple(ViewColumn(column.name, column.type, column.domain) for column in self.columns)
         named = replace(self.query, name=self.name, columns=columns, schema=self.schema, owner=self.owner)
         return replace(named, id=self.first_id or self.id)
 
@@ -481,7 +492,7 @@ class Table(Frozen):
 
 
 class ViewColumn(Frozen):
-    """A column of a view, or an attribute of a composite type. Only an attribute can have a copy of a `domain`.
+    """A column of a view, or an attribute of a composite type. It can have a copy of a `domain`.
 
     Attributes:
         default: SQL text of the value for an INSERT into the view that gives none.

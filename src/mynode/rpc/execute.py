@@ -27,6 +27,7 @@ from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.inet import Inet
 from mynode.values.intervals import Interval
+from mynode.values.padding import changed_rows, result_padding
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
 from mynode.values.text import format_text
@@ -113,7 +114,8 @@ async def _collect(connection: ClientConnection) -> Encoded:
             if reply.state is not None or (is_listening and reply.is_final):
                 raise _not_lasting(reply)
             columns.extend(Column(name=column.name, type=column.type_name) for column in reply.columns or ())
-            rows += encode_rows(reply.rows)
+            changes = [result_padding(column.type) for column in columns]
+            rows += encode_rows(changed_rows(reply.rows, changes) if any(changes) else reply.rows)
             if len(rows) > MAX_EXECUTE_BYTES:
                 raise _too_large(reply)
             if reply.transaction is TransactionStatus.OPEN:

@@ -26,7 +26,8 @@ def prepared_rows(
     rows: list[Row] = [(name, text, _types(oids), False) for name, text, oids in of_driver]
     for name, text in of_sql.items():
         if isinstance(tree := parse(text), ast.Prepare):
-            rows.append((name, text, _types(type_.oid for type_ in prepared_calls.declared_types(tree).values()), True))
+            types = prepared_calls.declared_types(tree).values()
+            rows.append((name, text, tuple(ObjectId((each.domain or each).oid, str(each)) for each in types), True))
     return "name statement parameter_types from_sql", rows
 
 

@@ -77,7 +77,7 @@ from mynode.sql.syntax.known_shapes import KnownShapes
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.parser.frequent import parse_frequent
 from mynode.sql.syntax.similar import General
-from mynode.values.types import Row, SqlType, python_types
+from mynode.values.types import LOOSE_TEXTS, TEXT, UNKNOWN, VARCHAR, Row, SqlType, python_types
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
 """The parameter types known before planning, by parameter number."""
@@ -221,8 +221,17 @@ class SqlEngine:
         value_types, declared = signature
         declared_types = types_by_number(declared, catalog) if declared else {}
 
+        loose = {number: LOOSE_TEXTS[name] for number, name in enumerate(declared, 1) if name in LOOSE_TEXTS}
+
         def plan_with(types: DeclaredTypes) -> Planned:
-            return self._plan(parsed, catalog, {**types, **declared_types}, source)
+            planned = self._plan(parsed, catalog, {**types, **declared_types}, source)
+            inferred = enumerate(planned.parameter_types, 1)
+            if others := {
+                at: loose[at] for at, type_ in inferred if at in loose and type_ not in (TEXT, VARCHAR, UNKNOWN)
+            }:
+                with suppress(SqlError):  # PostgreSQL would refuse the statement.
+                    return self._plan(parsed, catalog, {**types, **others, **declared_types}, source)
+            return planned
 
         with _errors_depend_on_catalog(source):
             planned = _plan_for_values(value_types, plan_with)
@@ -342,7 +351,11 @@ class SqlEngine:
             raise
         unused = (declared[number] for number in range(len(used) + 1, len(declared) + 1))
         context.engine = self
-        compute = prepared_calls.called_with(call, [*used, *unused], python_types(context.parameters))
+        compute = prepared_calls.called_with(
+            call,
+            [*(declared.get(at, each) for at, each in enumerate(used, 1)), *unused],
+            python_types(context.parameters),
+        )
         return compute(context)[: len(used)], type_names(declared.values())[: len(used)]
 
     def check_deferred(self, context: ExecutionContext, deferral: Deferral) -> tuple[Notice, ...]:

@@ -31,6 +31,7 @@ from mynode.sql.binding.parameters import (
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
 from mynode.sql.binding.session_context import SessionContext, in_session, session_context
+from mynode.sql.binding.whole_types import deep
 from mynode.sql.execution import copied, literal_casts, variants
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
@@ -53,6 +54,7 @@ from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import parse_stored_query
+from mynode.values.padding import Convert, changed_rows, for_parts, has_chars, reader, speller
 from mynode.values.types import JSON, TEXT, Row, SqlType, uncollated
 
 _Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
@@ -82,10 +84,10 @@ class Planned(Frozen):
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
         export, insert_all, copy_all, uses_routines: see `Builder`.
-        is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
+        as_values, is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
         intents, uses: see `LockNotes`.
         reliance: the catalogs in which it is valid.
-        column_types: the types of `columns`, as a routine sees them.
+        column_types: the types of `columns`, as a routine sees them: with domains.
         needs_types: whether a run must call `use_types`. Partition keys and the expressions of indexes are bound when
             they are first needed, and that can be in another task than the one that has made the plan.
     """
@@ -108,6 +110,7 @@ class Planned(Frozen):
     uses: frozenset[tuple[bytes, Modes]]
     reliance: Reliance
     column_types: tuple[SqlType, ...]
+    as_values: Callable[[Row], Row] | None
     literal_checks: Callable[[bool], tuple[literal_casts.Check, ...]]
     needs_types: bool
 
@@ -192,6 +195,9 @@ def plan_statement(
             execute = _converted(execute, collations.plain_rows([column.type for column in _plan_columns(node)]))
         if any(map(mentions_ctid, (text, *(view.query for view in tables.used_views.values())))):
             execute = _with_versions(execute)
+        wholes = [deep(column.whole_type) for column in _plan_columns(node)]
+        if (for_clients := _for_columns(wholes, _as_sent)) is not None:
+            execute = _converted(execute, for_clients)
         if tables.skipping:
             execute = _reading_exactly(execute)
         if tables.notices:
@@ -245,7 +251,8 @@ def plan_statement(
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         uses=_uses(tables, may_insert=not only_explains and not isinstance(node, plan.SchemaPlan)),
         reliance=reliance_of(text, parsed.ast, tables, searched, uses_routines=uses_routines),
-        column_types=tuple(uncollated(column.type) for column in _plan_columns(node)),
+        column_types=tuple(each if each.domain and not each.collation else uncollated(each.base) for each in wholes),
+        as_values=_for_columns(wholes, lambda whole: for_parts(whole, reader)),
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
         needs_types=has_own_names or catalog.has_partitions or has_expressions or not isinstance(node, plan.DataPlan),
     )
@@ -356,6 +363,20 @@ def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalo
         return replace(completion, notices=notices + completion.notices)
 
     return run
+
+
+def _as_sent(whole: SqlType) -> Convert | None:
+    """What adds the spaces of CHAR(n) values to a result, except where the column's description has the length."""
+    return None if whole.modifiers else for_parts(whole, speller)
+
+
+def _for_columns(
+    wholes: Sequence[SqlType], of_type: Callable[[SqlType], Convert | None]
+) -> Callable[[Row], Row] | None:
+    steps = list(map(of_type, wholes)) if any(map(has_chars, wholes)) else []
+    if not any(steps):
+        return None
+    return lambda row: changed_rows((row,), steps)[0]
 
 
 def _converted(execute: Execute, convert: Callable[[Row], Row]) -> Execute:

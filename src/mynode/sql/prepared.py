@@ -39,6 +39,7 @@ class PreparedStatement:
 
     Attributes:
         columns: the result columns; empty if it returns no rows.
+        as_values: for a routine, turns a row that was made for clients into values again; None if it needs no change.
         is_read_only: whether it cannot change data.
         may_only_read: whether it changes data only if its VOLATILE functions or its procedure do.
         literal_checks: `literal_casts.checks`, for parameters that stand for literals.
@@ -64,6 +65,7 @@ class PreparedStatement:
         "_needs_types",
         "_tables",
         "_text_types",
+        "as_values",
         "assumptions",
         "column_types",
         "columns",
@@ -84,7 +86,7 @@ class PreparedStatement:
         self.signature = signature
         self.leeway: signatures.Leeway | None = None
         self.columns = planned.columns
-        self.column_types = planned.column_types
+        self.column_types, self.as_values = planned.column_types, planned.as_values
         self.is_read_only, self.may_only_read = planned.is_read_only, planned.may_only_read
         self.uses_routines = planned.uses_routines
         self.needs = planned.needs

@@ -17,7 +17,7 @@
 | NUMERIC → integers                               | on assignment   | rounded half away from zero, 22003     |
 | OID → INTEGER, BIGINT                            | on assignment   | the same, 22003 if it is too large     |
 | TIMESTAMP → DATE; TIMESTAMPTZ → DATE, TIMESTAMP  | on assignment   | the day and time in the session's zone |
-| texts (TEXT, VARCHAR, BPCHAR …) → one another    | implicitly      | the same; BPCHAR has no spaces at its end |
+| texts (TEXT, VARCHAR, BPCHAR …) → one another    | implicitly      | the same; a BPCHAR loses its padding |
 | any → texts                                      | on assignment   | the text form                          |
 | TIMESTAMP, TIMETZ, INTERVAL → TIME; TIMESTAMPTZ → TIME, TIMETZ | on assignment | the time of day          |
 | BOOLEAN ↔ integers                               | explicitly      | false is 0, true is 1; every other number true |
@@ -63,7 +63,7 @@ from mynode.values.inet import Inet
 from mynode.values.intervals import interval_of
 from mynode.values.json_texts import kind_of
 from mynode.values.numeric import from_float, round_to_integer
-from mynode.values.portions import strip
+from mynode.values.padding import with_spaces
 from mynode.values.ranges import Multirange
 from mynode.values.reals import exact, to_real
 from mynode.values.records import Record
@@ -231,12 +231,8 @@ def _first_moment(value: date) -> datetime:
     return to_moment(midnight(value))
 
 
-def _without_spaces(value: Value) -> str:
-    return strip(format_text(value), " ", start=False)
-
-
 _TO_TEXTS: Final[dict[SqlType, Converter]] = {
-    BPCHAR: _without_spaces,
+    BPCHAR: lambda value: with_spaces(format_text(value)),
     NAME: lambda value: to_name(format_text(value)),
     CHAR_BYTE: lambda value: to_char_byte(format_text(value)),
 }

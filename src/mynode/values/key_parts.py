@@ -13,6 +13,7 @@ from mynode.values.numeric_keys import INVERTED
 from mynode.values.packing import DATE_CODE, TIMESTAMP_CODE, TIMESTAMPTZ_CODE, UUID_CODE, unpack_stored
 from mynode.values.types import (
     BOOLEAN,
+    BPCHAR,
     BYTEA,
     CITEXT,
     DATE,
@@ -69,7 +70,7 @@ def _value(descending: bool) -> str:
 
 def is_decodable(type_: SqlType) -> bool:
     """Whether `decode_column` restores its values. It could not tell 1.0 from 1.00, for example: they have one key."""
-    return type_.base in _DECODABLE or type_.category is Category.ENUM
+    return (type_.base in _DECODABLE and type_ is not BPCHAR) or type_.category is Category.ENUM
 
 
 def decode_column(parts: Iterable[bytes], *, descending: bool) -> list[Value]:

@@ -106,10 +106,16 @@ def _text_restriction(shorten: Callable[[str, int, bool, str], str], target: Sql
     length, pads = target.modifiers[0], target.base is BPCHAR
 
     def restrict(value: str) -> str:
-        fits = len(value) <= length and not (pads and value.endswith(" "))
-        return value if fits else shorten(value, length, pads, target.name)
+        return value if len(value) <= length else shorten(value, length, pads, target.name)
 
-    return restrict
+    def without_padding(value: str) -> str:
+        return (
+            str(value)
+            if len(value) <= length and not value.endswith(" ")
+            else shorten(value, length, pads, target.name)
+        )
+
+    return without_padding if pads else restrict
 
 
 def restricted_numeric(value: Decimal, precision: int, scale: int) -> Decimal:

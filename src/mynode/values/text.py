@@ -39,6 +39,7 @@ from mynode.values.inet import Inet, parse_cidr, parse_inet, parse_macaddr
 from mynode.values.interval_texts import format_interval, parse_interval
 from mynode.values.intervals import Interval
 from mynode.values.numeric import format_numeric, parse_numeric
+from mynode.values.padding import Convert, Padded, for_parts, spelled, speller, with_spaces
 from mynode.values.portions import portions, strip
 from mynode.values.range_forms import format_range, parse_range
 from mynode.values.ranges import Multirange, Range
@@ -207,8 +208,7 @@ def text_parser(target: SqlType) -> Callable[[str], Value]:
     if target in (TEXT, VARCHAR):
         return check_text
     if target is BPCHAR:
-        without_padding = _PARSERS[BPCHAR]
-        return lambda text: without_padding(check_text(text))
+        return lambda text: with_spaces(check_text(text))
     most = SURE_CHARS.get(target)
     if most is None:
         return lambda text: parse_text(text, target)
@@ -283,6 +283,17 @@ def _parse_arrays(texts: list[str], target: SqlType) -> list[Value] | None:
     return [tuple(islice(elements, len(array))) for array in simple]
 
 
+class Real(float):
+    """A REAL in a place where only the value can tell its type, as in a row that is being shown."""
+
+    __slots__ = ()
+
+
+def in_texts(single: SqlType) -> Convert | None:
+    """For `padding.for_parts`: what makes `format_text` show a value as its type requires."""
+    return Real if single.base is REAL else Inet.with_prefix if single.base is CIDR else speller(single)
+
+
 def format_text(value: Value) -> str:
     """The text form of a value that is not NULL. A cast to TEXT returns the same."""
     kind: type = type(value)
@@ -299,9 +310,11 @@ def _writer(kind: type) -> Callable[[Any], str]:
         (bool, ("false", "true").__getitem__),
         (date, format_datetime),
         (Decimal, format_numeric),
+        (Real, format_real),
         (float, format_float),
         (uuid.UUID, lambda value: msgspec.json.encode(value)[1:-1].decode()),
         (int | Inet | Citext | Json | ObjectId, str),
+        (Padded, spelled),
         (str, lambda text: text),
         (bytes, format_bytes),
         (time, format_time),
@@ -321,6 +334,8 @@ def formatter(type_: SqlType) -> Callable[[Any], str]:
         if type_.element.base is REAL:
             return lambda value: _float_array(REAL_DIGITS, value) or format_array(value, write)
         return format_text if write is format_text else lambda value: format_array(value, write)
+    if type_.fields and (convert := for_parts(type_, in_texts)) is not None:
+        return lambda row: format_text(convert(row))
     if type_.base is BPCHAR and type_.modifiers:
         return methodcaller("ljust", type_.modifiers[0])
     return format_real if type_.base is REAL else Inet.with_prefix if type_ is CIDR else format_text
@@ -490,7 +505,7 @@ _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
     JSON: Json.parse,
     JSONB: Jsonb.parse,
     JSONPATH: _parse_path,
-    BPCHAR: lambda text: strip(text, " ", start=False),
+    BPCHAR: with_spaces,
     NAME: to_name,
     CHAR_BYTE: to_char_byte,
 }

@@ -11,7 +11,7 @@
 | FLOAT       | float                     | double precision                     | DOUBLE PRECISION, DOUBLE, FLOAT8    |
 | TEXT        | str                       | text                                 | STRING                              |
 | VARCHAR     | str                       | character varying                    | CHARACTER VARYING; with (length)    |
-| BPCHAR      | str, no spaces at its end | character                            | CHAR(n), CHARACTER(n)               |
+| BPCHAR      | str, see `padding`        | character                            | CHAR(n), CHARACTER(n)               |
 | BYTEA       | bytes                     | bytea                                |                                     |
 | DATE        | date, not a datetime      | date                                 |                                     |
 | TIMESTAMP   | datetime without tzinfo   | timestamp without time zone          | with (precision)                    |
@@ -345,6 +345,8 @@ They borrow TEXT's, or BPCHAR's if the other operand is a BPCHAR.
 """
 TEXTS: Final = (TEXT, BPCHAR, *SAME_AS_TEXT)
 """All types whose values are texts."""
+LOOSE_TEXTS: Final = {"text?": TEXT, "varchar?": VARCHAR}
+"""Names for the type of a parameter that has it only if the statement is valid so. Drivers send many types as texts."""
 REGISTERED: Final = (REGCLASS, REGTYPE, REGPROC, REGPROCEDURE, REGOPER, REGROLE, REGNAMESPACE)
 """The types whose values are numbers of objects in the catalog, shown as names (`ObjectId`). No column has them."""
 VECTORS: Final = (INT2VECTOR, OIDVECTOR)
@@ -641,6 +643,8 @@ def array_of(element: SqlType) -> SqlType | None:
         return _array_of_domain(element, element.domain)
     if element.collation is not None:
         return collated(TEXT_ARRAY, element.collation)
+    if element.fields and element.unmodified is not None:
+        return (base := array_of(element.base)) and with_whole_parts(base, (element,))
     if element.category in (Category.ENUM, Category.RANGE) or is_composite(element):
         return _only_one(_array_of(element))
     if element.fields:
@@ -663,6 +667,15 @@ def _array_of_rows(element: SqlType) -> SqlType:
 def domain_type(name: str, oid: int, array_oid: int, plain: SqlType) -> SqlType:
     """The whole type of a domain over `plain`."""
     return replace(plain, unmodified=plain.base, preferred=False, domain=Domain(name, oid, array_oid, plain))
+
+
+@lru_cache(_KEPT_RECORDS)
+def with_whole_parts(base: SqlType, wholes: tuple[SqlType, ...]) -> SqlType:
+    """The whole type of a row whose entries have these whole types, or of an array whose elements have the only one."""
+    if base.element is not None:
+        return base if wholes[0] is base.element else replace(base, element=wholes[0], unmodified=base)
+    fields = tuple((name, whole) for (name, _), whole in zip(base.fields, wholes, strict=True))
+    return base if fields == base.fields else replace(base, fields=fields, unmodified=base)
 
 
 def _array_of_domain(element: SqlType, domain: Domain) -> SqlType | None:
@@ -840,6 +853,8 @@ def _python_type(value: Value) -> type:
         return _AwareInfinite if type(value) is InfiniteTimestamp else AwareDatetime
     if type(value) is int and not -MAX_INTEGER <= value <= MAX_INTEGER:
         return WideInteger
+    if isinstance(value, str):  # also a `padding.Padded`
+        return str
     return _class_of_arrays(_type_of_elements(value)) if type(value) is tuple else type(value)
 
 

@@ -206,7 +206,7 @@ def test_pg_catalog_tells_types_and_calls_apart_in_a_routine(run):
     body = """DECLARE x yes_or_no = 1;y pg_catalog.yes_or_no = 1;v VARCHAR = 'A';BEGIN
         RETURN NEXT pg_typeof(x);RETURN NEXT pg_typeof(y);RETURN NEXT length(v);RETURN NEXT pg_catalog.length(v);END"""
     run(RIVALS, f"CREATE DOMAIN yes_or_no INT; CREATE FUNCTION f() RETURNS SETOF TEXT LANGUAGE plpgsql AS $${body}$$")
-    assert run("SELECT f()") == [("integer",), ("character varying",), ("7",), ("1",)]
+    assert run("SELECT f()") == [("yes_or_no",), ("character varying",), ("7",), ("1",)]
     assert run("SELECT (SELECT '1'::yes_or_no), (SELECT '1'::pg_catalog.yes_or_no)") == [(1, "1")]
 
 

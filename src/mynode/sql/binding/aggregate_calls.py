@@ -16,8 +16,11 @@ from mynode.base.sql_errors import (
 from mynode.sql.binding.arrays import boxed
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog
+from mynode.sql.binding.older_rules import by_older_rules
+from mynode.sql.binding.padding import padded
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.functions import json_oids
+from mynode.sql.binding.whole_types import deep, whole_type
+from mynode.sql.functions import shown
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.records import row_function
 from mynode.sql.functions.registry import is_aggregate, resolve_aggregate, takes_pairs
@@ -75,6 +78,11 @@ def aggregate_call(
     if node.star and node.name == "count":
         return AggregateCall(resolve_aggregate("count", (), node.position), None, False, filter_)
     _check_count(node)
+    written = arguments
+    if node.name.startswith("json"):
+        arguments = [calls.for_json(each, node.position) for each in arguments]
+    elif node.name not in ("count", "max", "min", "string_agg"):
+        arguments = list(map(padded, arguments))
     aggregate = resolve_aggregate(node.name, [argument.type for argument in arguments], node.position)
     wanted = aggregate.parameter or (TEXT if arguments[0].type is UNKNOWN else arguments[0].type)
     argument = calls.coerced(arguments[0], wanted, CastLevel.IMPLICIT, node.arguments[0].position)
@@ -88,11 +96,13 @@ def aggregate_call(
         elif aggregate.keeps_values and is_nullable(second):  # a NULL separator acts as an empty one
             second = Coalesce((second, Constant(b"" if wanted is BYTEA else "", wanted)), wanted)
     if aggregate.result in (JSON, JSONB):
-        aggregate = json_oids.for_aggregate(aggregate, arguments[-1].type)
+        aggregate = shown.for_aggregate(
+            aggregate, tuple(deep(whole_type(each)) for each in arguments), is_older=by_older_rules()
+        )
     if aggregate.takes_nulls:
         argument = boxed(argument)
     call = AggregateCall(aggregate, argument, node.distinct, filter_, second, keys)
-    return _distinct_in_order(call, arguments, given, node) if node.distinct else call
+    return _distinct_in_order(call, written, given, node) if node.distinct else call
 
 
 def _check_count(node: ast.FunctionCall) -> None:

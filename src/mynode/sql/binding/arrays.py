@@ -14,10 +14,11 @@ from mynode.base.sql_errors import (
 from mynode.sql import plan
 from mynode.sql.binding.coercion import as_regtype, beside_regtypes, common_type
 from mynode.sql.binding.documents import part_of_document
+from mynode.sql.binding.padding import padded
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
-from mynode.sql.binding.whole_types import whole_type
+from mynode.sql.binding.whole_types import returning, shared, whole_type
 from mynode.sql.functions.arrays import array_maker, boxing, compared_with_elements, slicing, subscript
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.own_comparisons import quantified_by
@@ -73,12 +74,14 @@ def array_value(
         raise DatatypeMismatchError(f"could not find array type for data type {common}", position=position)
     element = array if of_arrays else (array.element or array).base
     level = CastLevel.IMPLICIT if wanted is None else CastLevel.EXPLICIT
-    typed = tuple(calls.coerced(part, element, level, at) for part, at in zip(parts, positions, strict=True))
+    whole = shared(map(whole_type, parts), element)
+    whole = whole.plain if of_arrays and not (whole.element and whole.element.domain) else array_of(whole) or array
+    typed = tuple(calls.coerced(padded(part), element, level, at) for part, at in zip(parts, positions, strict=True))
     function = array_maker(array.base, of_arrays=of_arrays)
     if all(isinstance(part, Constant) for part in typed):
         values = [part.value for part in typed if isinstance(part, Constant)]
-        return Constant(function.implementation(*values), array.base)
-    return Call(function, typed)
+        return Constant(function.implementation(*values), array.base, whole)
+    return returning(Call(function, typed), whole)
 
 
 def element_or_slice(
@@ -110,7 +113,11 @@ def element_or_slice(
             pair = (_FIRST, low or _FIRST) if is_slice else (low or _FIRST,)
         subscripts += [calls.coerced(bound, INTEGER, CastLevel.ASSIGNMENT, node.position) for bound in pair]
     function = (slicing if is_slice else subscript)(array.type, len(subscripts))
-    return Call(function, (array, *subscripts))
+    whole = whole_type(array)
+    element = whole.element or function.result
+    return returning(
+        Call(function, (array, *subscripts)), (whole if element.domain else whole.plain) if is_slice else element
+    )
 
 
 def compared_with_array(
@@ -124,13 +131,13 @@ def compared_with_array(
     if array.type is not UNKNOWN and array.type.element is None:
         raise DatatypeMismatchError("op ANY/ALL (array) requires array on right side", position=node.position)
     element = whole_type(array).element or UNKNOWN
-    sample = Constant(None, element.base, element)
+    sample: Expression = Constant(None, element.base, element)
     if (own := calls.own_comparison(symbol, left, sample, node.position)) is not None:
         array = calls.coerced(array, _array_for(own.arguments[1].type, node), CastLevel.IMPLICIT, node.position)
         return Call(quantified_by(own.function, with_all=with_all), (own.arguments[0], array))
     left = as_regtype(left) if sample.type in (REGTYPE, OID) else left
-    types = [each.type for each in calls.visible((left, sample))]
-    function = resolve_operator(symbol, types, node.position, calls.search(()))
+    left, sample = calls.for_operator(symbol, (left, sample))
+    function = resolve_operator(symbol, (left.type, sample.type), node.position, calls.search(()))
     if function.result is not BOOLEAN:
         raise UndefinedFunctionError("op ANY/ALL (array) requires operator to yield boolean", position=node.position)
     wanted = _array_for(function.parameters[1], node)
@@ -152,8 +159,9 @@ def gathered(subquery: plan.QueryNode, ids: ColumnIds, position: int) -> plan.Ag
     """One row with an array of the values in the sub-query's only column; NULL if there are no rows."""
     (column,) = subquery.columns
     aggregate = resolve_aggregate("array_agg", [column.type], position)
-    call = AggregateCall(aggregate, boxed(ColumnValue(column)), distinct=False)
-    return plan.Aggregation(subquery, (), (call,), (ids.column("array", call.type, nullable=True),))
+    call = AggregateCall(aggregate, boxed(padded(ColumnValue(column))), distinct=False)
+    array = ids.column("array", call.type, nullable=True, declared=whole_type(call))
+    return plan.Aggregation(subquery, (), (call,), (array,))
 
 
 def boxed(value: Expression) -> Expression:

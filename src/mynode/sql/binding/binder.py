@@ -18,6 +18,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
+    AmbiguousColumnError,
     CannotCoerceError,
     DatatypeMismatchError,
     FeatureNotSupportedError,
@@ -38,12 +39,19 @@ from mynode.sql.binding.aggregate_calls import (
     grouping_call,
 )
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
-from mynode.sql.binding.coercion import TYPE_OF, as_bits, assignment_mismatch, coerce
+from mynode.sql.binding.coercion import TYPE_OF, TYPE_OF_FIRST, as_bits, assignment_mismatch, coerce, failing_late
 from mynode.sql.binding.domains import in_domain, with_attribute_rules
 from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
-from mynode.sql.binding.names import built_in_prefix, current_catalog, domain_named, resolve_type
+from mynode.sql.binding.names import (
+    built_in_prefix,
+    current_catalog,
+    domain_named,
+    domain_of,
+    resolve_type,
+    type_of_value,
+)
 from mynode.sql.binding.notes import current_notes, note_columns
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.parameters import ParameterTypes
@@ -52,6 +60,7 @@ from mynode.sql.binding.row_values import (
     COMPARISONS,
     Row,
     compared_rows,
+    computed_once,
     distinct_rows,
     entries_of,
     entry_named,
@@ -65,7 +74,7 @@ from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.binding.subquery_results import SubqueryNode, SubqueryResults
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.binding.whole_types import declared, whole_of, whole_type
+from mynode.sql.binding.whole_types import declared, returning, shared, whole_of, whole_type
 from mynode.sql.functions.aggregates import ORDERED_SETS
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
@@ -237,7 +246,7 @@ class Binder:
             case ast.ColumnReference():
                 return self._column(node)
             case ast.Parameter():
-                return self._parameters.value(node.number)
+                return self._parameter(node)
             case ast.Cast():
                 return self._cast(node)
             case ast.Unary():
@@ -356,7 +365,7 @@ class Binder:
             )
         if found is None and node.column in ("ctid", "xmin", "xmax"):
             found = self._system_column(node)
-        if found is None and node.table is None and node.column == "user":  # `user` is not a reserved word here
+        if found is None and node.table is None and node.column == "user" and by_older_rules():
             return self._calls.qualified(INTERNAL).function("current_user", (), (), node.position)
         if found is None and node.table is None:
             found = self._whole_row(node.column, node.position)
@@ -364,6 +373,13 @@ class Binder:
             row = ast.WholeRow(node.table, node.position)
             return self._call(ast.FunctionCall(node.column, (row,), False, False, None, (), node.position))
         return found or ColumnValue(self._scope.column(node.table, node.column, node.position))
+
+    def _parameter(self, node: ast.Parameter) -> Expression:
+        value = self._parameters.value(node.number)
+        if self._parameters.variables is not None or (whole := whole_type(value)).domain is None:
+            return value
+        restricted = self._calls.coerced(value, whole.plain, CastLevel.ASSIGNMENT, node.position)
+        return in_domain(restricted, domain_of(whole), self._ids, check_condition)
 
     def _is_function_of_row(self, table: str, name: str) -> bool:
         """Whether `table.name` means `name(table)`. A stored definition must spell the call out."""
@@ -453,7 +469,8 @@ class Binder:
         symbol = node.operator.value
         rows = self._rows(node.left, node.right) if symbol in COMPARISONS else None
         if rows:
-            return compared_rows(self._calls.qualified(node.schema), symbol, rows[0], rows[1], node.position)
+            calls, at = self._calls.qualified(node.schema), node.position
+            return computed_once(rows, self._ids.id(), lambda rows: compared_rows(calls, symbol, rows[0], rows[1], at))
         return self._operator(node, (node.left, node.right))
 
     def _rows(self, *nodes: ast.Expression) -> list[Row] | None:
@@ -513,7 +530,7 @@ class Binder:
         if is_and and node is self._unordered:
             return And(tuple(self.row_filter(operand, word) for operand in node.operands))
         first = self.condition(node.operands[0], word)
-        with self._results.conditionally(is_branch=not is_and):
+        with self._results.conditionally(is_branch=not is_and), failing_late((first,)):
             operands = (first, *(self.condition(operand, word) for operand in node.operands[1:]))
         return And(operands) if is_and else Or(operands)
 
@@ -562,7 +579,7 @@ class Binder:
         is_type = isinstance(operand, Call) and operand.function is TYPE_OF  # Each comparison chooses its type.
         conditions: list[Expression] = []
         for branch in node.branches:
-            with self._results.conditionally(is_branch=bool(conditions)):
+            with self._results.conditionally(is_branch=bool(conditions)), failing_late(conditions[:1]):
                 if operand is None:
                     conditions.append(self.condition(branch.condition, "CASE/WHEN"))
                     continue
@@ -570,14 +587,14 @@ class Binder:
                 value = declared(value, whole_type(operand)) if self._calls.may_be_own("=") else value
                 conditions.append(self._calls.comparison("=", value, wanted, branch.condition.position))
         otherwise = ast.NullLiteral(node.position) if node.otherwise is None else node.otherwise
-        with self._results.conditionally():
+        with self._results.conditionally(), failing_late(conditions if operand is None else (operand,)):
             results, common = self._same_type([otherwise, *(branch.result for branch in node.branches)], "CASE", node)
         return Case(operand, case_id, tuple(zip(conditions, results[1:], strict=True)), results[0], common)
 
     def _coalesce(self, node: ast.FunctionCall) -> Expression:
         bound: list[Expression] = []
         for argument in node.arguments:
-            with self._results.conditionally(is_branch=bool(bound)):
+            with self._results.conditionally(is_branch=bool(bound)), failing_late(bound[:1]):
                 bound.append(self.bind(argument))
         return Coalesce(*self._calls.same_type(bound, _positions(node.arguments), "COALESCE", node.position))
 
@@ -656,20 +673,41 @@ class Binder:
                 return self._coalesce(node)
             case "greatest" | "least":
                 operands, common = self._same_type(node.arguments, node.name.upper(), node)
-                return Call(choice(node.name, common), operands)
+                return returning(Call(choice(node.name, common), operands), shared(map(whole_type, operands), common))
             case "nullif":
-                return null_if(self._calls, list(map(self.bind, node.arguments)), node.position)
+                return null_if(self._calls, list(map(self.bind, node.arguments)), node.position, self._ids.id())
+            case "user" if node.is_built_in and not node.arguments:
+                return self._user(node.position)
             case "grouping":
                 return grouping_call(self, node)
             case "pg_typeof" if len(node.arguments) == 1:
-                type_ = self.bind(node.arguments[0]).type
-                return Call(TYPE_OF, (Constant(ObjectId(type_.oid, built_in_prefix(type_) + str(type_)), REGTYPE),))
+                return self._type_of(self.bind(node.arguments[0]))
         if len(node.arguments) == 1 and node.name in _CASTS and not is_function(node.name):
             target = ast.TypeName(node.name, (), node.position, is_built_in=True)
             return self._cast(ast.Cast(node.arguments[0], target, node.position))
         call = self.plain_call(node, in_from=False)  # An unknown name is the error to report, whatever its clauses.
         check_plain_call(node)
         return self._each_row(call, node.position) if call.function.columns else call
+
+    def _user(self, position: int) -> Expression:
+        """The word is not reserved here, so it could also mean a column. A wrong guess would go unnoticed."""
+        name = ast.ColumnReference(None, "user", position)
+        if self._has_column(name) or (self._parameters.variables and self._parameters.variables(name, False)):
+            raise AmbiguousColumnError(
+                'column reference "user" is ambiguous',
+                position=position,
+                hint='Write current_user, or "user" in quotes.',
+            )
+        return self._calls.qualified(INTERNAL).function("current_user", (), (), position)
+
+    def _type_of(self, value: Expression) -> Expression:
+        if by_older_rules():
+            name = built_in_prefix(value.type) + str(value.type)
+            return Call(TYPE_OF, (Constant(ObjectId(value.type.oid, name), REGTYPE),))
+        named = type_of_value(whole_type(value))
+        found = Constant(named, TEXT if isinstance(named, str) else REGTYPE)
+        looked_up = self._calls.coerced(found, REGTYPE, CastLevel.EXPLICIT, 0)
+        return Call(TYPE_OF_FIRST, (Constant(None, TEXT) if value.type is UNKNOWN else value, looked_up))
 
     def _kind_of(self, node: ast.FunctionCall) -> str | None:
         """Whether the call can be that of a user's `function`, or is that of a user's `aggregate`; None if neither.
@@ -726,7 +764,7 @@ class Binder:
             raise SetReturningError(
                 f"set-returning functions are not allowed in {self.aggregates_in}", position=position
             )
-        return self._results.column_of_rows(Call(as_records(call.function), call.arguments), position)
+        return self._results.column_of_rows(Call(as_records(call.function), call.arguments, call.declared), position)
 
     def _over_window(self, node: ast.FunctionCall, over: ast.Window | ast.Identifier) -> Expression:
         if self.in_aggregate:
@@ -809,7 +847,8 @@ class Binder:
         """The values of a sub-query's only row. If there is no row, all are NULL."""
         subquery = self.subquery(query)
         row = self._results.column_for(subquery, plan.OnlyRow(), ("(", ")"), RECORD, nullable=True)
-        return tuple(Call(entry_of(ordinal, column.type), (row,)) for ordinal, column in enumerate(subquery.columns))
+        columns = enumerate(subquery.columns)
+        return tuple(returning(Call(entry_of(at, each.type), (row,)), each.whole_type) for at, each in columns)
 
     def subquery(self, query: ast.Query) -> plan.QueryNode:
         """The plan of a sub-query in this clause. Raises `FeatureNotSupportedError` if the clause allows none."""

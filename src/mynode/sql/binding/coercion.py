@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import replace
 from itertools import groupby
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import DatatypeMismatchError, SqlError
+from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, SqlError
 from mynode.sql.binding.late import routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
+from mynode.sql.binding.older_rules import by_older_rules
+from mynode.sql.binding.padding import padded, to_be_shown, unpadded
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.whole_types import returning
 from mynode.sql.functions.bit_strings import from_integer
@@ -19,20 +23,24 @@ from mynode.sql.functions.conversions import cast_function, is_same_value, reads
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.records import ROW, row_function
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue, is_fixed
 from mynode.sql.plan.result import NO_ORIGIN
 from mynode.values.casts import CastLevel, find_cast, widened_row
 from mynode.values.datetime_texts import names_now
 from mynode.values.interval_texts import parse_interval
 from mynode.values.intervals import FIELDS
+from mynode.values.padding import has_chars
 from mynode.values.text import parse_text
 from mynode.values.types import (
+    ANY,
     BIT,
+    BPCHAR,
     BYTEA,
     INTEGERS,
     INTERVAL,
     NAME,
     OID,
+    REAL,
     RECORD,
     REGISTERED,
     REGTYPE,
@@ -43,13 +51,17 @@ from mynode.values.types import (
     UNKNOWN,
     Category,
     SqlType,
+    has_rows,
     uncollated,
 )
 
 TYPE_OF: Final = Function("pg_typeof", (REGTYPE,), TEXT, str)
-"""Its result is a text, as in d7b95e6. Where no text fits, it is a `regtype`, as in PostgreSQL."""
+"""By the older rules, its result is a text. Where no text fits, it is a `regtype`."""
+TYPE_OF_FIRST: Final = Function("pg_typeof", (ANY, REGTYPE), REGTYPE, lambda _, type_: type_, strict=False)
+"""The argument is computed, because it can fail, or be an aggregate. The binder adds the result."""
 _REGTYPE_OF: Final = Function("pg_typeof", (TEXT, REGTYPE), REGTYPE, lambda _, type_: type_)
 """It keeps the call as an argument, because a grouping set can replace that by NULL."""
+_IN_BRANCH: Final = ContextVar("see failing_late", default=False)
 _LOOKED_UP: Final = frozenset((*REGISTERED, *SEARCH_NAMES))
 
 
@@ -74,6 +86,8 @@ def coerce(
     constant that cannot be converted.
     """
     pause_if_due()
+    if level is not CastLevel.IMPLICIT and (target.element or target) is BPCHAR:
+        expression = padded(expression)
     if expression.type is target and target.unmodified is None and target is not UNKNOWN:
         return expression
     written = expression
@@ -98,7 +112,7 @@ def coerce(
 
 
 def as_bits(hexadecimal: Expression) -> Expression:
-    """`X'1F'` as a bit string. It means bytes, unless its context needs bits or a number."""
+    """`X'1F'` as a bit string. In an older text it means bytes, unless its context needs bits or a number."""
     value = hexadecimal.value if isinstance(hexadecimal, Constant) else None
     return Constant(parse_text(f"x{value.hex()}", BIT), BIT) if isinstance(value, bytes) else hexadecimal
 
@@ -128,6 +142,10 @@ def _converted(
         expression = ParameterValue(expression.number, parameters.infer(expression.number, uncollated(target)))
     if expression.type is target:
         return expression
+    if expression.type is BPCHAR:
+        expression = unpadded(expression)
+    elif target in TEXTS and (has_rows(expression.type) or has_chars(expression.type)):
+        expression = to_be_shown(expression)
     if isinstance(expression, Constant) and expression.type is UNKNOWN and expression.value is not None:
         text = str(expression.value)
         if not reads_times(target) or not names_now(text):
@@ -198,7 +216,7 @@ def _as_row(row: Call, target: SqlType, level: CastLevel, parameters: ParameterT
         converted = _converted(entry, type_, CastLevel.EXPLICIT if is_open else level, parameters)
         if converted is None:
             return None
-        entries.append(converted)
+        entries.append(padded(converted))
     return Call(row_function(target), tuple(entries))
 
 
@@ -206,8 +224,27 @@ def _call_or_constant(function: Function, expression: Expression) -> Expression:
     """The call of a function with one argument; for a constant, its result."""
     if not isinstance(expression, Constant) or function.takes_context:
         return Call(function, (expression,))
-    value = expression.value
-    return Constant(None if value is None else function.implementation(value), function.result)
+    try:
+        return Constant(
+            None if expression.value is None else function.implementation(expression.value), function.result
+        )
+    except SqlError:
+        if not _IN_BRANCH.get():
+            raise
+    return Call(function, (expression,))
+
+
+@contextmanager
+def failing_late(deciding: Iterable[Expression]) -> Iterator[None]:
+    """A block for a branch of CASE or the like, after the expressions that decide whether it is taken.
+
+    If one of these needs no row, it may rule the branch out. So the cast of a constant fails only when it is computed.
+    """
+    token = _IN_BRANCH.set(_IN_BRANCH.get() or any(map(is_fixed, deciding)))
+    try:
+        yield
+    finally:
+        _IN_BRANCH.reset(token)
 
 
 def common_type(types: Sequence[SqlType], construct: str, position: int) -> SqlType:
@@ -220,8 +257,24 @@ def common_type(types: Sequence[SqlType], construct: str, position: int) -> SqlT
         wider = matching_type((common, type_))
         if wider is None:
             raise DatatypeMismatchError(f"{construct} types {common} and {type_} cannot be matched", position=position)
+        if not by_older_rules() and not (_shows_the_same(common, wider) and _shows_the_same(type_, wider)):
+            raise FeatureNotSupportedError(
+                f"{construct} cannot mix rows whose entries have such different types",
+                position=position,
+                hint="Cast the entries to one type.",
+            )
         common = wider
     return TEXT if common is UNKNOWN else common
+
+
+def _shows_the_same(given: SqlType, common: SqlType) -> bool:
+    """Whether the entries of an unnamed row keep their text form in the common type. PostgreSQL would not cast them."""
+    if given is common or common.oid != RECORD.oid:
+        return True
+    return all(
+        _shows_the_same(old, new) and (old is new or not (old is REAL or old.category is Category.TIME))
+        for (_, old), (_, new) in zip(given.fields, common.fields, strict=False)
+    )
 
 
 def matching_type(types: Iterable[SqlType]) -> SqlType | None:

@@ -91,7 +91,7 @@ _MIXED: Final[Sequence[tuple[Sequence[SqlType], Sequence[str]]]] = (
 _KEYWORD_VALUES: Final = frozenset(
     (
         "current_catalog", "current_date", "current_role", "current_time", "current_timestamp", "current_user",
-        "localtime", "localtimestamp", "session_user",
+        "localtime", "localtimestamp", "session_user", "user",
     )
 )  # fmt: skip
 _KEYWORD_CALLS: Final = frozenset(("coalesce", "greatest", "grouping", "least", "nullif"))

@@ -9,6 +9,7 @@ from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.relation.schema import UserType
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog, full_type_name
+from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.whole_types import whole_of
@@ -33,7 +34,7 @@ BindCondition = Callable[[Scope, ast.Expression, ColumnIds], Expression]
 
 def domain_scope(domain: UserType, ids: ColumnIds) -> Scope:
     """The scope of a domain's conditions, which has only VALUE."""
-    return Scope((Source(domain.name, (ids.column("value", domain.type.base, nullable=True),)),))
+    return Scope((Source(domain.name, (ids.column("value", domain.type.base, nullable=True, declared=domain.type),)),))
 
 
 def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: BindCondition) -> Expression:
@@ -57,8 +58,9 @@ def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: Bin
 
 
 def with_attribute_rules(value: Expression) -> Expression:
-    """The value of a composite type after the lengths and domains of its attributes; any other value as it is."""
-    if not is_composite(value.type.element or value.type):
+    """A row of a named type after the lengths and domains of its attributes; any other value as it is."""
+    single = value.type.element or value.type
+    if not is_composite(single) and (not single.origin or by_older_rules()):
         return value
     restrict = routines.restricting(value.type, current_catalog())
     return value if restrict is None else Call(restrict, (value,))

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
+from itertools import chain
 from typing import Final, NamedTuple
 
 from mynode.base.sql_errors import (
@@ -42,12 +43,12 @@ from mynode.relation.names import (
 )
 from mynode.relation.names import TEMPORARY as PG_TEMP
 from mynode.relation.roles import CREATE, DELETE, INSERT, TEMPORARY, TRUNCATE, UPDATE, USAGE
-from mynode.relation.schema import Index, Schema, Sequence, Table, UserType, View, ViewUse
+from mynode.relation.schema import Column, Index, Schema, Sequence, Table, UserType, View, ViewColumn, ViewUse
 from mynode.sql.binding.late import collations
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.functions.formatting import quote_identifier
-from mynode.sql.functions.late import current_additions, use_additions
+from mynode.sql.functions.late import current_additions, schema_prefix, use_additions
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast, other_databases
 from mynode.sql.syntax.keywords import quoted
@@ -62,8 +63,10 @@ from mynode.values.types import (
     TYPE_NAMES,
     UNKNOWN,
     VARCHAR,
+    ObjectId,
     SqlType,
     array_of,
+    extension_of,
     is_in_pg_type,
     is_later_name,
     is_stored,
@@ -512,6 +515,47 @@ def stored_name(type_: SqlType) -> str:
     if is_user_defined(single):
         return full_type_name(single.oid, single.name) + "[]" * (single is not type_)
     return "pg_catalog." * is_later_name(single.base.name) + type_.name
+
+
+def defined_by(oid: int, catalog: Catalog) -> tuple[str, Table | View | UserType] | None:
+    """The type, table or view with this oid, and the name of its schema. A type is also found by that of its array."""
+    if defined_by not in catalog.derived:
+        types = ((schema.name, each) for schema in catalog.schemas.values() for each in schema.types)
+        relations: Iterator[Table | View] = chain(catalog.tables.values(), catalog.views.values())
+        catalog.derived[defined_by] = {each.oid: (each.schema, each) for each in relations} | {
+            oid: (schema, each) for schema, each in types for oid in (each.oid, each.array_oid)
+        }
+    found: tuple[str, Table | View | UserType] | None = catalog.derived[defined_by].get(oid)
+    return found
+
+
+def attributes_of(row: SqlType, catalog: Catalog | None = None) -> abc.Sequence[Column | ViewColumn] | None:
+    """The columns of the table or view whose rows have this type, or the attributes of a composite type."""
+    found = defined_by(row.origin, catalog or current_catalog()) if row.origin else None
+    if found is None:
+        return None
+    columns = found[1].attributes if isinstance(found[1], UserType) else found[1].columns
+    return columns if [each.type.base for each in columns] == [entry.base for _, entry in row.fields] else None
+
+
+def domain_of(whole: SqlType) -> UserType | None:
+    """A copy of the domain of a whole type, for a new column."""
+    found = whole.domain and defined_by(whole.domain.oid, current_catalog())
+    if whole.domain is None or found is None or not isinstance(found[1], UserType):
+        return None
+    return replace(found[1], comment=None, is_array=whole.domain.oid != found[1].oid)
+
+
+def type_of_value(whole: SqlType) -> ObjectId | str:
+    """The result of `pg_typeof`. For a user's type it is the full name, to be looked up when the statement runs."""
+    single = whole if whole.domain else whole.element or whole
+    found = defined_by(single.domain.oid if single.domain else single.origin or single.oid, current_catalog())
+    if found is None:
+        prefix = schema_prefix(extension_of(whole.base)) + built_in_prefix(whole.base)
+        return ObjectId(whole.oid, prefix + str(whole.base))
+    schema, own = found
+    is_array = whole.domain.oid != own.oid if whole.domain else single is not whole
+    return _with_schema(schema, own.name, is_needed=True) + "[]" * is_array
 
 
 def schema_of_enum(type_: SqlType) -> str | None:

@@ -8,7 +8,8 @@
 | a domain | helps to choose a function | counts as its underlying type |
 | `CHAR(n)` | has its padding | has none |
 | `nullif` | has the type of its first argument | has the type in which it compares |
-| `X'41'` | bits | bytes |
+| `X'41'`, `N'a'`, `char 'abc'` | bits, a `bpchar`, a `bpchar` | bytes, no type, a `CHAR(1)` |
+| `user` | the role | a column, if there is one |
 | `pg_typeof` | a `regtype` | a text |
 | `substring` and `@@` without types | take texts | take numbers; a document and a path |
 

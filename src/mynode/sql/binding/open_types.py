@@ -16,9 +16,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from mynode.sql import plan
+from mynode.sql.binding.padding import padded
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.plan.expressions import ColumnValue, Expression, ParameterValue, PlanColumn, is_nullable
 from mynode.sql.plan.parts import nodes
 from mynode.values.casts import CastLevel
@@ -57,14 +59,16 @@ def with_types(
     ids: ColumnIds,
     position: int,
 ) -> plan.QueryNode:
-    """The node with columns of these types. `values` come from `column_values` and are cast implicitly."""
-    if [column.type for column in node.columns] == list(types):
+    """The node with columns of these whole types. `values` come from `column_values` and are cast implicitly."""
+    given = [value if whole_type(value) == whole else padded(value) for value, whole in zip(values, types, strict=True)]
+    if [column.type for column in node.columns] == [each.base for each in types] and given == list(values):
         return node
     typed = tuple(
-        calls.coerced(value, type_, CastLevel.IMPLICIT, position) for value, type_ in zip(values, types, strict=True)
+        calls.coerced(value, whole.base, CastLevel.IMPLICIT, position)
+        for value, whole in zip(given, types, strict=True)
     )
     columns = tuple(
-        ids.column(column.name, type_, nullable=is_nullable(value), source=column.source)
+        ids.column(column.name, type_.base, nullable=is_nullable(value), source=column.source, declared=type_)
         for column, type_, value in zip(node.columns, types, typed, strict=True)
     )
     return plan.Project(node, typed, columns)
@@ -75,7 +79,7 @@ def settled(node: plan.QueryNode, parameters: ParameterTypes, ids: ColumnIds) ->
     if all(column.type is not UNKNOWN for column in node.columns):
         return node
     values = column_values(node, parameters)
-    types = [TEXT if value.type is UNKNOWN else value.type for value in values]
+    types = [TEXT if value.type is UNKNOWN else whole_type(value) for value in values]
     typed = with_types(node, values, types, TypedCalls(parameters), ids, 0)
     if isinstance(node, plan.Project) and isinstance(typed, plan.Project):  # one projection is enough
         return replace(typed, input=node.input, values=_composed(typed, node))

@@ -18,6 +18,7 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.sql.binding.aggregate_calls import names_aggregate, sort_keys
+from mynode.sql.binding.padding import padded
 from mynode.sql.binding.predicates import is_distinct
 from mynode.sql.binding.row_values import row_value
 from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
@@ -56,7 +57,7 @@ def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Ex
     with binder.inside_aggregate() as mark:
         filter_ = None if node.filter is None else binder.condition(node.filter, "FILTER")
         with binder.behind_filter(node):
-            order = sort_keys(node, [binder.value(item.expression) for item in node.order_by])
+            order = sort_keys(node, [padded(binder.value(item.expression)) for item in node.order_by])
         given = [binder.bind(argument) for argument in node.arguments]
     outside = [binder.value(argument) for argument in node.arguments]
     fixed = tuple(argument for argument in outside if columns_in(argument))

@@ -12,6 +12,8 @@ from typing import Final, TypeAlias
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import FeatureNotSupportedError, ParameterCountError
 from mynode.relation.catalog import Catalog
+from mynode.sql.binding.whole_types import declared as with_whole_type
+from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.functions.conversions import cast_function
 from mynode.sql.plan.expressions import Call, Expression, ParameterValue
 from mynode.sql.syntax import ast
@@ -53,6 +55,7 @@ class ParameterTypes:
     A parameter without a declared type is UNKNOWN until the first use that requires a type.
 
     Args:
+        declared: the whole types that are known beforehand, by number.
         values: in the body of an inlined function, its arguments.
         user_casts: in the body of a routine, its `Routine.casts`.
     """
@@ -81,7 +84,7 @@ class ParameterTypes:
         """In a stored definition, the ids of the only user-defined operators that it sees, on any search path."""
         self._values = values
         self._declared = declared
-        self._types = dict(declared)
+        self._types = {number: whole.base for number, whole in declared.items()}
         self.count = 0
         """The highest parameter number used so far."""
         self.needs_literals = False
@@ -103,12 +106,13 @@ class ParameterTypes:
     def value(self, number: int) -> Expression:
         """What a use of the parameter means."""
         if self._values:
-            return self._values[number - 1]
+            value = self._values[number - 1]
+            return with_whole_type(value, self._declared.get(number, value.type))
         type_ = self.use(number)
         if self.variables is None and (sent := _as_sent(type_)) is not type_:
             cast = find_cast(sent, type_, CastLevel.EXPLICIT) or unreachable("a text can name any object")
             return Call(cast_function(cast), (ParameterValue(number, sent),))
-        return ParameterValue(number, type_)
+        return ParameterValue(number, type_, self._declared.get(number))
 
     def infer(self, number: int, wanted: SqlType) -> SqlType:
         """Give the parameter a type if it has none. Returns its type."""
@@ -126,7 +130,12 @@ def _as_sent(type_: SqlType) -> SqlType:
 
 def type_names(types: Iterable[SqlType]) -> tuple[str, ...]:
     """How a client declares these types. This is the inverse of `types_by_number`."""
-    return tuple(str(each.oid) if is_user_defined(each.element or each) else each.name for each in types)
+    return tuple(
+        str(each.domain.oid if each.domain else each.oid)
+        if each.domain or is_user_defined(each.element or each)
+        else each.name
+        for each in types
+    )
 
 
 def types_by_number(names: Sequence[str | None], catalog: Catalog) -> dict[int, SqlType]:
@@ -139,12 +148,11 @@ def types_by_number(names: Sequence[str | None], catalog: Catalog) -> dict[int, 
 
 
 def _user_type(oid: int, catalog: Catalog) -> SqlType | None:
-    """The type with this oid, or the underlying type of the domain with it."""
+    """The whole type with this oid."""
     for own in (own for schema in catalog.schemas.values() for own in schema.types):
-        if oid == own.oid:
-            return own.type.base
-        if oid == own.array_oid:
-            return array_of(own.type.base)
+        if oid in (own.oid, own.array_oid):
+            whole = whole_of(own.type, own if own.is_domain else None)
+            return whole if oid == own.oid else array_of(whole)
     return None
 
 

@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedFunctionError
 from mynode.sql.binding.coercion import matching_type
+from mynode.sql.binding.older_rules import by_older_rules
+from mynode.sql.binding.padding import can_match_spaces, spelled_out
 from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls, has_collations
+from mynode.sql.binding.whole_types import returning, whole_type
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.own_comparisons import distinct_by, null_if_by
 from mynode.sql.functions.registry import resolve_function
 from mynode.sql.plan.expressions import (
     And,
     Call,
+    Case,
+    Chain,
     Constant,
     Expression,
     InList,
@@ -21,11 +27,28 @@ from mynode.sql.plan.expressions import (
     Not,
     Or,
     ParameterValue,
+    PreviousValue,
     is_fixed,
 )
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import CITEXT, INTEGERS, TEXT, TEXTS, UNKNOWN, SqlType
+from mynode.values.types import (
+    BPCHAR,
+    CITEXT,
+    DATE,
+    FLOAT,
+    INTEGERS,
+    NAME,
+    REAL,
+    TEXT,
+    TEXTS,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UNKNOWN,
+    SqlType,
+)
+
+_COMPARED_AS_THEY_ARE: Final = ((REAL, FLOAT), (DATE, TIMESTAMP, TIMESTAMPTZ), (NAME, TEXT))
 
 
 def negated(expression: Expression, is_negated: bool) -> Expression:
@@ -102,6 +125,9 @@ def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positio
         )
         if (own := calls.own_operator(written, (parts[0], pattern), node.position)) is not None:
             return own
+    if parts[0].type is BPCHAR and (parts[2:] or can_match_spaces(parts[1])):
+        calls.prefer_literals(parts[1])
+        parts = spelled_out(parts[0]), *parts[1:]
     parts = calls.visible(parts)
     if has_collations(parts):
         return negated(calls.function(name, [*parts, *escape], positions, node.position), node.negated)
@@ -124,12 +150,21 @@ def similar(calls: TypedCalls, node: ast.SimilarTo, parts: Sequence[Expression])
     return negated(calls.function("similar to", parts, (), node.position), node.negated)
 
 
-def null_if(calls: TypedCalls, arguments: Sequence[Expression], position: int) -> Expression:
-    """NULLIF. Its type is that in which the arguments are compared, but an integer keeps its width."""
+def null_if(calls: TypedCalls, arguments: Sequence[Expression], position: int, chain_id: int) -> Expression:
+    """NULLIF. It returns its first argument, after a cast only if PostgreSQL's operator needs one."""
     if len(arguments) != 2:
         raise UndefinedFunctionError("NULLIF takes two arguments", position=position)
-    if (own := calls.own_comparison("=", arguments[0], arguments[1], position)) is not None:
+    first, second = arguments
+    if (own := calls.own_comparison("=", first, second, position)) is not None:
         return Call(null_if_by(own.function, own.arguments[0].type), own.arguments)
-    left, right, _ = calls.compared("=", arguments[0], arguments[1], position)
-    result = arguments[0].type if arguments[0].type in INTEGERS and left.type in INTEGERS else left.type
-    return calls.coerced(Call(choice("nullif", left.type), (left, right)), result, CastLevel.ASSIGNMENT, position)
+    left, right, equal = calls.compared("=", first, second, position)
+    call = Call(choice("nullif", left.type), (left, right))
+    if first.type is left.type:
+        return returning(call, whole_type(first).plain)
+    if first.type in INTEGERS and left.type in INTEGERS:
+        return calls.coerced(call, first.type, CastLevel.ASSIGNMENT, position)
+    if by_older_rules() or not any(first.type in alike and left.type in alike for alike in _COMPARED_AS_THEY_ARE):
+        return call
+    same = PreviousValue(chain_id, first.type)
+    is_equal = Call(equal, (calls.coerced(same, left.type, CastLevel.IMPLICIT, position), right))
+    return Chain(chain_id, (first, Case(None, 0, ((is_equal, Constant(None, same.type)),), same, same.type)))

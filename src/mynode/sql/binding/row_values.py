@@ -4,12 +4,12 @@
     (a, b) < (1, 2)    becomes  a <= 1 AND (a < 1 OR a = 1 AND b < 2)
 
 The condition `a <= 1` follows from the rest, but the optimizer can use it for an index. Operands that appear several
-times are evaluated several times.
+times are evaluated several times, unless they are volatile (`computed_once`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Final, TypeAlias
 
 from mynode.base.limits import MAX_ROW_ENTRIES
@@ -19,13 +19,30 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
     WrongObjectTypeError,
 )
+from mynode.relation.schema import Table, View
+from mynode.sql.binding.names import current_catalog, defined_by
+from mynode.sql.binding.padding import padded, without_call
 from mynode.sql.binding.predicates import is_distinct, negated
 from mynode.sql.binding.scope import Source
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.whole_types import declared, entry_types, returning, whole_type
 from mynode.sql.functions.records import ROW, entry_of, row_function
-from mynode.sql.plan.expressions import And, Call, Case, ColumnValue, Constant, Expression, IsNull, Not, Or
+from mynode.sql.plan.expressions import (
+    And,
+    Call,
+    Case,
+    Chain,
+    ColumnValue,
+    Constant,
+    Expression,
+    IsNull,
+    Not,
+    Or,
+    PreviousValue,
+    is_volatile,
+)
 from mynode.sql.syntax import ast
-from mynode.values.types import record_of
+from mynode.values.types import is_composite, record_of, with_whole_parts
 
 _STRICT: Final = {"<": "<", "<=": "<", ">": ">", ">=": ">"}
 _OR_EQUAL: Final = {"<": "<=", "<=": "<=", ">": ">=", ">=": ">="}
@@ -36,18 +53,25 @@ Row: TypeAlias = Sequence[Expression]
 """The entries of a row value."""
 
 
-def row_value(entries: Row, names: Sequence[str] = ()) -> Call:
-    """The entries as one value. Without names they are called f1, f2, and so on."""
+def row_value(entries: Row, names: Sequence[str] = (), origin: int = 0) -> Call:
+    """The entries as one value. Without names they are called f1, f2, and so on. `origin` is the oid of their table."""
     names = names or [f"f{number}" for number in range(1, len(entries) + 1)]
     type_ = record_of(tuple((name, entry.type) for name, entry in zip(names, entries, strict=True)))
-    return Call(row_function(type_), tuple(entries))
+    match origin and defined_by(origin, current_catalog()):
+        case _, Table(row_type=own) | View(row_type=own) if entries and own.fields == type_.fields:
+            type_ = own
+    wholes = (whole if (whole := whole_type(each)).domain or whole.fields else each.type for each in entries)
+    return returning(Call(row_function(type_), tuple(map(padded, entries))), with_whole_parts(type_, tuple(wholes)))
 
 
 def entries_of(value: Expression) -> Row:
     """The entries of a row value."""
+    if isinstance(value, Call) and value.function.name == ROW and not is_composite(value.type):
+        return list(map(without_call, value.arguments))
+    wholes = entry_types(whole_type(value))
     if isinstance(value, Call) and value.function.name == ROW:
-        return value.arguments
-    return [Call(entry_of(ordinal, type_), (value,)) for ordinal, (_, type_) in enumerate(value.type.fields)]
+        return list(map(declared, map(without_call, value.arguments), wholes))
+    return [returning(Call(entry_of(ordinal, whole.base), (value,)), whole) for ordinal, whole in enumerate(wholes)]
 
 
 def all_entries(value: Expression, position: int) -> list[tuple[str, Expression]]:
@@ -69,12 +93,24 @@ def whole_row(source: Source, case_id: int) -> Expression:
     """The row of a table as one value; NULL if an outer join found no match."""
     if source.is_value:
         return ColumnValue(source.columns[0])
-    row = row_value([ColumnValue(column) for column in source.columns], [column.name for column in source.columns])
+    row = row_value(list(map(ColumnValue, source.columns)), [column.name for column in source.columns], source.oid)
     if not source.optional:
         return row
     tested = [column for column in source.columns if column in source.key] or source.all_columns
     exists = _joined(Or, tuple(Not(IsNull(ColumnValue(column))) for column in tested))
     return Case(None, case_id, ((exists, row),), Constant(None, row.type), row.type)
+
+
+def computed_once(rows: Sequence[Row], chain_id: int, compare: Callable[[Sequence[Row]], Expression]) -> Expression:
+    """`compare(rows)`, in which each volatile entry stands for a value that was computed before."""
+    volatile = [entry for row in rows for entry in row if is_volatile(entry)]
+    if not volatile:
+        return compare(rows)
+    first = row_value(volatile)
+    values = iter(entries_of(PreviousValue(chain_id, first.type)))
+    return Chain(
+        chain_id, (first, compare([[next(values) if is_volatile(each) else each for each in row] for row in rows]))
+    )
 
 
 def compared_rows(

@@ -137,8 +137,8 @@ class SubqueryResults:
         """
         name = self._ids.subquery_name(runs_once=not outer_columns(subquery))
         text = name.join(around)
-        column = self._ids.column(text, type_, nullable=nullable, source=name, deferred=self._conditional)
-        column = replace(column, in_branch=self._in_branch)
+        column = self._ids.column(text, type_.base, nullable=nullable, source=name, deferred=self._conditional)
+        column = replace(column, in_branch=self._in_branch, declared=type_)
         self._made.append(Pending(subquery, question, column))
         self._pending.append(self._made[-1])
         return ColumnValue(column)
@@ -176,7 +176,7 @@ class SubqueryResults:
                 subquery = binder.subquery(node.query)
                 if len(subquery.columns) != 1:
                     raise SqlSyntaxError("subquery must return only one column", position=node.query.position)
-                type_ = subquery.columns[0].type
+                type_ = subquery.columns[0].whole_type
                 return self.column_for(subquery, plan.OnlyValue(), ("(", ")"), type_, nullable=True)
             case ast.ArrayQuery():
                 return self._array_of_rows(node, binder)
@@ -197,9 +197,9 @@ class SubqueryResults:
         if len(subquery.columns) != 1:
             raise SqlSyntaxError("subquery must return only one column", position=node.query.position)
         aggregated = gathered(subquery, self._ids, node.position)
-        type_ = aggregated.columns[0].type
+        type_ = aggregated.columns[0].whole_type
         column = self.column_for(aggregated, plan.OnlyValue(), ("ARRAY(", ")"), type_, nullable=True)
-        return Coalesce((column, Constant((), type_)), type_)
+        return Coalesce((column, Constant((), type_.base, type_)), type_.base)
 
     def _quantified(self, node: ast.QuantifiedComparison, binder: Binder) -> Expression:
         """`left symbol ANY (query)`, or ALL."""
@@ -244,7 +244,7 @@ class SubqueryResults:
             )
         if call in self._known and not is_volatile(call):
             return self._known[call]
-        column = self._ids.column(call.function.label, call.type, nullable=True)
+        column = self._ids.column(call.function.label, call.type, nullable=True, declared=call.declared)
         self._known[call] = ColumnValue(column)
         self._pending.append(Pending(plan.ValueRows(((),), ()), EachRow(call.arguments, call.function), column))
         return ColumnValue(column)

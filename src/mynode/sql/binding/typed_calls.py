@@ -23,8 +23,10 @@ from mynode.sql.binding.coercion import as_regtype, beside_regtypes, coerce, com
 from mynode.sql.binding.late import CALLED, collations, routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.older_rules import by_older_rules, with_older_types
+from mynode.sql.binding.padding import as_alternatives, padded, spelled_out
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.functions import json_oids
+from mynode.sql.binding.whole_types import deep, whole_type, with_elements_of
+from mynode.sql.functions import shown
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.large_objects import WITH_EFFECTS
 from mynode.sql.functions.late import installed
@@ -32,18 +34,21 @@ from mynode.sql.functions.registry import Search, resolve_function, resolve_oper
 from mynode.sql.plan.expressions import Call, Expression, ParameterValue
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
+from mynode.values.padding import has_chars
 from mynode.values.types import (
     ANY,
     ANY_ARRAY,
     BIGINT,
     BIT,
     BOOLEAN,
+    BPCHAR,
     CITEXT,
     HSTORE,
     INTEGER,
     JSON,
     JSONB,
     JSONPATH,
+    RECORD,
     SEARCH_NAMES,
     TEXT,
     TEXT_ARRAY,
@@ -55,11 +60,29 @@ from mynode.values.types import (
     VOID,
     Category,
     SqlType,
+    is_user_defined,
 )
 
 ANYWHERE: Final = ""
 """In place of a schema: the operator or function that belongs to the types, as for sorting. It is never a user's."""
 _COMPARISONS: Final = ("=", "<>", "<", "<=", ">", ">=")
+_AS_GIVEN: Final = (ANY, ANY_ARRAY, RECORD)
+_POPULATING: Final = frozenset(
+    ("#=", "populate_record", *(f"{each}_populate_record{more}" for each in ("json", "jsonb") for more in ("", "set")))
+)
+_KEEPING_ELEMENTS: Final = frozenset(
+    (
+        "||",
+        "array_append",
+        "array_cat",
+        "array_fill",
+        "array_prepend",
+        "array_remove",
+        "array_replace",
+        "trim_array",
+        "unnest",
+    )
+)
 _CONCATENATED: Final = frozenset((BIT, VARBIT, JSONB, HSTORE, TSVECTOR, TSQUERY))
 _AS_ROUTINE: Final = (
     Routine(id=NO_ID, schema=INTERNAL, name="", kind="function", parameters=(), result=VOID.oid),
@@ -134,13 +157,22 @@ class TypedCalls:
             return operands
         return [self.coerced(each, TEXT, CastLevel.IMPLICIT, 0) if each.type is CITEXT else each for each in operands]
 
+    def prefer_literals(self, value: Expression) -> None:
+        """Note that a constant would give a better plan, if the value is a parameter that stands for one."""
+        self._parameters.needs_literals |= isinstance(value, ParameterValue)
+
+    def for_operator(self, symbol: str, operands: Sequence[Expression]) -> Sequence[Expression]:
+        """`visible`. Also, the operators for patterns see the spaces of a CHAR(n)."""
+        is_pattern = symbol.strip("!*") in ("~", "~~") and len(operands) == 2
+        return self.visible((spelled_out(operands[0]), operands[1]) if is_pattern else operands)
+
     def agreed(self, operands: Sequence[Expression]) -> Sequence[Expression]:
         """The operands of one operation, with the collation that COLLATE has given to any of them."""
         return collations.agreed(self, operands) if self.collated and has_collations(operands) else operands
 
     def operator(self, symbol: str, operands: Sequence[Expression], positions: Sequence[int], position: int) -> Call:
         """An operator that is built in or belongs to an extension. `||` joins a text with a value of any type."""
-        operands = self.visible(operands)
+        operands = self.for_operator(symbol, operands)
         if (
             has_collations(operands)
             and has_collations(operands := self.agreed(operands))
@@ -166,13 +198,26 @@ class TypedCalls:
             )
         if name == "substring" and by_older_rules():
             arguments = *arguments[:1], *with_older_types(arguments[1:], (INTEGER, INTEGER))
+        if name in ("octet_length", "similar to") and arguments:
+            arguments = spelled_out(arguments[0]), *arguments[1:]
+        elif name in ("quote_literal", "quote_nullable"):
+            arguments = [
+                self.coerced(each, TEXT, CastLevel.IMPLICIT, 0) if each.type is BPCHAR else each for each in arguments
+            ]
         resolve = partial(resolve_function, name, position=position, search=self.search(arguments))
         function, arguments = self._resolved(resolve, arguments)
         asks_session = function.takes_context and (not arguments or function.name == "current_setting")
         if (function.volatile or asks_session) and current_catalog().is_sandbox:
             raise FeatureNotSupportedError(f"a function in an index cannot call {name}(), whose result can change")
-        if function.result in (JSON, JSONB):
-            function = json_oids.for_function(function, tuple(each.type for each in arguments))
+        if shown.shows_values(function):
+            arguments = (
+                [self.for_json(each, position) for each in arguments] if function.result in (JSON, JSONB) else arguments
+            )
+            wanted = function.parameters_for(len(arguments))
+            types = (
+                deep(whole_type(each)) if own in _AS_GIVEN else own for each, own in zip(arguments, wanted, strict=True)
+            )
+            function = shown.for_function(function, tuple(types), is_older=by_older_rules())
         call = self.call_of(function, arguments, positions)
         return text_search.with_objects(call) if arguments and function.parameters[0] in SEARCH_NAMES else call
 
@@ -194,15 +239,27 @@ class TypedCalls:
         """A call of a function that is already chosen. `positions` can be shorter than `operands`."""
         if function.volatile and function.name in WITH_EFFECTS:
             CALLED.get([]).append(_AS_ROUTINE)
-        padded = [*positions, *[0] * (len(operands) - len(positions))]
+        places = [*positions, *[0] * (len(operands) - len(positions))]
         parameters = function.parameters_for(len(operands))
-        return Call(
+        if has_chars(function.result):
+            operands = list(map(padded, operands))
+        call = Call(
             function,
             tuple(
                 self.coerced(operand, wanted, _level(operand, wanted), position)
-                for operand, wanted, position in zip(operands, parameters, padded, strict=True)
+                for operand, wanted, position in zip(operands, parameters, places, strict=True)
             ),
         )
+        if function.name in _POPULATING and function.result.origin and not by_older_rules():
+            return routines.with_rules_of_row(call)
+        return with_elements_of(call, operands) if function.name in _KEEPING_ELEMENTS else call
+
+    def for_json(self, value: Expression, position: int) -> Expression:
+        """The value after a user's cast of its enumerated or range type to JSON, which JSON functions apply."""
+        is_own = any(is_user_defined(part) and not part.fields for part in value.type.parts())
+        if not is_own or by_older_rules() or not current_catalog().of_kind("cast"):
+            return value
+        return routines.as_json(value, self._parameters, position)
 
     def compared(
         self, symbol: str, left: Expression, right: Expression, position: int
@@ -233,7 +290,7 @@ class TypedCalls:
         common = common_type([operand.type for operand in operands], construct, position)
         return tuple(
             self.coerced(operand, common, CastLevel.IMPLICIT, operand_position)
-            for operand, operand_position in zip(operands, positions, strict=True)
+            for operand, operand_position in zip(as_alternatives(operands, common), positions, strict=True)
         ), common
 
     def coerced(self, expression: Expression, wanted: SqlType, level: CastLevel, position: int) -> Expression:

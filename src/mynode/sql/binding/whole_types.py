@@ -14,14 +14,17 @@ Anything else that belongs to an expression's type, but not to its values, can t
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import lru_cache
 
 from mynode.relation.schema import UserType
+from mynode.sql.binding.names import attributes_of, is_in_index
+from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.functions.function import Function
+from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.plan.expressions import (
+    AggregateCall,
     Call,
     Case,
     Chain,
@@ -31,8 +34,21 @@ from mynode.sql.plan.expressions import (
     Expression,
     OuterValue,
     ParameterValue,
+    WindowCall,
 )
-from mynode.values.types import SqlType, array_of, domain_type
+from mynode.values.types import (
+    ANY,
+    BPCHAR,
+    SAME_AS_TEXT,
+    TEXT,
+    TEXTS,
+    UNKNOWN,
+    VARCHAR,
+    SqlType,
+    array_of,
+    domain_type,
+    with_whole_parts,
+)
 
 
 def whole_of(type_: SqlType, domain: UserType | None) -> SqlType:
@@ -58,7 +74,44 @@ def whole_type(value: Expression) -> SqlType:
             return shared(map(whole_type, value.operands), value.type)
         case Case():
             return shared(map(whole_type, (value.otherwise, *(result for _, result in value.branches))), value.type)
+        case AggregateCall(aggregate, argument) if argument is not None:
+            return _of_aggregate(aggregate, argument)
+        case WindowCall(Aggregate() as aggregate, (argument, *_)):
+            return _of_aggregate(aggregate, argument)
+        case WindowCall(function, arguments) if function.result is ANY:  # such as lag(value, offset, default)
+            return shared((whole_type(each).identity for each in arguments[::2]), value.type)
     return value.type
+
+
+def _of_aggregate(aggregate: Aggregate, argument: Expression) -> SqlType:
+    """Unlike in PostgreSQL, a CHAR(n) keeps its length. So its values need not carry their padding."""
+    if aggregate.name in ("min", "max"):
+        plain = whole_type(argument).plain
+        return plain if aggregate.result is BPCHAR is plain.base else aggregate.result
+    if aggregate.name == "array_agg" and isinstance(argument, Call):  # Its argument is boxed.
+        element = whole_type(argument.arguments[0])
+        array = (
+            array_of(element)
+            if element.element is None and (element.domain or element.fields or element.base is BPCHAR)
+            else None
+        )
+        return array if array is not None and array.base is aggregate.result else aggregate.result
+    return aggregate.result
+
+
+def entry_types(row: SqlType) -> Sequence[SqlType]:
+    """The whole types of the entries of a row. Those of a table's rows or a composite type come from the catalog."""
+    found = None if is_in_index() else attributes_of(row)
+    if found is None:
+        return [entry for _, entry in row.fields]
+    return [whole_of(each.type, each.domain) for each in found]
+
+
+def deep(whole: SqlType) -> SqlType:
+    """The whole type with those of all entries of its rows."""
+    if whole.element is not None and whole.element.fields:
+        return with_whole_parts(whole.base, (deep(whole.element),))
+    return with_whole_parts(whole.base, tuple(map(deep, entry_types(whole)))) if whole.fields else whole
 
 
 def shared(types: Iterable[SqlType], base: SqlType) -> SqlType:
@@ -86,6 +139,31 @@ def declared(value: Expression, whole: SqlType) -> Expression:
 def returning(call: Call, whole: SqlType) -> Call:
     """A new call, with the whole type of its result."""
     return call if whole is call.type or whole.base is not call.type else Call(call.function, call.arguments, whole)
+
+
+def with_elements_of(call: Call, operands: Sequence[Expression]) -> Call:
+    """A new call that returns elements of its operands, or an array of them. They keep a domain that all have."""
+    if call.type.element is None and call.function.rows is None:
+        return call
+    single, operands = call.type.element or call.type, operands[:1] if call.function.name == "array_fill" else operands
+    given = [each.type.element or each.type for each in operands if (each.type.element or each.type) in TEXTS]
+    is_borrowed = (
+        single is TEXT and given and given[0] in SAME_AS_TEXT and (given[0] is VARCHAR or len(set(given)) == 1)
+    )
+    if is_borrowed and not by_older_rules():
+        call, single = Call(_for_elements(call.function, given[0]), call.arguments), given[0]
+    wholes = (whole_type(each) for each in operands if (each.type.element or each.type) in (single, UNKNOWN))
+    element = shared((each.element or each for each in wholes), single)
+    if element.domain is None and not element.fields:
+        return call
+    return returning(call, element if call.type is single else array_of(element) or call.type)
+
+
+@lru_cache(1_024)
+def _for_elements(function: Function, single: SqlType) -> Function:
+    """A function for arrays of TEXT, with the result that it has for VARCHAR or another type that borrows it."""
+    result = single if function.result is TEXT else array_of(single) or function.result
+    return replace(function, result=result, columns=tuple((name, result) for name, _ in function.columns))
 
 
 @lru_cache(1_024)

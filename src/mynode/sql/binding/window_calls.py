@@ -20,6 +20,7 @@ from mynode.base.sql_errors import (
 from mynode.sql.binding.aggregate_calls import aggregate_call, finished, names_aggregate
 from mynode.sql.binding.coercion import coerce, matching_type
 from mynode.sql.binding.late import routines
+from mynode.sql.binding.padding import padded
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.functions.range_offsets import RANGE_OFFSETS
@@ -128,7 +129,7 @@ class Windows:
         typed: list[Expression] = []
         for (value, type_), written in zip(pairs, node.arguments, strict=True):
             wanted = (TEXT if common in (None, UNKNOWN) else common) if type_ is ANY else type_
-            coerced = coerce(value, wanted, CastLevel.IMPLICIT, self._parameters, written.position)
+            coerced = coerce(padded(value), wanted, CastLevel.IMPLICIT, self._parameters, written.position)
             if coerced is None:
                 return None
             typed.append(coerced)

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from mynode.base.sql_errors import DatatypeMismatchError, SqlSyntaxError
-from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.binder import Binder, check_condition
 from mynode.sql.binding.coercion import coerce
-from mynode.sql.binding.names import resolve_type
+from mynode.sql.binding.domains import in_domain
+from mynode.sql.binding.names import domain_named, domain_of, resolve_type
 from mynode.sql.binding.parameters import ParameterTypes, ValueTypes, check_count, converter
 from mynode.sql.binding.scope import ColumnIds, Scope
+from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.expressions import Expression
@@ -20,7 +22,8 @@ from mynode.values.types import REGISTERED, TEXT, UNKNOWN, Row, SqlType, is_comp
 
 def declared_types(statement: ast.Prepare) -> dict[int, SqlType]:
     """The types that PREPARE declares, by the number of the parameter."""
-    return {number: resolve_type(name).base for number, name in enumerate(statement.types, 1)}
+    wholes = (whole_of(resolve_type(name), domain_named(name)) for name in statement.types)
+    return {number: whole.identity for number, whole in enumerate(wholes, 1)}
 
 
 def called_with(
@@ -60,14 +63,15 @@ def _argument(
     binder: Binder, parameters: ParameterTypes, node: ast.Expression, type_: SqlType, number: int
 ) -> Expression:
     bound = binder.bind(node)
-    coerced = coerce(bound, type_, CastLevel.ASSIGNMENT, parameters, node.position)
+    coerced = coerce(bound, type_.plain, CastLevel.ASSIGNMENT, parameters, node.position)
     if coerced is None:
         raise DatatypeMismatchError(
             f"parameter ${number} of type {bound.type} cannot be coerced to the expected type {type_}",
             position=node.position,
             hint="You will need to rewrite or cast the expression.",
         )
-    single = type_.element or type_
+    coerced = in_domain(coerced, domain_of(type_), ColumnIds(), check_condition)
+    single = (type_.element or type_).base
     if single.subtype is not None or is_composite(single) or single in REGISTERED:  # A client sends these as texts.
         return coerce(coerced, TEXT, CastLevel.EXPLICIT, parameters, node.position) or coerced
     return coerced

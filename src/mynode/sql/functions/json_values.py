@@ -25,9 +25,10 @@ from mynode.values.datetimes import format_datetime
 from mynode.values.documents import Json, Jsonb
 from mynode.values.json_texts import canonical, canonical_scalar, check, quoted, sorted_keys, written_array
 from mynode.values.numeric import format_numeric
+from mynode.values.padding import Padded, spelled
 from mynode.values.portions import joined, too_long
 from mynode.values.records import Record
-from mynode.values.text import format_float, format_text
+from mynode.values.text import Real, format_float, format_text
 from mynode.values.types import ANY, ANY_ARRAY, BOOLEAN, JSON, JSONB, RECORD, TEXT_ARRAY, Row, SqlType, Value
 
 _Make: TypeAlias = Callable[[str], Json]
@@ -52,6 +53,8 @@ def _writer(kind: type) -> Callable[[Any], str]:
     writers: list[tuple[type | UnionType, Callable[[Any], str]]] = [
         (NoneType, lambda _: "null"),
         (Json, attrgetter("text")),
+        (Real, lambda number: format_text(number) if math.isfinite(number) else f'"{format_text(number)}"'),
+        (Padded, lambda text: quoted(spelled(text))),
         (str, quoted),
         (tuple, lambda array: f"[{joined(map(written, array), ',')}]"),
         (Record, _row),

@@ -19,6 +19,7 @@ from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.execution.schema_changes import when_settled
 from mynode.sql.materialized import refresh, syntax
@@ -103,7 +104,10 @@ def _create(statement: syntax.Create, tables: TableNames, context: ExecutionCont
     if schema == TEMPORARY or is_temporary(schema) or uses_temporary(view):
         raise FeatureNotSupportedError("materialized views must not use temporary tables or views")
     ids = ColumnIds()
-    columns = tuple(ids.column(each.name, each.type.base, nullable=True, declared=each.type) for each in view.columns)
+    columns = tuple(
+        ids.column(each.name, each.type.base, nullable=True, declared=whole_of(each.type, each.domain))
+        for each in view.columns
+    )
     as_table = ast.CreateTableAs(name, False, (), written.query, False, written.position)
     draft = table_of_query(as_table, schema, plan.ValueRows((), columns))
     table = create_table(context.transaction, replace(draft, query=view, is_populated=False))

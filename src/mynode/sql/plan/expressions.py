@@ -59,7 +59,8 @@ class PlanColumn:
     @property
     def declared_type(self) -> SqlType:
         """The type that clients see: VARCHAR(20), for example."""
-        return self.whole_type.plain
+        plain = self.whole_type.plain
+        return self.type if (plain.element or plain).fields else plain
 
     @property
     def whole_type(self) -> SqlType:

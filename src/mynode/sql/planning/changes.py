@@ -290,7 +290,7 @@ class ChangePlanner:
         return coerced
 
     def _on_conflict(self, target: Target, clause: ast.OnConflict) -> plan.OnConflict:
-        table, name = target.with_defaults, target.name
+        table, name = target.for_updates, target.name
         names = conflicts.arbiters(table, clause)
         self._tables.intend(ROW_EXCLUSIVE, table)
         if clause.update is None:
@@ -320,7 +320,7 @@ class ChangePlanner:
         table, changed = target.table, self._changed_rows(statement, target, UPDATE)
         binder = self._queries.binder(changed.scope, "UPDATE")
         new_values = self._assignments(
-            target.with_defaults, statement.assignments, binder, list(map(ColumnValue, changed.scan.columns))
+            target.for_updates, statement.assignments, binder, list(map(ColumnValue, changed.scan.columns))
         )
         name = statement.table.alias or table.name
         new_columns = self._ids.of_table(table, name)

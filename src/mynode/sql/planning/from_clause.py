@@ -33,12 +33,14 @@ from mynode.relation.schema import ViewUse
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import policies, routines
-from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, resolve_type
+from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, domain_named, resolve_type
 from mynode.sql.binding.notes import current_notes, note_columns
+from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import access_of
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.subqueries import Pending, with_subqueries
+from mynode.sql.binding.whole_types import entry_types, whole_type
 from mynode.sql.catalog.objects import FIRST_ID
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import system_table
@@ -61,7 +63,7 @@ from mynode.sql.plan.parts import calls_volatile, outer_columns
 from mynode.sql.plan.result import NO_ORIGIN, ROW_KEY
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
-from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, UNKNOWN
+from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, UNKNOWN, has_rows, record_of, with_whole_parts
 
 
 class Rows(Frozen):
@@ -183,7 +185,15 @@ class FromPlanner:
             returned = call.function.columns or ((call.function.label, call.type),)
             if len(returned) == 1 and len(calls) == 1 and returned[0][0] == call.function.label:
                 returned = ((name, returned[0][1]),)
-            columns += [self._ids.column(column, type_, nullable=True) for column, type_ in returned]
+            wholes = (
+                entry_types(call.declared)
+                if call.declared and len(returned) > 1
+                else [whole_type(call)] * len(returned)
+            )
+            pairs = zip(returned, wholes, strict=True)
+            columns += [
+                self._ids.column(column, type_, nullable=True, declared=whole) for (column, type_), whole in pairs
+            ]
         if reference.with_ordinality:
             columns.append(self._ids.column("ordinality", BIGINT, nullable=False))
         functions = tuple(as_rows(call.function) for call in calls)
@@ -208,7 +218,7 @@ class FromPlanner:
         values, notes = dict[PlanColumn, Expression](), current_notes()
         for row in map(ColumnValue, node.columns):
             for at, (name, value) in enumerate(all_entries(row, 0) if row.type.fields else [(row.column.name, row)]):
-                column = self._ids.column(name, value.type, nullable=True)
+                column = self._ids.column(name, value.type, nullable=True, declared=whole_type(value))
                 values[column] = value
                 if notes is not None and row.type.fields:
                     notes.entries[column] = row.type, at
@@ -390,7 +400,9 @@ class FromPlanner:
             if isinstance(value, ColumnValue):
                 merged.append(value.column)
                 continue
-            merged.append(self._ids.column(name.name, value.type, nullable=is_nullable(value)))
+            merged.append(
+                self._ids.column(name.name, value.type, nullable=is_nullable(value), declared=whole_type(value))
+            )
             computed.append(value)
         if computed:
             new = tuple(column for column, value in zip(merged, values, strict=True) if value in computed)
@@ -439,9 +451,12 @@ def _with_definitions(calls: list[Call], reference: ast.FunctionTable) -> list[C
         )
     names = (column.name for column in reference.columns)
     columns = tuple(zip(names, map(resolve_type, reference.types), strict=True))
-    if calls[0].function.routine:
-        return [routines.with_columns(calls[0], columns)]
-    return [replace(calls[0], function=with_columns(calls[0].function.label, columns))]
+    domains = [None if by_older_rules() else domain_named(each) for each in reference.types]
+    if calls[0].function.routine or any(domains) or any(has_rows(type_) for _, type_ in columns):
+        return [routines.with_columns(calls[0], columns, domains)]
+    row, wholes = record_of(tuple((name, whole.base) for name, whole in columns)), tuple(each for _, each in columns)
+    whole = with_whole_parts(row, wholes) if len(wholes) > 1 else wholes[0]
+    return [Call(with_columns(calls[0].function.label, columns), calls[0].arguments, whole)]
 
 
 def _all_outer(expression: Expression) -> Expression:

@@ -35,11 +35,13 @@ from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import common_type
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.open_types import settled
+from mynode.sql.binding.padding import as_alternatives
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.subqueries import EachRow, Pending, limited, parted, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.whole_types import shared, whole_type
 from mynode.sql.plan.expressions import (
     ColumnValue,
     Expression,
@@ -72,6 +74,7 @@ from mynode.sql.planning.select_list import (
     group_items,
     ordered_by,
     outputs_of,
+    with_own_keys,
 )
 from mynode.sql.planning.windows import window_calls, windowed
 from mynode.sql.planning.with_uses import WithUses
@@ -278,6 +281,7 @@ class QueryPlanner:
         binder = self.binder(scope, None)
         binder.allow_windows(select.windows)
         outputs = self._outputs(select.items, scope, binder)
+        outputs = with_own_keys(select, outputs, scope) if select.grouping_sets else outputs
         width = len(outputs)
         outputs += key_outputs(locks)
         pending = binder.take_pending(remember=True)
@@ -434,10 +438,11 @@ class QueryPlanner:
                     cells.append(binder.bind(node))
                     pending[row] += binder.take_pending()
             common = common_type([cell.type for cell in cells], "VALUES", values.position)
-            columns[at] = self._ids.column(f"column{at + 1}", common, nullable=any(map(is_nullable, cells)))
+            whole, nullable = shared(map(whole_type, cells), common), any(map(is_nullable, cells))
+            columns[at] = self._ids.column(f"column{at + 1}", common, nullable=nullable, declared=whole)
             return [
                 self._calls.coerced(cell, common, CastLevel.IMPLICIT, node.position)
-                for cell, node in zip(cells, nodes, strict=True)
+                for cell, node in zip(as_alternatives(cells, common), nodes, strict=True)
             ]
 
         plain = values.is_long and plain_rows.plain_rows(values, bind, self._parameters, self._ids, is_read_whole=False)

@@ -23,12 +23,14 @@ from mynode.sql.binding.open_types import column_values, with_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.whole_types import shared, whole_type
 from mynode.sql.functions.registry import is_aggregate
 from mynode.sql.functions.series import returning
 from mynode.sql.plan.expressions import OuterValue, PlanColumn
 from mynode.sql.plan.parts import nodes
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.references import Nesting, named_tables
+from mynode.values.padding import has_chars
 from mynode.values.types import NAME, RECORD, TEXT, Row, Value
 
 
@@ -51,7 +53,8 @@ class LastRows(Frozen):
         columns = tuple((column.name, column.type) for column in self.columns)
         function = returning(self.function, (RECORD,), columns, _values if is_single else _rows)
         new_columns = tuple(
-            ids.column(column.name, column.type, nullable=True, source=column.source) for column in self.columns
+            ids.column(column.name, column.type, nullable=True, source=column.source, declared=column.declared)
+            for column in self.columns
         )
         return plan.FunctionRows((function,), ((OuterValue(self.last),),), new_columns)
 
@@ -183,9 +186,15 @@ def recursion(
                 position=terms.operands[0].position,
                 hint="Cast the output of the non-recursive term to the correct type.",
             )
-    typed = with_types(following, values, types, TypedCalls(parameters), ids, table.position)
+    alike = zip(first.columns, values, types, strict=True)
+    wholes = [shared((column.whole_type, whole_type(value)), type_) for column, value, type_ in alike]
+    calls, starts = TypedCalls(parameters), column_values(first, parameters)
+    if any(has_chars(each) for each in types):
+        first = with_types(first, starts, wholes, calls, ids, table.position)
+    typed = with_types(following, values, wholes, calls, ids, table.position)
     columns = tuple(
-        ids.column(each.name, type_, nullable=True) for each, type_ in zip(first.columns, types, strict=True)
+        ids.column(each.name, whole.base, nullable=True, declared=whole)
+        for each, whole in zip(first.columns, wholes, strict=True)
     )
     return plan.Recursion(first, typed, last, columns, terms.distinct)
 

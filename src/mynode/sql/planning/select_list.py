@@ -23,12 +23,14 @@ from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending, operands, parted
 from mynode.sql.binding.twins import Twins
 from mynode.sql.binding.whole_types import whole_type
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, SortKey, columns_in, is_nullable
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Function
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, SortKey, columns_in, is_nullable
 from mynode.sql.plan.result import NO_ORIGIN
 from mynode.sql.planning.grouping import aggregate_calls
 from mynode.sql.planning.windows import window_calls
 from mynode.sql.syntax import ast
-from mynode.values.types import SqlType
+from mynode.values.types import UNKNOWN, SqlType
 
 HIDDEN: Final = "\0"
 """The beginning of a column name that `*` leaves out; see `search_cycle`."""
@@ -40,6 +42,7 @@ class Output(Frozen):
     name: str
     value: Expression
     whole: SqlType | None = None
+    written: ast.Expression | None = None
 
     def column(self, ids: ColumnIds) -> PlanColumn:
         """A new column for its values."""
@@ -98,7 +101,7 @@ def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Outpu
     if isinstance(item.expression, ast.Field) and item.expression.name is None:
         return _entries(binder.row_to_take_apart(item.expression), item.position)
     value = binder.bind(item.expression)
-    return [Output(item.alias or implied_name(item.expression), value, whole_type(value))]
+    return [Output(item.alias or implied_name(item.expression), value, whole_type(value), item.expression)]
 
 
 def _entries(row: Expression, position: int) -> list[Output]:
@@ -111,12 +114,35 @@ def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, 
     if isinstance(node, ast.Collate) and isinstance(node.operand, (ast.ColumnReference, ast.IntegerLiteral)):
         return binder.collated(ordered_by(node.operand, outputs, binder, clause), node.collation)
     selected = _by_position(node, outputs, clause)
+    if isinstance(node, ast.FunctionCall) and node.name == "user" and not node.arguments:  # It can be an alias.
+        selected = _by_name(ast.ColumnReference(None, node.name, node.position), outputs, clause)
     if selected is None and isinstance(node, ast.ColumnReference) and node.table is None:
         selected = _by_name(node, outputs, clause)
     if selected is not None:
         return selected
     value = binder.value(node)
     return next((output.value for output in outputs if output.value == value), value)  # `random()` is computed once
+
+
+def with_own_keys(select: ast.Select, outputs: Sequence[Output], scope: Scope) -> list[Output]:
+    """For grouping sets: equal outputs are different keys if GROUP BY names them by their aliases or positions."""
+    named: set[int] = set()
+    for item in select.group_by:
+        if isinstance(item, ast.IntegerLiteral):
+            named.add(item.value - 1)
+        elif isinstance(item, ast.ColumnReference) and item.table is None and not scope.has(item.column):
+            named.add(next((at for at, each in enumerate(outputs) if each.name == item.column), -1))
+        elif isinstance(item, ast.ColumnReference) and (column := scope.find(item.table, item.column, item.position)):
+            named.add(next((at for at, each in enumerate(outputs) if each.value == ColumnValue(column)), -1))
+        else:
+            named.add(next((at for at, each in enumerate(outputs) if each.written == item), -1))
+    found, keys = list(outputs), set[Expression]()
+    for at, output in enumerate(outputs):
+        if at in named and output.value in keys and (type_ := output.value.type) is not UNKNOWN:
+            other = Function(f"{CAST_SYMBOL}{type_}", (type_,), type_, lambda value: value, "{0}")
+            found[at] = replace(output, value=Call(other, (output.value,)))
+        keys |= {output.value} if at in named else set()
+    return found
 
 
 def group_items(select: ast.Select, outputs: Sequence[Output], scope: Scope, binder: Binder) -> list[Expression]:

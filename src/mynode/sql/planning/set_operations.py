@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql import plan
@@ -11,6 +12,7 @@ from mynode.sql.binding.open_types import column_values, with_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.whole_types import shared
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.syntax import ast
 
@@ -31,8 +33,9 @@ def set_operation(
 
     def operated() -> plan.QueryNode:
         calls = TypedCalls(parameters)
+        wholes = [shared((side.columns[at].whole_type for side in not_combined), each) for at, each in enumerate(types)]
         typed = [
-            with_types(side, column_values(side, parameters), types, calls, ids, position) for side in not_combined
+            with_types(side, column_values(side, parameters), wholes, calls, ids, position) for side in not_combined
         ]
         return _operated(operation, typed, ids)
 
@@ -54,7 +57,11 @@ def _operated(operation: ast.SetOperation, sides: Sequence[plan.QueryNode], ids:
     if operation.operator is ast.SetOperator.EXCEPT:
         first = plan.Distinct(sides[0]) if operation.distinct else sides[0]
         others = combined(plan.SetOperator.UNION, sides[1:], ids)
-        return plan.SetOperation(plan.SetOperator.EXCEPT, first, others, _columns((first,), ids))
+        columns = tuple(
+            replace(both, nullable=own.nullable)
+            for both, own in zip(_columns((first, others), ids), first.columns, strict=True)
+        )
+        return plan.SetOperation(plan.SetOperator.EXCEPT, first, others, columns)
     rows = combined(plan.SetOperator[operation.operator.name], sides, ids)
     return plan.Distinct(rows) if operation.distinct else rows
 
@@ -71,6 +78,11 @@ def combined(operator: plan.SetOperator, sides: Sequence[plan.QueryNode], ids: C
 def _columns(sides: Sequence[plan.QueryNode], ids: ColumnIds) -> tuple[PlanColumn, ...]:
     """The columns of the result. They have the names of the first side."""
     return tuple(
-        ids.column(same[0].name, same[0].type, nullable=any(column.nullable for column in same))
+        ids.column(
+            same[0].name,
+            same[0].type,
+            nullable=any(column.nullable for column in same),
+            declared=shared((each.whole_type for each in same), same[0].type),
+        )
         for same in zip(*(side.columns for side in sides), strict=True)
     )

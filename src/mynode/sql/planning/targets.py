@@ -20,14 +20,14 @@ class Target:
 
     Attributes:
         table: for a view with INSTEAD OF triggers, a table without an id stands in.
-        with_defaults: the table with the defaults that this statement uses.
+        with_defaults, for_updates: the table with the defaults that an INSERT uses, and those of `SET a = DEFAULT`.
         tables: the names by which the table was found. They know whose privileges and policies count.
     """
 
     is_view = False
 
     def __init__(self, table: Table, named: ast.NamedTable, tables: TableNames) -> None:
-        self.table = self.with_defaults = table
+        self.table = self.with_defaults = self.for_updates = table
         self.tables = tables
         self.table_name = named.table
         self.name = named.alias or named.table.name

@@ -21,6 +21,7 @@ from mynode.sql.routines.indexed import with_copies as with_copies
 from mynode.sql.routines.indexed import with_rebuilt_indexes as with_rebuilt_indexes
 from mynode.sql.routines.indexed import words_of_copies as words_of_copies
 from mynode.sql.routines.inlining import inline as inline
+from mynode.sql.routines.operators import as_json as as_json
 from mynode.sql.routines.operators import bind_cast as bind_cast
 from mynode.sql.routines.operators import bind_operator as bind_operator
 from mynode.sql.routines.operators import older_operator as older_operator
@@ -33,6 +34,7 @@ from mynode.sql.routines.resolution import is_built_in_call as is_built_in_call
 from mynode.sql.routines.resolution import kind_of_call as kind_of_call
 from mynode.sql.routines.resolution import takes_row as takes_row
 from mynode.sql.routines.resolution import with_columns as with_columns
+from mynode.sql.routines.resolution import with_rules_of_row as with_rules_of_row
 from mynode.sql.routines.row_uses import follow_columns as follow_columns
 from mynode.sql.routines.statements import plan_call as plan_call
 from mynode.sql.routines.statements import plan_statement as plan_statement

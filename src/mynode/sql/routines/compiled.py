@@ -18,6 +18,7 @@ from mynode.relation.routines import Routine
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import SEARCHED, TableNames
+from mynode.sql.binding.padding import padded
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
 from mynode.sql.binding.scope import ColumnIds, Scope
@@ -40,7 +41,9 @@ def bound_expression(sql: Sql, types: Sequence[SqlType], tables: TableNames) -> 
     calls: list[tuple[Routine, ast.FunctionCall]] = []
     token = CALLED.set(calls)
     try:
-        value = folded(Binder(Scope(), parameters_of(sql, types), ColumnIds(), "this place").value(sql.expression))
+        value = folded(
+            padded(Binder(Scope(), parameters_of(sql, types), ColumnIds(), "this place").value(sql.expression))
+        )
     except SqlError:  # As a query it has the right error, or none: it can be an aggregate, for example.
         return None
     finally:

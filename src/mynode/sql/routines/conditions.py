@@ -8,6 +8,7 @@ from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import as_stored
+from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.plan.expressions import Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -23,9 +24,12 @@ def bind_condition(
         names = [
             written.get(each.slot) or "'" * (each.name in written.values()) + each.name for each in relation.columns
         ]
-    types = [column.type.base for column in relation.columns]
+    types = [whole_of(column.type, column.domain) for column in relation.columns]
     old, new = (
-        tuple(ids.column(name, type_, nullable=True, source=row) for name, type_ in zip(names, types, strict=True))
+        tuple(
+            ids.column(name, type_.base, nullable=True, source=row, declared=type_)
+            for name, type_ in zip(names, types, strict=True)
+        )
         for row in ("old", "new")
     )
     binder = Binder(Scope((Source("old", old), Source("new", new))), ParameterTypes({}), ids, "trigger WHEN conditions")

@@ -29,6 +29,7 @@ from mynode.sql.binding.coercion import coerce
 from mynode.sql.binding.domains import in_domain
 from mynode.sql.binding.names import (
     TableNames,
+    attributes_of,
     built_in_prefix,
     domain_named,
     note_searched,
@@ -52,6 +53,7 @@ from mynode.sql.plan.expressions import ColumnValue, Expression
 from mynode.sql.syntax import ast
 from mynode.values.arrays import change_elements, elements
 from mynode.values.casts import CastLevel
+from mynode.values.padding import has_chars
 from mynode.values.records import Record
 from mynode.values.types import (
     RECORD,
@@ -69,6 +71,7 @@ from mynode.values.types import (
     record_of,
     type_of_oid,
     type_of_python,
+    with_whole_parts,
 )
 
 TRIGGER: Final = 2279
@@ -106,17 +109,21 @@ class DataType:
     Attributes:
         declared: the type with its modifiers.
         type, whole: the type of expressions, and their whole type.
+        seen: the type of a variable in SQL. It is whole only if that can change a result, so more plans are shared.
         exact: values of this type are assigned as they are.
         names, fields: the names and the types of a row's entries.
     """
 
-    __slots__ = ("_converters", "declared", "domain", "exact", "fields", "names", "type", "whole")
+    __slots__ = ("_converters", "declared", "domain", "exact", "fields", "names", "seen", "type", "whole")
 
     def __init__(self, declared: SqlType, domain: UserType | None = None, fields: Sequence[DataType] = ()) -> None:
         self.declared = declared
         self.type = declared.base
         self.domain = domain
         self.whole = whole_of(declared, domain)
+        if fields and domain is None:
+            self.whole = with_whole_parts(self.type, tuple(each.whole for each in fields))
+        self.seen = self.whole if self.whole.domain or has_chars(self.type) else self.type
         self.exact = declared if domain is None and declared is not RECORD else None
         self.names = tuple(name for name, _ in declared.fields)
         self.fields = fields or [DataType(field) for _, field in declared.fields]
@@ -126,6 +133,7 @@ class DataType:
         """The value after an assignment: by a cast if there is one, otherwise through its text."""
         if self.domain is None and (value is None or source is self.declared):
             return value
+        source = source.base
         if isinstance(value, Record) and (self.fields or self.type is RECORD):
             value = self.row(value.values, field_types(value, source), context) if self.fields else value
             if self.domain is None:
@@ -210,7 +218,16 @@ def restricting(type_: SqlType, catalog: Catalog) -> Function | None:
 def _restriction(type_: SqlType, catalog: Catalog) -> Callable[[ExecutionContext, Any], Value] | None:
     single = type_.element or type_
     own = user_type(single.oid, catalog) if is_composite(single) else None
-    fields = [(_of_column(each), _restriction(each.type, catalog)) for each in own[1].attributes] if own else []
+    attributes = own[1].attributes if own else attributes_of(single, catalog) or ()
+    of_row = restriction_of(list(map(_of_column, attributes)), catalog)
+    if of_row is None or type_ is single:
+        return of_row
+    return lambda context, array: change_elements(array, partial(of_row, context))
+
+
+def restriction_of(types: Sequence[DataType], catalog: Catalog) -> Callable[[ExecutionContext, Record], Value] | None:
+    """What applies the lengths and domains of these types to the entries of a row; None if they have none."""
+    fields = [(each, _restriction(each.type, catalog)) for each in types]
     if not any(field.domain or field.declared.modifier != -1 or inner for field, inner in fields):
         return None
 
@@ -221,7 +238,7 @@ def _restriction(type_: SqlType, catalog: Catalog) -> Callable[[ExecutionContext
         ]
         return Record(row.names, tuple(values))
 
-    return of_row if type_ is single else lambda context, array: change_elements(array, partial(of_row, context))
+    return of_row
 
 
 def checking_elements(domain: UserType, catalog: Catalog) -> Function:
@@ -241,7 +258,7 @@ def checking_elements(domain: UserType, catalog: Catalog) -> Function:
 
 def field_types(row: Record, type_: SqlType) -> list[SqlType]:
     """The types of a row's entries. The values must tell them if the row is only known to be a `record`."""
-    return [field for _, field in type_.fields] if type_.fields else list(map(_type_of_value, row.values))
+    return [field.base for _, field in type_.fields] if type_.fields else list(map(_type_of_value, row.values))
 
 
 def _type_of_value(value: Value) -> SqlType:
@@ -256,8 +273,9 @@ def _type_of_value(value: Value) -> SqlType:
 
 
 def record_type(names: Sequence[str], types: Sequence[SqlType]) -> SqlType:
-    """The type of rows with these entries."""
-    return record_of(tuple(zip(names, types, strict=True)))
+    """The whole type of rows whose entries have these whole types."""
+    base = record_of(tuple((name, each.base) for name, each in zip(names, types, strict=True)))
+    return with_whole_parts(base, tuple(types))
 
 
 def row_of(names: Sequence[str], fields: Sequence[DataType]) -> DataType:

@@ -77,6 +77,8 @@ def _run(
     try:
         while most is None or len(rows) < most:
             batch = next(execution)
+            if prepared.as_values is not None:
+                batch = list(map(prepared.as_values, batch))
             if into is not None:
                 into(batch, names, prepared.column_types)
             elif len(rows) < 2:
@@ -211,7 +213,7 @@ class Frame:
             raise SqlSyntaxError(f"query returned {len(result.types)} columns")
         if len(result.rows) > 1:
             raise CardinalityError("query returned more than one row")
-        return result.rows[0][0] if result.rows else None, result.types[0]
+        return result.rows[0][0] if result.rows else None, result.types[0].base
 
     def _compiled(self, sql: Sql) -> Simple | None:
         if sql.expression is None:

@@ -186,7 +186,7 @@ class _Inliner:
     def _value(self, instance: Instance, sql: Sql, arguments: Sequence[Expression]) -> Expression:
         if sql.expression is None:
             raise _NotInlinedError
-        parameters = parameters_of(sql, [each.type for each in instance.inputs], values=arguments)
+        parameters = parameters_of(sql, [each.seen for each in instance.inputs], values=arguments)
         body = Binder(Scope(), parameters, self._ids, "this place").value(sql.expression)
         if not instance.is_whole([body.type]) or body.type.fields or instance.result.fields:
             raise _NotInlinedError
@@ -210,7 +210,7 @@ class _Inliner:
         return plan.ValueRows(((),), ()), (value,)
 
     def _rows(self, instance: Instance, sql: Sql, arguments: Sequence[Expression]) -> _Rows:
-        types, result = [each.type for each in instance.inputs], instance.result
+        types, result = [each.seen for each in instance.inputs], instance.result
         tree = with_rows_expanded(sql, types, {})
         if not isinstance(tree, ast.Query) or tree.as_of is not None:
             raise _NotInlinedError

@@ -165,7 +165,7 @@ class Instance:
             return interpreter.resume(arguments) if isinstance(arguments, Rest) else interpreter.run(arguments, tables)
         assert not isinstance(arguments, Rest)
         inputs = self.inputs
-        frame.types = [each.type for each in inputs]
+        frame.types = [each.seen for each in inputs]
         frame.values = [
             each.convert(value, each.type, frame.context) for each, value in zip(inputs, arguments, strict=True)
         ]
@@ -220,7 +220,7 @@ class Instance:
         for sql in body:
             if not isinstance(sql.parsed.ast, ast.DataStatement):
                 return
-            types = frame.plan(sql, [each.type for each in self.inputs], {}).column_types
+            types = frame.plan(sql, [each.seen for each in self.inputs], {}).column_types
         if self.result.type is not VOID:
             self.is_whole(types)
 
@@ -245,7 +245,7 @@ class Instance:
             if not _fits(types[0], wanted.type):
                 raise self._mismatch(f"Actual return type is {types[0]}.")
             return True
-        if len(types) == 1 and (types[0] is RECORD or (types[0].fields and _fits(types[0], wanted.type))):
+        if len(types) == 1 and (types[0].base is RECORD or (types[0].fields and _fits(types[0], wanted.type))):
             return True
         if wanted.fields and len(types) != len(wanted.fields):
             raise self._mismatch(
@@ -266,7 +266,7 @@ _NO_ROWS: Final = "Function's final statement must be SELECT or INSERT/UPDATE/DE
 
 def _fits(given: SqlType, wanted: SqlType) -> bool:
     """Whether a column can be returned as this type. Text may be a constant or NULL that had no type."""
-    return given in (wanted, TEXT) or find_cast(given, wanted, CastLevel.ASSIGNMENT) is not None
+    return given.base in (wanted, TEXT) or find_cast(given.base, wanted, CastLevel.ASSIGNMENT) is not None
 
 
 @lru_cache(_KEPT_BODIES)

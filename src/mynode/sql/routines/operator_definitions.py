@@ -37,14 +37,14 @@ from mynode.sql.routines.built_ins import searched
 from mynode.sql.routines.data_types import POLYMORPHIC, reference_to, referenced_type, user_type
 from mynode.sql.routines.definitions import check_needs, with_new_owner
 from mynode.sql.routines.dependents import drop_routines, notes_of
-from mynode.sql.routines.resolution import named
+from mynode.sql.routines.resolution import cast_types, named
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_cascade, parse_table, parse_type
 from mynode.sql.syntax.parser.roles import parse_role
 from mynode.sql.syntax.tokens import OTHER_OPERATOR, STRING
 from mynode.values.casts import CastLevel, find_cast
-from mynode.values.types import TEXTS, ObjectId, Row, holds_the_same
+from mynode.values.types import CITEXT, TEXTS, ObjectId, Row, holds_the_same
 
 _INFIXES = {each.value for each in ast.BinaryOperator if not each.value.startswith("?")}
 _PREFIXES = {each.value for each in ast.UnaryOperator} - {"NOT"}
@@ -65,6 +65,7 @@ class OperatorChange(Frozen):
     name: ast.TableName
     types: Sequence[ast.TypeName] = ()
     function: ast.TableName | None = None
+    is_binary: bool = False
     level: str = "e"
     if_exists: bool = False
     cascade: bool = False
@@ -149,7 +150,9 @@ def _skip_value(cursor: Cursor) -> None:
 
 def _cast_options(cursor: Cursor, found: OperatorChange) -> OperatorChange:
     """`{WITH FUNCTION name [(type)] | WITH INOUT | WITHOUT FUNCTION} [AS {ASSIGNMENT | IMPLICIT}]`."""
-    if (cursor.expect_word("WITH", "WITHOUT"), cursor.expect_word("FUNCTION", "INOUT")) == ("WITH", "FUNCTION"):
+    words = cursor.expect_word("WITH", "WITHOUT"), cursor.expect_word("FUNCTION", "INOUT")
+    found = replace(found, is_binary=words[0] == "WITHOUT")
+    if words == ("WITH", "FUNCTION"):
         found = replace(found, function=parse_table(cursor))
         if cursor.accept("("):
             parse_type(cursor)
@@ -255,6 +258,10 @@ def _created(statement: OperatorChange, tables: TableNames) -> Routine:
     else:
         _check_owns_type(draft, catalog)
         _check_cast(draft, catalog)
+        if statement.is_binary and not {CITEXT, *TEXTS}.issuperset(cast_types(draft, catalog)):
+            raise FeatureNotSupportedError(
+                "casts WITHOUT FUNCTION are supported only between texts", hint="Use WITH INOUT or WITH FUNCTION."
+            )
     if _existing(draft, catalog) is not None:
         error = DuplicateFunctionError if draft.kind == "operator" else DuplicateObjectError
         raise error(f"{texts.described(draft, catalog)} already exists")

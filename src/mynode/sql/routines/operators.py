@@ -34,7 +34,7 @@ from mynode.sql.routines.built_ins import searched
 from mynode.sql.routines.resolution import argument_types, arranged, best_among, call_of, cast_types
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel, find_cast
-from mynode.values.types import CITEXT, TEXT, UNKNOWN, SqlType, is_user_defined
+from mynode.values.types import CITEXT, JSON, TEXT, UNKNOWN, SqlType, is_user_defined
 
 LEVELS: Final = {"i": CastLevel.IMPLICIT, "a": CastLevel.ASSIGNMENT, "e": CastLevel.EXPLICIT}
 """The levels of casts, by their letters in `pg_cast`, from the widest use to the narrowest."""
@@ -161,6 +161,23 @@ def bind_cast(value: Expression, target: SqlType, level: CastLevel, parameters: 
         return _through_text(value, target)
     calls = TypedCalls(parameters)
     return calls.coerced(_called(cast, (value,), calls, catalog), target, CastLevel.IMPLICIT, 0)
+
+
+def as_json(value: Expression, parameters: ParameterTypes, position: int) -> Expression:
+    """The value after a user's cast to JSON, if its type has one. Raises `FeatureNotSupportedError` for a part's."""
+    catalog = current_catalog()
+    for part in value.type.parts():
+        casts = (each for each, to in _casts_from(part, CastLevel.EXPLICIT, catalog) if to is JSON and each.function)
+        if not is_user_defined(part) or part.fields or not any(casts):
+            continue
+        if part is not value.type:
+            raise FeatureNotSupportedError(
+                f"the cast of {part} to json is not supported inside a row or an array",
+                position=position,
+                hint="Cast the value to json first.",
+            )
+        return bind_cast(value, JSON, CastLevel.EXPLICIT, parameters) or value
+    return value
 
 
 def _through_text(value: Expression, target: SqlType) -> Expression:

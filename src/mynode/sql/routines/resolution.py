@@ -32,7 +32,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import INTERNAL, TEMPORARY
 from mynode.relation.routines import Parameter, Routine, TypeReference
-from mynode.relation.schema import NO_ID
+from mynode.relation.schema import NO_ID, UserType
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import as_regtype, coerce, matching_type
 from mynode.sql.binding.late import CALLED
@@ -40,13 +40,14 @@ from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.older_rules import by_older_rules
+from mynode.sql.binding.padding import padded
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.whole_types import returning, whole_type
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.functions import ranges
+from mynode.sql.functions import json_records, ranges
 from mynode.sql.functions.function import Function, Implementation
 from mynode.sql.functions.registry import choose, is_aggregate, is_function, undefined_function
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
@@ -61,6 +62,8 @@ from mynode.sql.routines.data_types import (
     TRIGGER,
     DataType,
     referenced_type,
+    restricting,
+    restriction_of,
     row_of,
 )
 from mynode.sql.routines.inferred_volatility import with_inferred_volatility
@@ -206,7 +209,7 @@ def _spread(node: ast.FunctionCall, arguments: Sequence[Expression], calls: Type
         array = calls.coerced(array, TEXT_ARRAY, CastLevel.IMPLICIT, node.position)
     if array.type.element is None:
         raise DatatypeMismatchError("VARIADIC argument must be an array", position=node.arguments[-1].position)
-    sample = Constant(None, array.type.element.base)
+    sample = Constant(None, array.type.element.base, whole_type(array).element)
     call = calls.function(node.name, [*leading, sample], (), node.position)
     plain = call.function
     if not plain.variadic or call.arguments[-1].type not in (sample.type, *TEXTS):
@@ -473,8 +476,7 @@ def _polymorphic(actual: Sequence[tuple[Parameter, SqlType]], *, gathers: bool) 
             return None
         before = found.get(is_compatible, UNKNOWN)
         known = {before, type_} - {UNKNOWN}
-        is_one = len(known) == 1 and (before == type_ or parameter is actual[0][0] or not is_compatible)
-        common = known.pop() if is_one else matching_type((before.base, type_.base))
+        common = known.pop() if len(known) == 1 else matching_type((before.base, type_.base))
         if common is None or (not is_compatible and UNKNOWN not in (before, type_) and before != type_):
             return None
         found[is_compatible] = common
@@ -540,7 +542,7 @@ def arguments_of(
     values: list[Expression] = []
     for ordinal, parameter in enumerate(choice.routine.parameters):
         given = [
-            calls.coerced(argument, choice.wanted(ordinal), CastLevel.IMPLICIT, written.position)
+            calls.coerced(padded(argument), choice.wanted(ordinal), CastLevel.IMPLICIT, written.position)
             for argument, written, target in zip(arguments, node.arguments, choice.ordinals, strict=True)
             if target == ordinal
         ]
@@ -596,10 +598,22 @@ def _constructor(type_: SqlType) -> Implementation:
     return lambda parts=(): ranges.collected(*parts)
 
 
-def with_columns(call: Call, columns: Sequence[tuple[str, SqlType]]) -> Call:
+def with_columns(call: Call, columns: Sequence[tuple[str, SqlType]], domains: Sequence[UserType | None]) -> Call:
     """The call of a function that returns `record`, for the columns of `AS (name type, ...)`."""
-    wanted = row_of([name for name, _ in columns], [DataType(type_) for _, type_ in columns])
+    wanted = row_of([name for name, _ in columns], list(map(DataType, [each for _, each in columns], domains)))
     function = call.function
+    if function.routine is None:
+        rows = json_records.with_columns(function.name, tuple(columns)).rows or unreachable("it returns rows")
+
+        restrict = restriction_of(wanted.fields, current_catalog())
+
+        def checked(context: ExecutionContext, document: Value) -> Iterator[Value]:
+            for row in rows(document):
+                record = Record(wanted.names, row if len(columns) > 1 and isinstance(row, tuple) else (row,))
+                yield record if restrict is None else restrict(context, record)
+
+        typed = replace(function, result=wanted.type, columns=((function.name, wanted.type),), rows=checked)
+        return Call(replace(typed, takes_context=True), call.arguments, wanted.whole)
     rows = function.rows or unreachable("in FROM, a routine returns rows")
 
     def converted(context: ExecutionContext, *arguments: Value) -> Iterator[Value]:
@@ -609,4 +623,17 @@ def with_columns(call: Call, columns: Sequence[tuple[str, SqlType]]) -> Call:
             yield wanted.convert(row, RECORD, context)
 
     typed = replace(function, result=wanted.type, columns=((function.label, wanted.type),), rows=converted)
-    return replace(call, function=typed)
+    return Call(typed, call.arguments, wanted.whole)
+
+
+def with_rules_of_row(call: Call) -> Call:
+    """The call of `json_populate_record` or the like, whose rows get the lengths and domains of their type."""
+    function, restrict = call.function, restricting(call.type, current_catalog())
+    if restrict is None or function.rows is None:
+        return call if restrict is None else Call(restrict, (call,))
+    rows = function.rows
+
+    def restricted(context: ExecutionContext, *arguments: Value) -> Iterator[Value]:
+        return (restrict.implementation(context, row) for row in rows(*arguments))
+
+    return Call(replace(function, rows=restricted, takes_context=True), call.arguments)

@@ -20,7 +20,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.names import RelationKey, relation_key
 from mynode.relation.schema import Check, Column, Identity, PrimaryKey, Table, new_table
 from mynode.sql import plan
-from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type
+from mynode.sql.binding.names import TableNames, domain_named, domain_of, resolve_column_type
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check
 from mynode.sql.plan.expressions import columns_in
@@ -90,9 +90,9 @@ def table_of_query(statement: ast.CreateTableAs, schema: str, query: plan.QueryN
             raise InvalidTableDefinitionError(
                 f'column "{name}" has pseudo-type {column.type}', position=statement.query.position
             )
-    types = [column.declared_type for column in query.columns]
     new_columns = tuple(
-        Column(name, type_, False, slot) for slot, (name, type_) in enumerate(zip(names, types, strict=True))
+        Column(name, column.declared_type, False, slot, domain=domain_of(column.whole_type))
+        for slot, (name, column) in enumerate(zip(names, columns, strict=True))
     )
     return new_table(statement.table.name, new_columns, None, schema)
 

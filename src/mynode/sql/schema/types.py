@@ -365,7 +365,12 @@ class _Change:
 
     def view(self, view: View) -> View:
         columns = tuple(
-            replace(each, type=self.type(each.type), default=each.default and self.text(each.default))
+            replace(
+                each,
+                type=self.type(each.type),
+                domain=each.domain and self.user_type(each.domain),
+                default=each.default and self.text(each.default),
+            )
             for each in view.columns
         )
         return replace(view, columns=columns, query=self.text(view.query))

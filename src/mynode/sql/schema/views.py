@@ -34,10 +34,11 @@ from mynode.relation.schema import Column, Table, View, ViewColumn, ViewUse
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import Name, described
 from mynode.sql.binding.late import writable_views
-from mynode.sql.binding.names import TableNames, shown
+from mynode.sql.binding.names import TableNames, domain_of, shown
 from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.catalog.tables import system_table
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import Notice
@@ -99,7 +100,10 @@ def define_view(statement: ast.CreateView, schema: str, catalog: Catalog) -> Vie
     planner = QueryPlanner(tables, ParameterTypes({}), ids)
     query = planner.query(parse_stored_query(statement.text, as_written=True))
     names = _column_names(statement, query.columns)
-    columns = tuple(map(ViewColumn, names, (column.declared_type for column in query.columns)))
+    columns = tuple(
+        ViewColumn(name, column.declared_type, domain_of(column.whole_type))
+        for name, column in zip(names, query.columns, strict=True)
+    )
     for column in columns:
         if (column.type.element or column.type).oid == RECORD.oid:
             raise InvalidTableDefinitionError(
@@ -205,9 +209,10 @@ def _check_replacement(before: Sequence[ViewColumn], columns: Sequence[ViewColum
             raise InvalidTableDefinitionError(
                 f'cannot change name of view column "{old.name}" to "{new.name}"', position=position
             )
-        if old.type.base != new.type.base:
+        was, now = (whole_of(each.type, each.domain) for each in (old, new))
+        if was.base != now.base or (was.domain and was.identity != now.identity):  # Older views store no domains.
             raise InvalidTableDefinitionError(
-                f'cannot change data type of view column "{old.name}" from {old.type} to {new.type}', position=position
+                f'cannot change data type of view column "{old.name}" from {was} to {now}', position=position
             )
 
 

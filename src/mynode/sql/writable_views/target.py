@@ -17,7 +17,7 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
 )
 from mynode.relation.names import qualified
-from mynode.relation.schema import Table, View
+from mynode.relation.schema import Identity, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.privileges import current_role, reads_all
@@ -73,6 +73,10 @@ class _Through(Target):
                 if column.default is not None and isinstance(at := self._in_table(ordinal, depth), int):
                     columns[at] = replace(columns[at], default=column.default, identity=None, sequence=None)
         self.with_defaults = replace(self.table, columns=tuple(columns))
+        for ordinal, column in enumerate(self._view.columns):  # An UPDATE does not fall back on the levels below.
+            if isinstance(at := self._in_table(ordinal), int) and columns[at].identity is not Identity.ALWAYS:
+                columns[at] = replace(columns[at], default=column.default, identity=None, sequence=None)
+        self.for_updates = replace(self.table, columns=tuple(columns))
 
     def _in_table(self, ordinal: int, depth: int = 0) -> int | tuple[str, str]:
         """A column's ordinal in the table, or the names of the computed column and its view."""

@@ -23,7 +23,6 @@ from mynode.relation.records import decode_records
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.vectors.columns import MOST_DIGITS, POWERS, Array, Numbers, Objects, Vector, as_numbers
 from mynode.sql.execution.vectors.kinds import Kind, kind_of
-from mynode.values.types import has_rows
 
 NIL: Final = 0xC0
 INTEGER_TAGS: Final = (*range(0x80), *range(0xE0, 0x100), *range(0xCC, 0xD4))
@@ -129,7 +128,7 @@ def decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int])
         return []
     buffer = Buffer(records)
     offsets = offsets_of(buffer, records, max(column.slot for column in columns) + 1)
-    if offsets is None or any(has_rows(column.type) for column in columns):
+    if offsets is None or any(column.is_converted for column in columns):
         rows = decode_records(records)
         rows = rows if table.arrange is None else table.arrange(rows)
         return [_kept(Objects.of([row[at] for row in rows]), kind_of(table.table.columns[at].type)) for at in ordinals]

@@ -53,7 +53,9 @@ class Cursor:
     def hand_over(self, name: str, session: SessionSettings) -> None:
         """Give the session the rows that were not fetched yet."""
         result = self.result
-        session.adopt_cursor(name, list(zip(result.names, result.types, strict=True)), self._remaining())
+        session.adopt_cursor(
+            name, list(zip(result.names, (each.base for each in result.types), strict=True)), self._remaining()
+        )
 
     def _remaining(self) -> Iterator[list[Row]]:
         width = len(self.result.names)

@@ -410,7 +410,7 @@ class Interpreter:
         if len(types) != len(wanted):
             detail = f"Number of returned columns ({len(types)}) does not match expected column count ({len(wanted)})."
             raise DatatypeMismatchError(message, detail=detail)
-        for number, (given, field) in enumerate(zip(types, wanted, strict=True), 1):
+        for number, (given, field) in enumerate(zip((each.base for each in types), wanted, strict=True), 1):
             if given not in (field.type, TEXT) and find_cast(given, field.type, CastLevel.ASSIGNMENT) is None:
                 detail = f"Returned type {given} does not match expected type {field.type} in column {number}."
                 raise DatatypeMismatchError(message, detail=detail)
@@ -537,7 +537,7 @@ class Interpreter:
     def _open(self, node: nodes.Open) -> str:
         frame, cursors = self._frame, self._frame.activation.cursors
         name = frame.values[node.cursor]
-        if frame.types[node.cursor] not in (REFCURSOR, TEXT):
+        if frame.types[node.cursor].base not in (REFCURSOR, TEXT):
             variable = self._program.variables[node.cursor].name
             raise DatatypeMismatchError(f'variable "{variable}" must be of type cursor or refcursor')
         if name in cursors:

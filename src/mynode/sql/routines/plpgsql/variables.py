@@ -40,7 +40,7 @@ class Layout:
         self.declared = [*parameters, *[_AS_RECORD] * (len(program.variables) - len(parameters))]
         self.values: list[Value] = [None] * len(program.variables)
         self.declared[program.found], self.values[program.found] = AS_BOOLEAN, False
-        self.types = [each.type for each in self.declared]
+        self.types = [each.seen for each in self.declared]
         is_trigger = routine.result == TRIGGER
         self.inputs = [slot for slot in range(len(parameters)) if is_trigger or routine.parameters[slot].is_input]
         self.in_domains = [slot for slot in self.inputs if parameters[slot].domain is not None]
@@ -71,7 +71,7 @@ class Variables:
 
     def define(self, slot: int, type_: DataType, value: Value = None) -> None:
         """Give a variable its type, and a value that has this type."""
-        self._declared[slot], self._frame.values[slot], self._frame.types[slot] = type_, value, type_.type
+        self._declared[slot], self._frame.values[slot], self._frame.types[slot] = type_, value, type_.seen
 
     def saved(self, statements: nodes.Statements) -> Rest:
         """The variables for these statements, which are the rest of a suspended routine."""
@@ -109,7 +109,7 @@ class Variables:
             frame.values[slot] = value
             return
         if target.steps:
-            whole = kept_type(frame.types[slot], frame.context) if declared.type is RECORD else declared
+            whole = kept_type(frame.types[slot].base, frame.context) if declared.type is RECORD else declared
             name = self._variables[slot].name
             frame.values[slot] = self._with_part(frame.values[slot], whole, name, target.steps, value, type_)
             return

@@ -119,7 +119,7 @@ class StringLiteral(Located):
 
 
 class BytesLiteral(Located):
-    """The value of `X'...'`."""
+    """The value of `X'...'` in an older text."""
 
     value: bytes
     position: int

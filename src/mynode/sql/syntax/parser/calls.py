@@ -28,8 +28,8 @@ from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.tokens import STRING, Token
 
 _KEYWORD_CALLS: Final = frozenset(("coalesce", "greatest", "grouping", "least", "nullif"))
-_OF_ANY_LENGTH: Final = {"bit": '"bit"'}
-"""Before a string, `bit` does not mean a length of 1. `char` does, since stored indexes may rely on that."""
+_OF_ANY_LENGTH: Final = {"bit": '"bit"', "char": "bpchar", "character": "bpchar"}
+"""Before a string, these do not mean a length of 1. In an older text, only `bit` does not."""
 
 
 def parse_name(cursor: Cursor) -> ast.Expression:
@@ -47,17 +47,28 @@ def parse_name(cursor: Cursor) -> ast.Expression:
         if cursor.symbol != STRING:
             raise cursor.error("a string")
     if cursor.symbol == STRING and type_name == "n":
-        return parse_string(cursor)  # N'...', the standard's text in a national character set
+        text = parse_string(cursor)  # N'...', the standard's text in a national character set
+        return (
+            text
+            if cursor.is_stored
+            else ast.Cast(text, ast.TypeName("bpchar", (), token.position, is_built_in=True), token.position)
+        )
     if cursor.symbol == STRING:
         return _typed_string(cursor, type_name, (), token)
     if token.symbol in FUNCTION_ONLY:
         raise cursor.error("(")
+    if token.value == "user" and token.text[0] != '"' and not cursor.is_stored:
+        return function_call("user", (), token.position)
     return ast.ColumnReference(None, token.value, token.position)
 
 
 def _typed_string(cursor: Cursor, name: str, arguments: tuple[int, ...], first: Token) -> ast.Cast:
     is_built_in = is_built_in_type(name, first, cursor)
-    name = name if arguments else _OF_ANY_LENGTH.get(name, name)
+    name = (
+        name
+        if arguments or (name != "bit" and (cursor.is_stored or not is_built_in))
+        else _OF_ANY_LENGTH.get(name, name)
+    )
     type_ = ast.TypeName(name, arguments, first.position, is_built_in=is_built_in)
     return ast.Cast(parse_string(cursor), type_, first.position)
 
@@ -94,7 +105,7 @@ def parse_qualified_column(cursor: Cursor, table: Token, schema: Token | None = 
         return ast.ColumnReference(qualified(schema.value, table.value), column.value, schema.position)
     if cursor.symbol == STRING:
         if table.value in TYPE_SCHEMAS:
-            name = _OF_ANY_LENGTH.get(column.value, column.value)
+            name = '"bit"' if column.value == "bit" else column.value
             type_ = ast.TypeName(name, (), column.position, is_built_in=True)
         else:
             type_ = ast.TypeName(column.value, (), column.position, schema=table.value)

@@ -40,9 +40,12 @@ def parse_string(cursor: Cursor) -> ast.Expression:
 
 
 def parse_bytes(cursor: Cursor) -> ast.Expression:
-    """Bytes, such as `X'1F'`."""
+    """`X'1F'`: a bit string, or bytes in an older text."""
     token = cursor.advance()
-    return ast.BytesLiteral(bytes.fromhex(token.value), token.position)
+    if cursor.is_stored:
+        return ast.BytesLiteral(bytes.fromhex(token.value), token.position)
+    text = ast.StringLiteral(f"x{token.value}", token.position)
+    return ast.Cast(text, ast.TypeName('"bit"', (), token.position, is_built_in=True), token.position)
 
 
 def parse_bits(cursor: Cursor) -> ast.Expression:
