@@ -9,8 +9,7 @@ import trio
 from trio.testing import wait_all_tasks_blocked
 
 from mynode.base.limits import MAX_APPEND_BYTES
-from mynode.postgres import replies
-from mynode.session import repeated
+from mynode.postgres import copying, replies
 from mynode.verification.simulation.in_process import InProcessCluster
 from tests.integration.test_postgres_pipelines import COPY_DONE, connected, message, query, run
 from tests.integration.test_postgres_pipelines import client as client
@@ -138,10 +137,10 @@ async def test_rows_with_a_condition_defaults_and_triggers_are_one_statement(cli
 
 
 @pytest.mark.parametrize(
-    ("last", "code", "where"),
-    [("1", "23505", "COPY c, line 7"), ("x", "22P02", "line 7, column id"), ("0", "P0004", "None")],
+    ("last", "code", "where", "calls"),
+    [("1", "23505", "COPY c, line 7", 5), ("x", "22P02", "line 7, column id", 0), ("0", "P0004", "None", 5)],
 )
-async def test_triggers_run_once_before_an_error(client, monkeypatch, last, code, where) -> None:
+async def test_triggers_run_once_before_an_error(client, monkeypatch, last, code, where, calls) -> None:
     await client.ask(
         run(
             "CREATE TABLE c (id int PRIMARY KEY)",
@@ -152,12 +151,43 @@ async def test_triggers_run_once_before_an_error(client, monkeypatch, last, code
             "CREATE TRIGGER g AFTER INSERT ON c FOR EACH ROW WHEN (new.id = 0) EXECUTE FUNCTION f()",
         )
     )
-    monkeypatch.setattr(repeated, "STAGED_PART_WRITES", 4)
+    monkeypatch.setattr(copying, "ROWS_AT_ONCE", 4)
     monkeypatch.setattr(replies, "error", sent := Mock(wraps=replies.error))
     assert await copied(client, "COPY c FROM STDIN", [*range(1, 7), last]) == [code]
     assert where in str(sent.call_args.kwargs["where"])
     assert "batch" not in str(sent.call_args.args[0].context)
-    assert (await client.ask(run("SELECT last_value FROM calls")))[0] == "5"
+    assert (await client.ask(run("SELECT nextval('calls') - 1")))[0] == str(calls)
+
+
+async def test_triggers_and_foreign_keys_see_all_parts_as_one_statement(client, monkeypatch) -> None:
+    await client.ask(
+        run(
+            "CREATE TABLE c (id int PRIMARY KEY, up int REFERENCES c, seen int)",
+            "INSERT INTO c VALUES (0)",
+            "CREATE FUNCTION seen() RETURNS int STABLE LANGUAGE sql AS 'SELECT 0; SELECT count(*) FROM c'",
+            "ALTER TABLE c ALTER seen SET DEFAULT seen()",
+            "CREATE FUNCTION clear() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN DELETE FROM c; RETURN NULL; END'",
+            "CREATE TRIGGER clear BEFORE INSERT ON c EXECUTE FUNCTION clear()",
+            "CREATE FUNCTION tally() RETURNS trigger LANGUAGE plpgsql AS "
+            "'BEGIN INSERT INTO t SELECT count(*) + 100 * sum(seen) + 1000 * TG_NARGS FROM added; RETURN NULL; END'",
+            "CREATE TRIGGER whole AFTER INSERT ON c REFERENCING NEW TABLE AS added EXECUTE FUNCTION tally()",
+            "CREATE TRIGGER first AFTER INSERT ON c REFERENCING NEW TABLE AS added FOR EACH ROW WHEN (new.id = 1) "
+            "EXECUTE FUNCTION tally(1)",
+        )
+    )
+    monkeypatch.setattr(copying, "ROWS_AT_ONCE", 2)
+    assert await copied(client, "COPY c (id, up) FROM STDIN", [f"{key}\t5" for key in range(1, 6)]) == ["COPY 5"]
+    assert await client.ask(run("TABLE t ORDER BY 1")) == ["505", "1505", "SELECT 2", "ZI"]
+    assert await copied(client, "COPY c (id, up) FROM STDIN", ["1\t1", "2\t1", "3\t9"]) == ["23503"]
+
+
+async def test_a_policy_does_not_see_the_earlier_parts(client, monkeypatch) -> None:
+    policy = "CREATE POLICY few ON t FOR INSERT WITH CHECK ((SELECT count(*) FROM every) = 0)"
+    grants = "CREATE ROLE loader", "GRANT ALL ON t, every TO loader", "ALTER TABLE t ENABLE ROW LEVEL SECURITY"
+    await client.ask(run("CREATE VIEW every AS TABLE t", policy, *grants, "SET ROLE loader"))
+    monkeypatch.setattr(copying, "ROWS_AT_ONCE", 2)
+    assert await copied(client, "COPY t FROM STDIN", range(5)) == ["COPY 5"]
+    assert await copied(client, "COPY t FROM STDIN", [5]) == ["42501"]
 
 
 @pytest.mark.parametrize("target", ["c FROM STDIN", "c FROM STDIN WHERE a > '1 min'", "v FROM STDIN WHERE b > '1 min'"])

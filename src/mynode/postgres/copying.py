@@ -4,7 +4,8 @@
 
 All rows of a COPY FROM are one transaction: the client's, or one of their own. But if `copy_from_atomic_enabled` is
 off, each INSERT is committed at once. The node reports how many rows of an INSERT succeeded. So an error belongs to the
-next row, whose line is known, unless it names another (`base.copy_errors`).
+next row, whose line is known, unless it names another (`base.copy_errors`). `session.copying` says how the INSERTs
+make one statement.
 """
 
 from __future__ import annotations
@@ -15,8 +16,9 @@ from functools import cached_property, partial
 from itertools import chain, islice
 from typing import Final
 
-from mynode.base.copy_errors import without_copied_row
+from mynode.base.copy_errors import GatheredLines, without_copied_row
 from mynode.base.errors import MyNodeError, ProtocolViolationError, QueryCanceledError
+from mynode.base.invariant import unreachable
 from mynode.base.limits import LONG_BYTES, MAX_APPEND_BYTES
 from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import SqlError
@@ -24,7 +26,7 @@ from mynode.postgres import replies
 from mynode.postgres.client_stream import RECEIVE_BYTES
 from mynode.postgres.copy_data import CopyWriter, Fields, TextReader, reader_for
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import Encode, decoder, shape
+from mynode.postgres.formats import Encode, bound_types, decoder, shape
 from mynode.postgres.long_values import encoded, send_long
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, SynchronizationLostError
@@ -168,9 +170,7 @@ class Copying:
         if not count and not insert.excluded:  # It must still be allowed, and fire its statement triggers.
             await insert.without_rows(empty_insert_of(copy, names))
         self._advance(0, count, insert.excluded)
-        if is_atomic:
-            await session.run(CHECK_REFERENCES)
-        return count
+        return await insert.finish() if is_atomic else count
 
     async def _next_data(self) -> bytes | None:
         """The next piece of data, or None at the end. Raises `QueryCanceledError` if the client cancels the COPY.
@@ -217,6 +217,8 @@ class _Insert:
         self._waiting: list[Row] = []
         self._lines: list[int] = []
         """The line on which each of them ends."""
+        self._gathered = GatheredLines()
+        self._declared = bound_types(tuple(each.oid for each in self._types)) if self._is_binary else ()
         self._waiting_bytes = 0
         self.count = self.excluded = 0
 
@@ -259,6 +261,17 @@ class _Insert:
             await self._insert()
         return self.count
 
+    async def finish(self) -> int:
+        """End the statement, after `end`. Returns the final number of rows. Raises `StatementFailed`."""
+        try:
+            completion = (await self._session.run(CHECK_REFERENCES)).completion or unreachable("it has succeeded")
+        except StatementFailed as failed:
+            context, line = self._gathered.of_error(failed.error.context)
+            error = replace(failed.error, context=context, position=None)
+            raise (StatementFailed(error) if line is None else self._failed(error, line)) from None
+        self._exchange.tell(completion.notices)
+        return completion.rows_affected if completion.tag.startswith("COPY") else self.count
+
     async def without_rows(self, sql: str) -> None:
         """Run this INSERT of no rows. Raises `StatementFailed`."""
         try:
@@ -297,7 +310,7 @@ class _Insert:
         """Insert the rows that wait. If the node stops before the last of them, the others keep waiting."""
         self._session.check_cancelled()
         more = tuple(self._waiting[1:ROWS_AT_ONCE])
-        self._session.start(self._sql, self._waiting[0], more=more)
+        self._session.start(self._sql, self._waiting[0], more=more, types=self._declared)
         try:
             while (completion := (await self._session.next_reply()).completion) is None:
                 pass
@@ -305,6 +318,7 @@ class _Insert:
             raise self._located(failed.error) from None
         self._exchange.tell(completion.notices)
         await self._exchange.flush_if_large()
+        self._gathered.add(completion.tag, self._lines[: completion.runs])
         del self._waiting[: completion.runs], self._lines[: completion.runs]
         self.count += completion.rows_affected
         self.excluded += completion.runs - completion.rows_affected

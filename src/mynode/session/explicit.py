@@ -27,6 +27,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.outcomes import Committed, Conflicted, Refused, is_forgotten, stored_outcome
 from mynode.mvcc.transaction import Transaction
+from mynode.session import copying
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
 from mynode.session.cursors import Cursor
 from mynode.session.effects import Backoff, Emit, OpenView
@@ -34,7 +35,7 @@ from mynode.session.runner import Runner, as_of
 from mynode.session.settings import Settings
 from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view, store_error
 from mynode.session.transaction_block import TransactionBlock
-from mynode.sql.engine import ParsedStatement
+from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 
@@ -50,9 +51,10 @@ _NOT_ACTIVE: Final = "there is no transaction in progress"
 class ExplicitTransactions:
     """Runs the explicit transactions of one session, one after another."""
 
-    __slots__ = ("_data", "_runner")
+    __slots__ = ("_data", "_engine", "_runner")
 
-    def __init__(self, runner: Runner) -> None:
+    def __init__(self, runner: Runner, engine: SqlEngine) -> None:
+        self._engine = engine
         self._runner = runner
         self._data = runner.data
 
@@ -66,6 +68,9 @@ class ExplicitTransactions:
             )
         runner = self._runner
         coordinator = yield from runner.opened(block, takes_snapshot=not isinstance(parsed.ast, ast.LockTable))
+        if block.deferral.is_copying and (done := (yield from self._copy(request, parsed, block, coordinator))):
+            yield runner.done(request, WriteResult(done), coordinator.transaction.version)
+            return
         if runner.only_reads(request, parsed, coordinator.transaction) and not isinstance(
             parsed.ast, ast.SetConstraints
         ):
@@ -73,6 +78,19 @@ class ExplicitTransactions:
             return
         result = yield from self.locked(coordinator, parsed, partial(runner.collect, request, parsed, block.now))
         yield from runner.send(request, coordinator.transaction.version, result.columns, result.again())
+
+    def _copy(
+        self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock, coordinator: Coordinator
+    ) -> Steps[Completion | None]:
+        """A statement during a COPY; see `copying`. None if it runs like any other."""
+        runner, deferral = self._runner, block.deferral
+        if (gathered := deferral.gathered) is None or not copying.ends_copy(parsed):
+            return copying.gather(runner, self._engine, request, parsed, block)
+        with gathered.rows:
+            work = partial(copying.insert_gathered, runner, self._engine, gathered, block)
+            result = yield from self.locked(coordinator, parsed, work)
+        deferral.is_copying, deferral.gathered = False, None
+        return result.completion
 
     def locked[T](
         self,

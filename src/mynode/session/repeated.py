@@ -9,7 +9,7 @@ again, beginning with the failed one. If the first run fails, its error is the e
 The node may also stop early for other reasons, for example when the request has written enough.
 
 A single-row INSERT is executed for many rows at once, which is much faster. If that fails, it is undone, and the rows
-are run one by one to find the row at fault. A COPY with routines fails at once instead; see `copy_errors`.
+are run one by one to find the row at fault.
 """
 
 from __future__ import annotations
@@ -19,14 +19,13 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Final
 
-from mynode.base.copy_errors import with_copied_row, without_copied_row
-from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_STORED_RESULT_BYTES, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.writeset import WriteSet
 from mynode.session.api import Completion, Row
 from mynode.sql.execution.context import Execution, ExecutionContext, in_batches
+from mynode.sql.functions.system import settings_of
 from mynode.sql.plan.result import Notice
 from mynode.values.sizes import estimated_bytes
 
@@ -49,10 +48,10 @@ def repeated(
         every: all rows of parameters.
         begin: begins a run for one of the other rows; None if they must not run one by one.
         begin_all: begins one execution for several rows; see `PreparedStatement.run_for_all`.
-        context: that of the first run. All runs share its transaction and its deferred triggers.
+        context: that of the first run. All runs share its transaction and its session.
         clock: the wall clock.
     """
-    writes, deferral = context.transaction.writes, context.deferral
+    writes, session = context.transaction.writes, settings_of(context)
     end, most_bytes = clock() + LONGEST, writes.size_bytes + MAX_APPEND_BYTES
 
     def is_enough() -> bool:
@@ -62,7 +61,7 @@ def repeated(
     notices: tuple[Notice, ...] = ()
     while done < len(every) and not (done and (notices or is_enough())):
         portion = every[done : done + STAGED_PART_WRITES]
-        if (result := _run_all(begin_all, portion, done, writes)) is None:
+        if (result := _run_all(begin_all, portion, writes)) is None:
             break
         done, count, notices = done + len(portion), count + result.rows_affected, result.notices
     if done:
@@ -77,15 +76,15 @@ def repeated(
         pause_if_due()
         if is_enough():
             break
-        savepoint, returned, deferred = writes.savepoint(), len(rows), deferral and deferral.snapshot()
+        savepoint, returned, mark = writes.savepoint(), len(rows), session.mark()
         result = _run_if_good(begin, parameters, rows)
         size += estimated_bytes(rows[returned:]) + (_bytes_of_notices(result) if result and result.notices else 0)
         if result is None or size > MAX_STORED_RESULT_BYTES // 2:
             writes.rollback_to(savepoint)
             writes.release(savepoint)
             del rows[returned:]
-            if deferral and deferred:
-                deferral.restore(deferred)
+            if session.rollback_to(mark):
+                session.set_variables()
             break
         writes.release(savepoint)
         count, notices = completion.rows_affected + result.rows_affected, completion.notices + result.notices
@@ -100,21 +99,16 @@ def _bytes_of_notices(completion: Completion) -> int:
 
 
 def _run_all(
-    begin_all: Callable[[Sequence[Row]], Execution | None], portion: Sequence[Row], done: int, writes: WriteSet
+    begin_all: Callable[[Sequence[Row]], Execution | None], portion: Sequence[Row], writes: WriteSet
 ) -> Completion | None:
-    """Run the statement for these rows at once, after so many others. If it returns None, nothing has changed."""
+    """Run the statement for these rows at once. If it returns None, nothing has changed."""
     savepoint = writes.savepoint()
     try:
         run = begin_all(portion)
         return None if run is None else _run(run, [])
-    except MyNodeError as error:
-        context, at = without_copied_row(error.context, len(portion))
-        if context != error.context:
-            error.context = with_copied_row(context, None if at is None else done + at)
-        elif isinstance(error, SqlError):
-            writes.rollback_to(savepoint)
-            return None
-        raise
+    except SqlError:
+        writes.rollback_to(savepoint)
+        return None
     finally:
         writes.release(savepoint)
 

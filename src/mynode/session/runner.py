@@ -90,6 +90,16 @@ class Collected(Frozen):
     columns: tuple[ColumnInfo, ...] = ()
     batches: KeptBatches | tuple[()] = ()
 
+    @classmethod
+    def of(cls, run: Execution, columns: tuple[ColumnInfo, ...]) -> Collected:
+        """Run an execution to its end."""
+        batches = KeptBatches()
+        while True:
+            try:
+                batches.add(next(run))
+            except StopIteration as stop:
+                return cls(stop.value, columns, batches)
+
     def again(self) -> Execution:
         """An execution that returns this result."""
         yield from self.batches
@@ -234,7 +244,7 @@ class Runner:
 
         def check(transaction: Transaction) -> None:
             try:
-                block.notices = self._engine.check_deferred(self._context(transaction, (), block.now), block.deferral)
+                block.notices = self._engine.check_deferred(self.context(transaction, (), block.now), block.deferral)
             except SqlError as error:
                 hide_unreadable_rows(error, self._engine.catalog(transaction))
                 raise
@@ -347,7 +357,7 @@ class Runner:
         def arguments(transaction: Transaction) -> StatementRequest:
             if block is None and any(isinstance(each, ast.FunctionCall) for each in ast.walk(call.arguments)):
                 transaction.notes.statements += 1  # The next run may get other values, so it must not be a recheck.
-            context = self._context(transaction, request.parameters, self.now())
+            context = self.context(transaction, request.parameters, self.now())
             values, types = self._engine.arguments(prepare, call, context)
             return replace(bare, parameters=values, parameter_types=types)
 
@@ -370,7 +380,8 @@ class Runner:
     def _prepare(self, call: ast.Execute) -> ParsedStatement:
         return self._engine.parse(self.data.prepared_text(call.name))
 
-    def _context(self, transaction: Transaction, parameters: Row, now: datetime) -> ExecutionContext:
+    def context(self, transaction: Transaction, parameters: Row, now: datetime) -> ExecutionContext:
+        """The context for one run of a statement. Raises `AdvisoryLocksLostError`."""
         if self.data.advisory.is_used:
             self.data.advisory.check(transaction.view)
         numbers = Numbers(self._engine.numbers, self.data.last_numbers)  # an aborted run gives its numbers back
@@ -438,12 +449,7 @@ class Runner:
             result = databases.change_databases(transaction, parsed.control, catalog)
             return Collected(result.completion)
         run, prepared, _ = self._started(self.with_arguments(request, transaction), parsed, transaction, now)
-        batches = KeptBatches()
-        while True:
-            try:
-                batches.add(next(run))
-            except StopIteration as stop:
-                return Collected(stop.value, prepared.columns, batches)
+        return Collected.of(run, prepared.columns)
 
     def explained(self, text: str, view: ReadView) -> list[str]:
         """The lines of EXPLAIN for a statement whose parameters are not known. Raises an `SqlError`."""
@@ -454,7 +460,7 @@ class Runner:
         types, _ = self._engine.describe(parsed, transaction, ())
         parameters: Row = (None,) * len(types)
         run = self._engine.prepare(parsed, transaction, parameters).run(
-            self._context(transaction, parameters, self.now())
+            self.context(transaction, parameters, self.now())
         )
         return [str(line) for batch in run for (line,) in batch]
 
@@ -462,8 +468,8 @@ class Runner:
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
     ) -> Cursor:
         """Begin a query whose client fetches the rows in portions. Raises its `SqlError`."""
-        prepared = self._prepared(request, parsed, transaction)
-        context = self._context(transaction, request.parameters, now)
+        prepared = self.prepared(request, parsed, transaction)
+        context = self.context(transaction, request.parameters, now)
 
         def resume() -> None:
             """Other statements may have changed the settings and taken numbers meanwhile."""
@@ -474,11 +480,12 @@ class Runner:
 
     def only_reads(self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction) -> bool:
         """Whether the statement neither writes nor locks, not even through a view. Raises its `SqlError`."""
-        return parsed.is_read_only and self._prepared(request, parsed, transaction).is_read_only
+        return parsed.is_read_only and self.prepared(request, parsed, transaction).is_read_only
 
-    def _prepared(
+    def prepared(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction
     ) -> PreparedStatement:
+        """The statement, ready for the request's values. Raises its `SqlError`."""
         prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
         block = self.data.block
         if block is not None and (locks := block.note_run(prepared)) and self._moves_after(block, locks, transaction):
@@ -504,10 +511,10 @@ class Runner:
     def _started(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
     ) -> tuple[Execution, PreparedStatement, ExecutionContext]:
-        prepared = self._prepared(request, parsed, transaction)
+        prepared = self.prepared(request, parsed, transaction)
         if self.data.tracing is not None:
             self.data.tracing.mark(Point.PLANNED)
-        run = prepared.run(context := self._context(transaction, request.parameters, now))
+        run = prepared.run(context := self.context(transaction, request.parameters, now))
         if request.more and isinstance(parsed.ast, (ast.Insert, ast.Update, ast.Delete)):
             types = request.parameter_types
             prepared_for = prepared.for_any_values(
@@ -515,10 +522,10 @@ class Runner:
             )
 
             def begin(parameters: Row) -> Execution:
-                return prepared_for(parameters).run_again(self._context(transaction, parameters, now))
+                return prepared_for(parameters).run_again(self.context(transaction, parameters, now))
 
             def begin_all(rows: Sequence[Row]) -> Execution | None:
-                return prepared.run_for_all(rows, types, prepared_for, self._context(transaction, (), now))
+                return prepared.run_for_all(rows, types, prepared_for, self.context(transaction, (), now))
 
             every = (request.parameters, *request.more)
             run = repeated.repeated(run, every, None if request.is_bulk else begin, begin_all, context, self.now)

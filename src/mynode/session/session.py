@@ -90,7 +90,7 @@ class Session:
         runner = Runner(session_id, engine=engine, now=now, random=random, data=self.data)
         self._runner = runner
         self._autocommit = Autocommit(runner, random, registry.fence_queues)
-        self._explicit = ExplicitTransactions(runner)
+        self._explicit = ExplicitTransactions(runner, engine)
         self._short = ShortStatements(runner, self._explicit, self._run, engine, registry.shared, random)
         self.data.locks.session = session_id
         self._state_control = StateControl(runner, self._autocommit, engine)
@@ -347,6 +347,8 @@ class Session:
             return None
         block = data.block
         if request.transaction not in (None, block.number if block else 0) or (block and block.status is not _OPEN):
+            return None
+        if block is not None and block.deferral.is_copying:
             return None
         counts = self._registry.statistics.known(sql) if len(sql) <= SHORT_QUERY_CHARS else None
         if counts is None or counts.word not in (SHORT_WORDS if len(sql) <= SHORT_STATEMENT_CHARS else ("select",)):

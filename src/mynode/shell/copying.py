@@ -12,7 +12,7 @@ from typing import Final
 
 import trio
 
-from mynode.base.copy_errors import without_copied_row
+from mynode.base.copy_errors import GatheredLines, without_copied_row
 from mynode.base.errors import ConfigError, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import InsufficientPrivilegeError, SqlError
@@ -209,6 +209,7 @@ class Incoming:
         self._is_file = is_file
         self._layout: Layout | None = None
         self._dates = DateOrder(())
+        self._gathered = GatheredLines()
         self.count = 0
 
     @classmethod
@@ -271,12 +272,23 @@ class Incoming:
                 self._tell(await self._session.execute(empty_insert_of(self._copy, self._names)))
             if self._session.transaction_status is not TransactionStatus.IDLE:
                 self._refuse(self._dates.problem)
-                await self._session.execute(CHECK_REFERENCES)
+                await self._finish()
             elif (doubt := self._dates.problem) is not None:
                 self.warning = f"line {doubt.line}: {doubt.error.message}, and was read month first"
         if self._is_own_transaction:
             self._tell(await self._session.commit())
         return self.count
+
+    async def _finish(self) -> None:
+        try:
+            self._tell(result := await self._session.execute(CHECK_REFERENCES))
+        except MyNodeError as error:
+            error.detail, line = self._gathered.of_error(error.detail)
+            if line is not None:
+                self._explain(error, line)
+            raise
+        if result.tag.startswith("COPY"):
+            self.count = result.rows_affected
 
     async def _insert_rows(self) -> None:
         rows: list[Fields] = []
@@ -298,6 +310,7 @@ class Incoming:
         try:
             while (call := repetition.next_call()) is not None:
                 repetition.ran(result := await self._session.execute_call(call))
+                self._gathered.add(result.tag, lines[repetition.result.runs - result.runs : repetition.result.runs])
                 self._tell(result)
                 self._has_rows = True
         except MyNodeError as error:

@@ -84,7 +84,7 @@ class Planned(Frozen):
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
         export, insert_all, copy_all, uses_routines: see `Builder`.
-        as_values, is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
+        as_values, copies_at_end, is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
         intents, uses: see `LockNotes`.
         reliance: the catalogs in which it is valid.
         column_types: the types of `columns`, as a routine sees them: with domains.
@@ -103,6 +103,7 @@ class Planned(Frozen):
     export: Callable[[], Callable[[ExecutionContext], Export | None] | None]
     insert_all: Callable[[], BulkInsert | None]
     copy_all: Callable[[], Execute | None]
+    copies_at_end: bool
     uses_routines: bool
     is_read_only: bool
     may_only_read: bool
@@ -161,8 +162,8 @@ def plan_statement(
         chosen = candidate(copies_all=False)
         if chosen.could_copy_all and with_queries.has_narrow_use(chosen.node):
             with suppress(StatementTooComplexError, RecursionError):  # The copies can exceed a limit.
-                copied = candidate(copies_all=True)
-                chosen = chosen if with_queries.sharing_pays(chosen.node, copied.node) else copied
+                whole = candidate(copies_all=True)
+                chosen = chosen if with_queries.sharing_pays(chosen.node, whole.node) else whole
         tables, bound, inlined, gone, knowledge, node, _ = chosen
         text = " ".join((parsed.text, *(routine.body for routine in inlined)))  # for a quick look at its words
         new_builder = partial(
@@ -245,6 +246,7 @@ def plan_statement(
         export=cache(partial(builder.export, node)),
         insert_all=cache(lambda: None if calls else builder.insert_all(node)),
         copy_all=cache(partial(_copy_all, builder, node, with_routines)),
+        copies_at_end=uses_routines or copied.has_subqueries(node),
         uses_routines=uses_routines,
         is_read_only=parsed.is_read_only and may_only_read and not calls_writer,
         may_only_read=may_only_read,
@@ -269,9 +271,9 @@ def _uses(tables: TableNames, *, may_insert: bool) -> frozenset[tuple[bytes, Mod
 
 def _copy_all(builder: Builder, node: plan.Plan, wrap: Callable[[Execute], Execute] | None) -> Execute | None:
     execute = builder.copy_all(node)
-    if execute is None or wrap is None:
-        return execute
-    return copied.naming_rows(wrap(execute)) if builder.uses_routines else wrap(execute)
+    if execute is not None and (wrap is not None or copied.has_subqueries(node)):
+        return copied.naming_rows(execute if wrap is None else wrap(execute))
+    return execute
 
 
 def _no_checks(_has_written: bool) -> tuple[literal_casts.Check, ...]:

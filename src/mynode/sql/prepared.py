@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from mynode.base.invariant import invariant, unreachable
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import SqlError
+from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, SqlError
 from mynode.mvcc.keyspace import DatabaseId
 from mynode.relation.counters import Numbers
 from mynode.relation.keys import ACCESS_CHANGED, table_record_key
@@ -40,6 +40,7 @@ class PreparedStatement:
     Attributes:
         columns: the result columns; empty if it returns no rows.
         as_values: for a routine, turns a row that was made for clients into values again; None if it needs no change.
+        copies_at_end: for the INSERT of a COPY, whether all rows must be one execution; see `session.copying`.
         is_read_only: whether it cannot change data.
         may_only_read: whether it changes data only if its VOLATILE functions or its procedure do.
         literal_checks: `literal_casts.checks`, for parameters that stand for literals.
@@ -69,6 +70,7 @@ class PreparedStatement:
         "assumptions",
         "column_types",
         "columns",
+        "copies_at_end",
         "is_read_only",
         "leeway",
         "literal_checks",
@@ -88,7 +90,7 @@ class PreparedStatement:
         self.columns = planned.columns
         self.column_types, self.as_values = planned.column_types, planned.as_values
         self.is_read_only, self.may_only_read = planned.is_read_only, planned.may_only_read
-        self.uses_routines = planned.uses_routines
+        self.uses_routines, self.copies_at_end = planned.uses_routines, planned.copies_at_end
         self.needs = planned.needs
         self.assumptions, self.reliance = planned.assumptions, planned.reliance
         self.needs_literals, self.literal_checks = planned.needs_literals, planned.literal_checks
@@ -195,6 +197,22 @@ class PreparedStatement:
             converted = context.kept[copied.COPIED] = self._convert_all(rows, declared, prepared)
             return None if converted is None else _discreetly(execute, context)
         return None
+
+    def run_for_copy(self, rows: Iterable[Row], context: ExecutionContext) -> Execution:
+        """Like `run`, for all `converted` rows of a COPY that `copies_at_end`. The context has the first of them."""
+        self.run(context).close()
+        if (execute := self._copy_all()) is None:
+            raise FeatureNotSupportedError("COPY cannot compute these rows", hint="Use INSERT.")
+        context.kept[copied.COPIED] = rows
+        return _discreetly(execute, context)
+
+    def converted(
+        self, rows: Sequence[Row], declared: tuple[str | None, ...], prepared: Callable[[Row], PreparedStatement]
+    ) -> list[Row]:
+        """Rows of parameters, with the types of the plan. For the arguments, see `run_for_all`."""
+        if (converted := self._convert_all(rows, declared, prepared)) is None:
+            raise DatatypeMismatchError("the rows of a COPY have values of different types")
+        return converted
 
     def _convert_all(
         self, rows: Sequence[Row], declared: tuple[str | None, ...], prepared: Callable[[Row], PreparedStatement]

@@ -310,7 +310,7 @@ class Builder(QueryBuilder):
         if (row := copied.copied_row(node)) is None:
             return None
         builder = self._fresh()
-        builder._copied, builder._is_interleaved = row, self.uses_routines
+        builder._copied, builder._is_interleaved = row, self.uses_routines or copied.has_subqueries(node)
         return builder.statement(node)
 
     def export(self, node: plan.Plan) -> Callable[[ExecutionContext], Export | None] | None:

@@ -3,7 +3,7 @@
 Those of `executemany` must act like separate statements, which triggers and foreign keys can tell apart from one. The
 rows of a COPY need not. So they all take the place of that row in the plan, and pass its WHERE and defaults together.
 
-Routines can have effects that no rollback undoes. So a batch with routines does not run again to find the row at fault.
+If routines or sub-queries could tell its requests apart, all its rows are one execution (`session.copying`).
 """
 
 from __future__ import annotations
@@ -13,10 +13,12 @@ from typing import Final
 
 from mynode.base.copy_errors import with_copied_row
 from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen
 from mynode.sql import plan
 from mynode.sql.execution import numbered_rows
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
+from mynode.sql.execution.spool import Spool
 from mynode.sql.plan.expressions import ParameterValue, walk
 from mynode.sql.plan.parts import expressions
 from mynode.values.types import Row
@@ -27,9 +29,22 @@ _CURRENT: Final = object()
 """That of the ordinal of the row that is being inserted."""
 
 
+class Gathered(Frozen):
+    """The INSERT of a COPY, the declared types of its parameters, and all their rows so far."""
+
+    sql: str
+    types: tuple[str | None, ...]
+    rows: Spool[Row]
+
+
+def has_subqueries(node: plan.Plan) -> bool:
+    """Whether the policies or CHECK OPTIONs of an INSERT read tables."""
+    return isinstance(node, plan.Insert) and any(guard.values.query for guard in node.guards)
+
+
 def copied_row(node: plan.Plan) -> plan.ValueRows | None:
     """The single row of a plain INSERT, if nothing else uses the parameters."""
-    if not isinstance(node, plan.Insert) or node.on_conflict or node.returning or node.guards:
+    if not isinstance(node, plan.Insert) or node.on_conflict or node.returning:
         return None
     source = node.input
     while isinstance(source, (plan.Filter, plan.Project)):
@@ -55,7 +70,7 @@ def copied_rows(row: plan.ValueRows, *, one_by_one: bool) -> Batches:
 
 
 def naming_rows(execute: Execute) -> Execute:
-    """For a batch with routines. Its errors say which row has failed; see `base.copy_errors`."""
+    """For gathered rows. Its errors say which row has failed; see `base.copy_errors`."""
 
     def run(context: ExecutionContext) -> Execution:
         try:

@@ -9,7 +9,7 @@ referenced row is still missing and a row still refers to it.
 
 A UNIQUE constraint works the same way: values that several rows have at the end of a statement are noted.
 
-A COPY runs as many INSERTs, but its rows may refer to later ones. So it runs between `SET CONSTRAINTS FOR COPY
+A plain COPY runs as many INSERTs, but its rows may refer to later ones. So it runs between `SET CONSTRAINTS FOR COPY
 DEFERRED` and `… IMMEDIATE`, which defer the references from a table to itself, even if they are not DEFERRABLE.
 """
 
@@ -44,6 +44,7 @@ from mynode.values.types import Row
 
 if TYPE_CHECKING:
     from mynode.sql.execution.context import ExecutionContext
+    from mynode.sql.execution.copied import Gathered
     from mynode.sql.large_objects.functions import Descriptor
 
 PendingTrigger: TypeAlias = tuple[Trigger, Callable[["ExecutionContext"], object]]
@@ -54,19 +55,21 @@ class Deferral:
     """The values that a transaction must still check, and the effects of its SET CONSTRAINTS.
 
     Attributes:
+        is_copying, gathered: whether a COPY runs, and its rows that wait for its end; see `session.copying`.
         descriptors: the transaction's open large objects. They are here because they, too, must be restored for a
             savepoint and for a statement that runs again. The mapping is replaced, never changed.
 
     Invariant: the schema does not change while there are notes, so their names of tables and constraints stay valid.
     """
 
-    __slots__ = ("_all", "_named", "_notes", "_pending", "_triggers", "descriptors", "is_copying")
+    __slots__ = ("_all", "_named", "_notes", "_pending", "_triggers", "descriptors", "gathered", "is_copying")
 
     def __init__(self) -> None:
         self._notes: dict[tuple[RelationKey, ForeignKey | Index], set[Row]] = {}
         self._all: bool | None = None
         self._named: dict[str, bool] = {}
         self.is_copying = False
+        self.gathered: Gathered | None = None
         self.descriptors: Mapping[int, Descriptor] = {}
         self._triggers: list[PendingTrigger] = []
         self._pending = 0
@@ -90,7 +93,7 @@ class Deferral:
         """Go back to the state of a snapshot."""
         self._notes, self._all, self._named = dict(other._notes), other._all, dict(other._named)
         self._triggers, self._pending = other._triggers, other._pending
-        self.is_copying, self.descriptors = other.is_copying, other.descriptors
+        self.is_copying, self.gathered, self.descriptors = other.is_copying, other.gathered, other.descriptors
 
     def postpone(self, pending: PendingTrigger) -> None:
         """Fire a deferred trigger when the constraints are checked."""

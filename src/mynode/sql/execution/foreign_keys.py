@@ -258,7 +258,8 @@ class Consequences:
         child, parent = reference.child.table, reference.parent.table
         is_to_itself = child.id == parent.id or bool(child.partition and parent.partitioning)
         if deferral is None or not (
-            deferral.is_deferred(reference.foreign_key) or (deferral.is_copying and is_to_itself)
+            deferral.is_deferred(reference.foreign_key)
+            or (deferral.is_copying and deferral.gathered is None and is_to_itself)
         ):
             return False
         for values in missing:
