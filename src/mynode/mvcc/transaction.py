@@ -259,6 +259,16 @@ class Transaction:
         if self.writes.find(key) is None:
             self.notes.wait_for(key)
 
+    def is_taken(self, row_key: bytes) -> bool:
+        """Searches for a row. If it exists, it `is_in_the_way`."""
+        if own := self.writes.find(row_key):
+            return own[0] is not None
+        if found := self.view.get(row_key) is not None:
+            self.notes.wait_for(row_key)
+        if self.records_searches and self.record_reads:
+            (self._reads.add_present if found else self._reads.add_key)(row_key)
+        return found
+
     def has_written_in(self, low: bytes, high: bytes) -> bool:
         """Whether it may have written a key with low <= key < high."""
         return self.writes.chunks(low, high) is not None

@@ -202,7 +202,7 @@ def needs_of(
         elif modes == ACCESS_SHARE or table not in known or known[table][0].partitioning is not None:
             continue
         tables[table] = tables.get(table, 0) | modes
-    for table in {table_of(key) for key in with_pauses(notes.awaited)} if notes.awaited else ():
+    for table in map(table_of, {key[:TABLE_BYTES] for key in notes.awaited}) if notes.awaited else ():
         tables[table] = tables.get(table, 0) | ROW_EXCLUSIVE
     on_schema = schema_locks_of(statement.view, records.items()) if records else {}
     checked = set()  # Nobody can write these tables, and the statement has only read their rows.
@@ -277,7 +277,8 @@ def _awaited(statement: Transaction, shared: Set[bytes], locks: Locks) -> Guard:
     """
     keys = statement.notes.awaited or {}
     crowded_tables = shared & keys.keys()
-    rows = [key for key in with_pauses(keys) if (table := table_of(key)) in shared and table not in crowded_tables]
+    exact = {space + table[1:] for table in shared - crowded_tables for space in (ROWS, INDEXES)}
+    rows = [key for some in in_portions(keys) for key in some if key[:TABLE_BYTES] in exact]
     for key in with_pauses([*sorted(crowded_tables), *rows]):
         locks[key] = locks.get(key, 0) | AWAIT
     prefixes = (space + table[1:] for table in sorted(crowded_tables) for space in (ROWS, INDEXES))

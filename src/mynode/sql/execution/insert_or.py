@@ -149,11 +149,9 @@ def conflict_finder(rows: TableRows, constraints: Sequence[str], *, only_whether
     indexes = [index for index in rows.indexes if index.index.name in constraints]
 
     def is_there(transaction: Transaction, row: Row) -> bytes | None:
-        search = transaction.for_search()
-        if by_key and search.exists(key := rows.key_of(row)):
-            transaction.is_in_the_way(key)
+        if by_key and transaction.is_taken(rows.key_of(row)):
             return b""
-        return b"" if any(index.has(search, row) for index in indexes) else None
+        return b"" if indexes and any(index.has(transaction.for_search(), row) for index in indexes) else None
 
     def find(transaction: Transaction, row: Row) -> bytes | None:
         if by_key:
