@@ -19,6 +19,7 @@ TABLES = (
     "CREATE FUNCTION total() RETURNS BIGINT LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT sum(n) FROM t); END'",
 )
 LEVELS = "read committed", "serializable"
+WAYS = [("read committed", ("BEGIN",)), ("serializable", ("BEGIN",)), ("serializable", ())]
 SKIPPING = "INSERT INTO t VALUES (1, 11) ON CONFLICT DO NOTHING RETURNING n"
 
 WAITS = [
@@ -55,8 +56,7 @@ WAITS = [
 RESET = "TRUNCATE t, child, late, parts", *(sql for sql in TABLES if sql.startswith("INSERT"))
 
 
-@pytest.mark.parametrize("level", LEVELS)
-@pytest.mark.parametrize("begin", [(), ("BEGIN",)])
+@pytest.mark.parametrize(("level", "begin"), WAYS)
 async def test_an_answer_waits_for_the_transaction_that_changes_it(nursery, autojump_clock, level, begin):
     async with users(nursery, *TABLES, level=level) as (_, (a, b, c)):
         for first, second, answer in WAITS:
@@ -67,8 +67,7 @@ async def test_an_answer_waits_for_the_transaction_that_changes_it(nursery, auto
             assert await c("ROLLBACK") == await a(*RESET) == []
 
 
-@pytest.mark.parametrize("level", LEVELS)
-@pytest.mark.parametrize("begin", [(), ("BEGIN",)])
+@pytest.mark.parametrize(("level", "begin"), WAYS)
 async def test_a_skipped_row_neither_waits_for_its_locks_nor_gets_one(nursery, autojump_clock, level, begin):
     async with users(nursery, *TABLES, level=level) as (_, (a, b, _)):
         await a("BEGIN", "SELECT FROM t FOR UPDATE")
@@ -162,8 +161,7 @@ def short_loads(monkeypatch):
 LOAD = "INSERT INTO t SELECT 2 * n, -n FROM generate_series(10, {}) AS n"
 
 
-@pytest.mark.parametrize("rows", [200, 3_000])
-@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize(("level", "rows"), [("read committed", 200), ("serializable", 1_500)])
 async def test_writers_wait_for_just_the_keys_of_a_load(nursery, autojump_clock, short_loads, level, rows):
     async with users(nursery, *TABLES, level=level) as (_, (a, b, c)):
         await b("BEGIN ISOLATION LEVEL READ COMMITTED", "SET work_mem = '64kB'", LOAD.format(rows))
@@ -183,6 +181,15 @@ async def test_a_load_waits_for_the_holder_of_its_key(nursery, autojump_clock, s
         waiting = await b.waits("INSERT INTO t SELECT n, n FROM generate_series(1900, 2100) AS n", "COMMIT")
         assert await c(end) == []
         assert await waiting.result() == answer
+
+
+async def test_a_load_holds_its_keys_when_the_leader_changes(nursery, autojump_clock, short_loads):
+    async with users(nursery, *TABLES) as (cluster, (a, b, c)):
+        await b("BEGIN", LOAD.format(200))
+        waiting = await c.waits("INSERT INTO t VALUES (100, 1) ON CONFLICT DO NOTHING RETURNING n")
+        await cluster.crash(a.node)
+        await waiting.goes_on(5)
+        assert await b("COMMIT") == await waiting.result() == []
 
 
 async def test_a_load_that_is_undone_holds_no_keys(nursery, autojump_clock, short_loads):

@@ -24,7 +24,7 @@ from typing import Final, TypeAlias, assert_never
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.machine.commands import BatchCommand
-from mynode.mvcc.cluster_version import cluster_version
+from mynode.mvcc.cluster_version import cluster_version, is_empty
 from mynode.mvcc.keyspace import ADVISORY, LOADS, TABLE_BYTES
 from mynode.mvcc.locks import ACCESS_SHARE, CONFLICTS, NOWAIT, ROW_EXCLUSIVE, Locks, Modes
 from mynode.mvcc.view import ReadView
@@ -456,7 +456,8 @@ class LockManager:
         """The messages to send. `applied` is the newest view of this node."""
         if self.table.in_doubt or self._held_back:
             self._decide(applied)
-        self._is_newest = self._is_newest or cluster_version(applied) >= 4
+        if not self._is_newest:  # A view that is still empty tells nothing about the other nodes.
+            self._is_newest = not is_empty(applied) and cluster_version(applied) >= 4
         if self._probes or self._loaded:
             self._follow_loads()
         table = self.table
@@ -477,7 +478,7 @@ class LockManager:
         for node, client in self._clients.items():
             if (is_news or not client.is_told) and self._is_newest:
                 client.answers.append(TablesLocked(frozenset(self._locked.keys), self._loaded))
-            client.is_told = True
+                client.is_told = True
             if client.answers or client.is_due:
                 outbox.append((node, LockAnswers(client.epoch, client.sent, client.received, client.answers)))
                 client.sent, client.answers, client.is_due = client.sent + 1, [], False
