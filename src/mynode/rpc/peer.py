@@ -49,6 +49,7 @@ class GrpcPeerTransport:
         self._identity = identity
         self._here = str(here)
         self._incarnation = incarnation
+        self._rules = dict(own_rules())
         self._measures = measures or Measures()
 
     @asynccontextmanager
@@ -62,7 +63,7 @@ class GrpcPeerTransport:
             address=self._here,
             sender_incarnation=self._incarnation,
             format=FORMAT,
-            rules=dict(own_rules()),
+            rules=self._rules,
             receiver_incarnation=incarnation,
         )
         async with AsyncExitStack() as opened:

@@ -263,3 +263,12 @@ def test_hash_partitions_have_postgresqls_rows(type_, value, remainder):
         ]
     )
     assert database.rows(f"INSERT INTO t VALUES ('{value}') RETURNING 1") == [(1,)]
+
+
+@pytest.mark.parametrize("type_", ["e", "e[]"])
+def test_pg_dump_learns_that_it_must_load_enums_through_the_partitioned_table(type_):
+    database = SqlDatabase.after(["CREATE TYPE e AS ENUM ('a')", f"CREATE TABLE t (k {type_}) PARTITION BY HASH (k)"])
+    assert database.rows(
+        """SELECT opcname, amname FROM pg_partitioned_table
+        JOIN pg_opclass c ON c.oid = ANY (partclass) JOIN pg_am a ON a.oid = opcmethod"""
+    ) == [("enum_ops", "hash")]

@@ -23,7 +23,7 @@ from mynode.sql.partitions.inheritance import indexes_of, inherited_trigger, is_
 from mynode.sql.partitions.tree import Node, forest
 from mynode.sql.partitions.tree import node_of as node_of
 from mynode.values.arrays import Vector
-from mynode.values.types import Row, Value
+from mynode.values.types import Row, SqlType, Value
 
 _Changes: TypeAlias = dict[int, dict[str, Value]]
 """New values for some columns of a system table, by the oid in the first column of their rows."""
@@ -122,19 +122,22 @@ def amended(name: str, rows: Iterable[Row], objects: CatalogObjects) -> Iterator
         yield row if new is None else tuple(map(new.get, names, row))
 
 
+def _class_of(type_: SqlType, node: Node) -> int:
+    is_hashed_enum = node.partitioning.strategy == "hash" and (type_.element or type_).labels
+    return HASHED_ENUMS if is_hashed_enum else operator_class("btree", type_, None)
+
+
 def _partitioned(objects: CatalogObjects) -> Iterator[Row]:
     for node in forest(objects.catalog).values():
         if not node.is_leaf:
-            columns, types, is_hash = node.key_index.columns, node.key_types, node.partitioning.strategy == "hash"
+            columns, types = node.key_index.columns, node.key_types
             yield (
                 objects.oid_of(node.table.key),
                 node.partitioning.strategy[0],
                 len(columns),
                 0 if node.default is None else objects.oid_of(node.default.table.key),
                 Vector(column.ordinal + 1 for column in columns),
-                Vector(
-                    HASHED_ENUMS if is_hash and each.labels else operator_class("btree", each, None) for each in types
-                ),
+                Vector(_class_of(type_, node) for type_ in types),
                 Vector(facts_of(type_).collation for type_ in types),
                 ", ".join(node.key_index.expressions) or None,
             )
