@@ -116,21 +116,19 @@ def test_loads_of_a_parallel_restore_do_not_conflict(node: str) -> None:
 
 
 @pytest.mark.parametrize("taken", ["(4500, -1)", "(-1, 4500)"])
-@pytest.mark.parametrize(
-    ("level", "error"),
-    [("READ COMMITTED", psycopg.errors.UniqueViolation), ("SERIALIZABLE", psycopg.errors.SerializationFailure)],
-)
-def test_a_long_copy_shows_no_row_locks_and_still_keeps_its_keys_unique(node: str, taken: str, level, error) -> None:
+@pytest.mark.parametrize("level", ["READ COMMITTED", "SERIALIZABLE"])
+def test_a_long_copy_shows_no_row_locks_and_still_holds_its_keys(node: str, taken: str, level: str) -> None:
     with connect(node) as client, connect(node) as other:
         client.execute("DROP TABLE IF EXISTS loaded; CREATE TABLE loaded (id INT PRIMARY KEY, u INT UNIQUE)")
         client.execute(f"BEGIN ISOLATION LEVEL {level}")
         with client.cursor().copy("COPY loaded FROM STDIN") as copy:
             copy.write("".join(f"{number}\t{number}\n" for number in range(5_000)))
         assert other.execute("SELECT count(*) < 10 FROM pg_locks").fetchone() == (True,)
-        other.execute(f"INSERT INTO loaded VALUES {taken}")
-        with pytest.raises(error):
-            client.execute("COMMIT")
-        assert other.execute("SELECT count(*) FROM loaded").fetchone() == (1,)
+        other.execute("SET lock_timeout = 1")
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            other.execute(f"INSERT INTO loaded VALUES {taken}")
+        client.execute("COMMIT")
+        assert other.execute("SELECT count(*) FROM loaded").fetchone() == (5_000,)
 
 
 def test_a_long_copy_into_partitions_locks_its_rows(node: str) -> None:

@@ -54,7 +54,8 @@ def contents(directory: Path) -> dict[bytes, tuple[int, bytes]]:
 
 
 def without_versions(directory: Path) -> dict[bytes, bytes]:
-    return {key: value for key, (_, value) in contents(directory).items() if not key.startswith(keyspace.GARBAGE)}
+    own = keyspace.GARBAGE, keyspace.ID_OFFSET
+    return {key: value for key, (_, value) in contents(directory).items() if not key.startswith(own)}
 
 
 def test_the_releases() -> None:
