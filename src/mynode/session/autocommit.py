@@ -123,7 +123,7 @@ class Autocommit:
             return (yield from self.write(request, parsed))  # It has written, whatever its functions would do now.
         if (when := as_of(parsed)) is not None:
             newest, view = view, old_views.view_as_of(view, when, now)
-            runner = runner.for_past(request, parsed, view, newest)
+            runner = runner.for_past(view, newest)
         transaction = self._runner.transaction(view, record_reads=False)
         may_write = when is None and not self._runner.data.state.settings.effective.is_read_only
         try:

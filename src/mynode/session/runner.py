@@ -277,18 +277,13 @@ class Runner:
 
         return coordinator.run(run, waits=waits, in_step=in_step)
 
-    def for_past(self, request: StatementRequest, parsed: ParsedStatement, past: ReadView, newest: ReadView) -> Runner:
-        """The runner for a query of the past. Privileges and policies hold both as they were and as they are.
-
-        Raises `InsufficientPrivilegeError`.
-        """
+    def for_past(self, past: ReadView, newest: ReadView) -> Runner:
+        """The runner for a query of the past. Privileges and policies hold both as they were and as they are."""
         if identity() is FIRST_IDENTITY:
             return self
-        runner, present = copy(self), self._engine.catalog(self.transaction(newest))
-        if present.has_row_security:
-            runner._engine = policies.PastEngine(self._engine, self.transaction(past), present)
-        prepared = runner._engine.prepare(parsed, self.transaction(past), request.parameters, request.parameter_types)
-        prepared.needs.check_still(present)
+        runner, today = copy(self), self.transaction(newest, record_reads=False)
+        if newest.newest_exceeds(CATALOG, CATALOG_END, past.version) or self._engine.catalog(today).has_row_security:
+            runner._engine = policies.PastEngine(self._engine, self.transaction(past), today)
         return runner
 
     def before_commit(self, transaction: Transaction) -> None:

@@ -4,6 +4,9 @@ A statement is bound once for all roles. During binding, `TableNames` notes the 
 are cached with the plan and checked for each role that runs it.
 
 A query in a view needs the privileges of the view's owner, not of its user.
+
+In a query of the past, `Catalog.present` is the newest catalog. Every question here is then answered for both, so a
+role that has lost a right cannot use it on old rows, at any depth of views and functions.
 """
 
 from __future__ import annotations
@@ -106,21 +109,43 @@ class Needs:
                 raise denied(need.object, need.privilege)
         self.met_by.add(identity())
 
-    def check_still(self, newest: Catalog) -> None:
-        """Like `check`, for a historical query: a role that has lost a privilege cannot read old rows either."""
-        objects = {_lasting_name(on): on for on in objects_in(newest)}
 
-        def as_it_is(old: Object | UserType) -> Object | UserType:
-            if isinstance(old, UserType):
-                return old
-            found = objects.get(_lasting_name(old))
-            return access_of(found, newest) if isinstance(found, Sequence) else found or replace(old, grants=())
+def _today(on: Object | UserType, present: Catalog) -> abc.Iterator[Object | UserType]:
+    """The objects on which a role must have a privilege today, to use it on this object of the past."""
+    now: Object | None
+    match on:
+        case UserType():
+            return
+        case Database():
+            now = next((each for each in present.databases.values() if each.id == on.id), None)
+        case Schema():
+            now = next((each for each in present.schemas.values() if each.id == on.id), None)
+        case Routine():
+            now = present.routines.get(on.id)
+        case View():
+            now = next((each for each in present.views.values() if 0 != each.id == on.id), present.views.get(on.key))
+        case Table():
+            now = table_today(on, present)
+        case Sequence():
+            now = next((access_of(each, present) for each in present.sequences.values() if each.id == on.id), None)
+    if now is not None:
+        yield now
+    if now is None or not _is_same(on, now):
+        yield replace(on, grants=())  # Only its owner can use what is gone.
 
-        Needs([need._replace(object=as_it_is(need.object)) for need in self.all]).check(newest)
+
+def table_today(table: Table, present: Catalog) -> Table | None:
+    """The table as it is now, or the one that has taken its name."""
+    return next((each for each in present.tables.values() if each.oid == table.oid), present.tables.get(table.key))
 
 
-def _lasting_name(on: Object) -> tuple[type, object]:
-    return type(on), (on.key, on.owner) if isinstance(on, View) else on.id
+def _is_same(old: Object, now: Object) -> bool:
+    """Whether a privilege on today's object covers the old one. A view or a definer can have lent more in the past."""
+    if isinstance(old, View) and isinstance(now, View):
+        return (old.owner, old.query, old.options) == (now.owner, now.query, now.options)
+    if isinstance(old, Routine) and isinstance(now, Routine) and old.is_definer:
+        return now.is_definer and (old.owner, old.body, old.settings) == (now.owner, now.body, now.settings)
+    return not (isinstance(old, Table) and isinstance(now, Table)) or old.oid == now.oid
 
 
 def objects_in(catalog: Catalog) -> abc.Iterator[Object]:
@@ -144,7 +169,16 @@ def hide_unreadable_rows(error: SqlError, catalog: Catalog) -> None:
 
 def reads_all(catalog: Catalog, role: Role, table: Table) -> bool:
     """Whether the role may read every row of the table."""
-    return has_privilege(catalog, role, table, SELECT) and not is_restricted(catalog, role, table)
+    if not has_privilege(catalog, role, table, SELECT) or is_restricted(catalog, role, table):
+        return False
+    if (present := catalog.present) is None or (today := table_today(table, present)) is None:
+        return True
+    return not is_restricted(present, role_today(role, present), today)
+
+
+def role_today(role: Role, present: Catalog) -> Role:
+    """The role as it is now. One that was dropped has no rights."""
+    return role_with(present.roles, role.id) or Role(role.id, role.name)
 
 
 def is_restricted(catalog: Catalog, role: Role, table: Table) -> bool:
@@ -160,7 +194,18 @@ def current_role(catalog: Catalog, who: Identity | None = None) -> Role:
     Raises `UndefinedObjectError` if it was dropped, or `InsufficientPrivilegeError` if the user may not assume this
     role.
     """
-    login, user, name, login_id, _ = who or identity()
+    who = who or identity()
+    role = _role_of(catalog, who)
+    if catalog.present is None:
+        return role
+    now = role_today(role, catalog.present) if who.login_id == DEFINER else _role_of(catalog.present, who)
+    if now.id != role.id:
+        raise InsufficientPrivilegeError(f'"{role.name}" was the name of another role at that time')
+    return replace(role, is_superuser=role.is_superuser and now.is_superuser)
+
+
+def _role_of(catalog: Catalog, who: Identity) -> Role:
+    login, user, name, login_id, _ = who
     if login_id == DEFINER:
         return find_role(catalog, name)
     # Not `find_role`: a dropped user `postgres` must not become the superuser.
@@ -199,6 +244,8 @@ def role_named(catalog: Catalog, name: ast.Identifier) -> Role:
 
 def is_member(catalog: Catalog, role: Role, of: Role, *, by_set_role: bool = False) -> bool:
     """Whether `role` has all the privileges of `of`. For `by_set_role`, see `reached`."""
+    if (present := catalog.present) and not is_member(present, role_today(role, present), of, by_set_role=by_set_role):
+        return False
     return role.is_superuser or of.id in _reached(catalog, role, by_set_role=by_set_role)
 
 
@@ -226,6 +273,12 @@ def has_privilege(
     catalog: Catalog, role: Role, on: Object | UserType, privilege: str, *, may_pass_on: bool = False
 ) -> bool:
     """Whether the role has a privilege on an object and, with `may_pass_on`, may grant it to others."""
+    if (present := catalog.present) is not None:
+        now = role_today(role, present)
+        if not all(
+            has_privilege(present, now, each, privilege, may_pass_on=may_pass_on) for each in _today(on, present)
+        ):
+            return False
     if isinstance(on, Schema) and privilege != OWNERSHIP and not may_pass_on and is_own_temporary(on.name):
         return privilege == USAGE or has_privilege(catalog, role, catalog.here, TEMPORARY)
     grants = () if isinstance(on, UserType) else on.grants

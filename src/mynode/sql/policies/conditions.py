@@ -11,13 +11,14 @@ from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.dependencies import Kind, names_in
 from mynode.sql.binding.names import TableNames
-from mynode.sql.binding.privileges import current_role, denied, is_restricted
+from mynode.sql.binding.privileges import current_role, denied, is_restricted, role_today, table_today
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import Pending, per_row, with_subqueries
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, Or, PlanColumn, conjunction
 from mynode.sql.planning.stored_selects import binding, select_of
+from mynode.sql.policies.past import asking_today, subquery_asking_today
 from mynode.sql.syntax import ast
 from mynode.values.types import BOOLEAN, Value
 
@@ -35,20 +36,19 @@ class _Policies:
         table, present = self._table, self._tables.catalog.present
         if table.id != NO_ID:
             yield from self._of(table, self._tables.catalog, command, of_new=of_new)
-        if present is not None:
-            today = next((each for each in present.tables.values() if each.oid == table.oid), None)
-            if (today := today or present.tables.get(table.key)) is not None:
-                yield from self._of(today, present, command, of_new=of_new)
+        if present is not None and (today := table_today(table, present)) is not None:
+            yield from self._of(today, present, command, of_new=of_new)
 
     def _of(
         self, table: Table, catalog: Catalog, command: str, *, of_new: bool
     ) -> Iterator[tuple[str | None, Expression]]:
         if not table.has_row_security:
             return
-        reader = self._tables.reader
-        role = current_role(catalog) if reader is None else role_with(catalog.roles, reader)
+        reader, own = self._tables.reader, self._tables.catalog
+        role = current_role(own) if reader is None else role_with(own.roles, reader)
         if role is None:
             raise denied(table, "r")
+        role = role if catalog is own else role_today(role, catalog)
         if not is_restricted(catalog, role, table):
             return
         if not ROW_SECURITY.get():
@@ -92,8 +92,9 @@ class _Policies:
         inner.reader, inner.in_policies = self._tables.reader, (*self._tables.in_policies, table.key)
         with binding(named, table, self._row, inner, self._ids) as binder:
             bound = binder.row_filter(select.where, "POLICY")
-        self.pending += binder.take_pending()
-        return bound
+        pending = binder.take_pending()
+        self.pending += map(subquery_asking_today, pending) if is_today else pending
+        return asking_today(bound) if is_today else bound
 
     def required(self, command: str, *, of_new: bool, what: str = "new row", kind: str = "") -> list[Expression]:
         """Values that raise an error unless the conditions hold."""
