@@ -21,6 +21,7 @@ from mynode.mvcc.garbage import note_garbage
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.relation.acl import Acl, Grants
 from mynode.relation.catalog_codec import (
     decode_database,
     decode_relation,
@@ -72,15 +73,14 @@ from mynode.relation.names import (
 )
 from mynode.relation.roles import (
     ALWAYS,
+    OF_KINDS,
     DefaultGrants,
     Role,
     Roles,
     decode_role,
     encode_role,
     identity,
-    letters,
     old_defaults,
-    with_grant,
 )
 from mynode.relation.routines import Routine, decode_routine, encode_routine
 from mynode.relation.schema import FIRST_OID as FIRST_OID
@@ -749,26 +749,28 @@ def with_owner[Owned: (Table, View, Sequence, Schema, Routine)](transaction: Tra
         return new
     kind, schema = ("n", None) if isinstance(new, Schema) else ("r", new.schema)
     kind = "S" if isinstance(new, Sequence) else "f" if isinstance(new, Routine) else kind
-    is_replaced = kind == "f" and (owner.id, kind) in {each[:2] for each in _default_grants(transaction, None)}
-    grants = () if is_replaced else new.grants
-    for default in _default_grants(transaction, schema):
-        if (default.creator, default.kind) == (owner.id, kind):
-            for grant in default.grants:
-                for letter, may_pass_on in letters(grant.privileges):
-                    grants = with_grant(grants, grant.role, letter, may_pass_on=may_pass_on)
-    return replace(new, owner=owner.id, grants=grants)
+    usual, own = new.grants, OF_KINDS[kind]
+
+    def chosen(defaults: Iterable[DefaultGrants]) -> list[Grants]:
+        return [each.grants for each in defaults if (each.creator, each.kind) == (owner.id, kind)]
+
+    everywhere, in_schema = [chosen(each) for each in _default_grants(transaction, schema)]
+    if not everywhere and not in_schema:
+        return replace(new, owner=owner.id)
+    acl = Acl(everywhere[0] if everywhere else usual, owner.id, own)
+    for grants in (*everywhere[1:], *in_schema):
+        acl.add_all(grants)
+    acl.sort()
+    return replace(new, owner=owner.id, grants=usual if acl.equals(usual) else acl.stored())
 
 
-def _default_grants(transaction: Transaction, schema: str | None) -> Iterator[DefaultGrants]:
-    """The default privileges of all creators in the transaction's database and, if it is given, in this schema."""
-    known = roles(transaction)
-    yield from _database(transaction, transaction.database, "").default_grants
-    yield from old_defaults(known, None)
-    if schema is not None:
-        record = transaction.read_again(schema_record_key(schema, transaction.database))
-        around = None if record is None else decode_schema(record)
-        yield from () if around is None else around.default_grants
-        yield from old_defaults(known, schema)
+def _default_grants(transaction: Transaction, schema: str | None) -> tuple[Iterable[DefaultGrants], ...]:
+    """The default privileges of all creators in the transaction's database, and those in this schema."""
+    known, here = roles(transaction), _database(transaction, transaction.database, "")
+    record = None if schema is None else transaction.read_again(schema_record_key(schema, transaction.database))
+    around = None if record is None else decode_schema(record)
+    in_schema = (*(around.default_grants if around else ()), *(old_defaults(known, schema) if schema else ()))
+    return (*here.default_grants, *old_defaults(known, None)), in_schema
 
 
 def put_role(transaction: Transaction, role: Role) -> None:

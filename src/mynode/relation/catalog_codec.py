@@ -25,7 +25,7 @@
 |             | (positions), classes (operator classes), deferred (default: false)                                   |
 | key column  | position (-1 for an expression); descending, nulls_first (default: false), expression (SQL text)     |
 
-Tables, views, schemas and databases have an owner (the id of a role; default: 10) and grants (role, privileges). By
+Tables, views, schemas and databases have an owner (the id of a role; default: 10) and grants (`acl`). By
 default there are no grants, but everybody may use `public` and connect to databases. Everything except uses and key
 columns can have a comment. Primary keys and indexes can also have a constraint_comment. Tables and views can
 have triggers (`routines`). Schemas and databases can have default_grants (creator, kind, grants).
@@ -356,7 +356,7 @@ def _access(of: Table | View | Sequence | Schema | Database, usual: tuple[Grant,
     """The fields `owner` and `grants`, unless they have their defaults. `usual` holds the default grants."""
     owner = {} if of.owner == SUPERUSER_ID else {"owner": of.owner}
     defaults = {"default_grants": of.default_grants} if isinstance(of, (Schema, Database)) and of.default_grants else {}
-    return owner | defaults | ({} if of.grants == usual else {"grants": [tuple(grant) for grant in of.grants]})
+    return owner | defaults | ({} if of.grants == usual else {"grants": [grant.encoded for grant in of.grants]})
 
 
 def _decode_access(fields: _Fields, usual: tuple[Grant, ...] = ()) -> _Fields:

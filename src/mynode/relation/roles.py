@@ -1,7 +1,7 @@
 """Roles, and what they may do. All databases share them.
 
 A role that can log in is a user. A role can be a member of others, and then has their privileges. Each object has an
-owner, who may do anything with it, and can grant privileges to other roles. As in PostgreSQL, each privilege has a
+owner, who may change and drop it, and can grant privileges on it (`acl`). As in PostgreSQL, each privilege has a
 letter:
 
 | letter | privilege  | on               | letter | privilege | on                  |
@@ -20,7 +20,7 @@ The superuser `mynode` always exists. It has no record until it is changed.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass, field, fields
 from typing import Final, NamedTuple
@@ -36,6 +36,8 @@ OPERATOR: Final = "mynode_operator"
 """Members of this role may make backups and change the cluster's membership, leader and settings."""
 EVERYBODY: Final = 0
 """The id that stands for all roles: PUBLIC."""
+OWNER: Final = -1
+"""In a `Grant`, the id that stands for the object's owner."""
 
 PRIVILEGES: Final = {
     "a": "INSERT",
@@ -53,21 +55,34 @@ PRIVILEGES: Final = {
 }
 """The names of the privileges, in PostgreSQL's order."""
 OF_TABLES: Final = "arwdDxt"
+OF_COLUMNS: Final = "arwx"
 OF_LARGE_OBJECTS: Final = "rw"
 OF_SEQUENCES: Final = "rwU"
 OF_SCHEMAS: Final = "UC"
 OF_DATABASES: Final = "CTc"
 SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, USAGE, CREATE, CONNECT, TEMPORARY = "rawdDxUCcT"
 EXECUTE: Final = "X"
+OF_KINDS: Final = {"r": OF_TABLES, "S": OF_SEQUENCES, "n": OF_SCHEMAS, "f": EXECUTE}
+"""The privileges for each `DefaultGrants.kind`."""
 OWNERSHIP: Final = ""
 """Used instead of a privilege for actions that only the owner may take."""
 
 
 class Grant(NamedTuple):
-    """The privileges of one role on an object, as letters in the order of `PRIVILEGES`."""
+    """What one role has given to another on an object, or on the column with this slot; see `acl`.
+
+    `privileges` are letters in the order of `PRIVILEGES`.
+    """
 
     role: int
     privileges: str
+    grantor: int = OWNER
+    column: int | None = None
+
+    @property
+    def encoded(self) -> tuple[object, ...]:
+        """Its fields without the defaults at the end, so that an older record is encoded as it was."""
+        return self[: 4 if self.column is not None else 3 if self.grantor != OWNER else 2]
 
 
 class Membership(NamedTuple):
@@ -81,7 +96,7 @@ class DefaultGrants(NamedTuple):
     """Privileges on the objects that a role will create in a schema or a database; see ALTER DEFAULT PRIVILEGES.
 
     `kind` is as in `pg_default_acl`: `r` for tables and views, `S` for sequences, `n` for schemas, `f` for
-    routines. A database's entry for routines replaces the usual grant to everybody; all others add to it.
+    routines. A database's entry replaces the usual privileges, and a schema's adds to them. The creator is the `OWNER`.
     """
 
     creator: int
@@ -265,28 +280,9 @@ def reached(roles: Roles, role: Role, *, by_set_role: bool = False) -> frozenset
     return frozenset(found)
 
 
-def with_grant(grants: tuple[Grant, ...], role: int, privileges: str, *, may_pass_on: bool) -> tuple[Grant, ...]:
-    """The grants after a GRANT of these privileges to a role."""
-    had = privileges_of(grants, role)
-    for letter in privileges:
-        had[letter] = had.get(letter, False) or may_pass_on
-    return _replaced(grants, role, had)
-
-
-def without_grant(grants: tuple[Grant, ...], role: int, privileges: str, *, only_option: bool) -> tuple[Grant, ...]:
-    """The grants after a REVOKE of these privileges, or only of the right to give them to others."""
-    had = privileges_of(grants, role)
-    for letter in privileges:
-        if not only_option:
-            had.pop(letter, None)
-        elif letter in had:
-            had[letter] = False
-    return _replaced(grants, role, had)
-
-
-def privileges_of(grants: Iterable[Grant], role: int) -> dict[str, bool]:
-    """The letters of a role's privileges, and whether it may give each to others."""
-    return dict(letters(next((grant.privileges for grant in grants if grant.role == role), "")))
+def access_name(name: str) -> str:
+    """A role's name in an `aclitem`."""
+    return name if name.isascii() and name.replace("_", "a").isalnum() else '"' + name.replace('"', '""') + '"'
 
 
 def letters(privileges: str) -> Iterator[tuple[str, bool]]:
@@ -294,9 +290,3 @@ def letters(privileges: str) -> Iterator[tuple[str, bool]]:
     for offset, letter in enumerate(privileges):
         if letter != "*":
             yield letter, privileges[offset + 1 : offset + 2] == "*"
-
-
-def _replaced(grants: tuple[Grant, ...], role: int, privileges: Mapping[str, bool]) -> tuple[Grant, ...]:
-    others = [grant for grant in grants if grant.role != role]
-    text = "".join(letter + "*" * privileges[letter] for letter in PRIVILEGES if letter in privileges)
-    return tuple(sorted([*others, *([Grant(role, text)] if text else [])], key=lambda grant: grant.role))

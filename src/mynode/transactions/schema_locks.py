@@ -42,6 +42,7 @@ from mynode.mvcc.keyspace import CATALOG, DatabaseId
 from mynode.mvcc.locks import CONFLICTS, FOR_SHARE, FOR_UPDATE, Locks
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write, WriteSet
+from mynode.relation.acl import roles_in
 from mynode.relation.catalog import FIRST_OID
 from mynode.relation.catalog_codec import decode_database, decode_relation, decode_schema
 from mynode.relation.defaults import decode_defaults
@@ -254,9 +255,9 @@ class _Reader:
                 self._oid(reference)
 
     def access(self, owned: Table | View | Sequence | Routine | Schema | Database) -> None:
-        roles = [owned.owner, *(grant.role for grant in owned.grants)]
+        roles = [owned.owner, *roles_in(owned.grants)]
         for default in owned.default_grants if isinstance(owned, (Schema, Database)) else ():
-            roles += [default.creator, *(grant.role for grant in default.grants)]
+            roles += [default.creator, *roles_in(default.grants)]
         for role in roles:
             self._role(role)
 

@@ -16,17 +16,22 @@ from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple, TypeAlias
 
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidCatalogNameError, SqlError, UndefinedObjectError
+from mynode.relation.acl import ANY_COLUMN, Acl, HasRights, Owned, allows
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.databases import ALSO_FIRST
-from mynode.relation.names import is_own_temporary
+from mynode.relation.names import INTERNAL, is_own_temporary
 from mynode.relation.roles import (
     ALSO_SUPERUSER,
     CONNECT,
     DEFINER,
     DELETE,
-    EVERYBODY,
+    EXECUTE,
     FIRST_IDENTITY,
     INSERT,
+    OF_DATABASES,
+    OF_SCHEMAS,
+    OF_SEQUENCES,
+    OF_TABLES,
     OPERATOR,
     OWNERSHIP,
     READ_ALL_DATA,
@@ -36,16 +41,14 @@ from mynode.relation.roles import (
     UPDATE,
     USAGE,
     WRITE_ALL_DATA,
-    Grant,
     Identity,
     Role,
     identity,
     reached,
     role_with,
-    with_grant,
 )
 from mynode.relation.routines import Routine
-from mynode.relation.schema import Database, Schema, Sequence, Table, UserType, View
+from mynode.relation.schema import Database, Schema, Sequence, Table, UserType, View, new_table
 from mynode.sql.syntax import ast
 
 Object: TypeAlias = Table | View | Sequence | Schema | Database | Routine
@@ -56,6 +59,21 @@ _FOR_ALL_DATA: Final[abc.Mapping[tuple[type, str], tuple[int, ...]]] = {
     **{(kind, each): (WRITE_ALL_DATA,) for kind in (Table, View, Sequence) for each in (INSERT, UPDATE, DELETE)},
 }
 """The predefined roles that have a privilege on all objects of a kind."""
+_THROUGH_TABLE: Final = {USAGE: INSERT, SELECT: SELECT}
+"""For a privilege on a sequence that belongs to a table: the privilege on the table that implies it."""
+OF_TYPES: Final = {
+    Table: OF_TABLES,
+    View: OF_TABLES,
+    Sequence: OF_SEQUENCES,
+    Schema: OF_SCHEMAS,
+    Database: OF_DATABASES,
+    Routine: EXECUTE,
+}
+"""The privileges that each kind of object can have."""
+PRIVATE_TABLES: Final = {
+    f"{INTERNAL}.{name}": new_table(name, (), None, INTERNAL) for name in ("pg_authid", "pg_shadow", "pg_largeobject")
+}
+"""The system tables that only superusers may read, each with a table that stands for it in a `Need`."""
 KINDS: Final = {
     Table: "table",
     View: "view",
@@ -68,11 +86,17 @@ KINDS: Final = {
 
 
 class Need(NamedTuple):
-    """A privilege on an object. `reader` is the id of the role that needs it, if that is not the current one."""
+    """A privilege on an object.
+
+    Attributes:
+        reader: the id of the role that needs it, if that is not the current one.
+        column: the slot of the only column on which it is needed, or `ANY_COLUMN`.
+    """
 
     object: Object | UserType
     privilege: str
     reader: int | None = None
+    column: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +129,7 @@ class Needs:
             if need.privilege == TEMPORARY and identity().restriction is not None:
                 raise InsufficientPrivilegeError("cannot create temporary table within security-restricted operation")
             reader = role if need.reader is None else role_with(catalog.roles, need.reader)
-            if reader is None or not has_privilege(catalog, reader, need.object, need.privilege):
+            if reader is None or not has_privilege(catalog, reader, need.object, need.privilege, column=need.column):
                 raise denied(need.object, need.privilege)
         self.met_by.add(identity())
 
@@ -249,6 +273,16 @@ def is_member(catalog: Catalog, role: Role, of: Role, *, by_set_role: bool = Fal
     return role.is_superuser or of.id in _reached(catalog, role, by_set_role=by_set_role)
 
 
+def rights_among(catalog: Catalog) -> HasRights:
+    """`is_member` for the ids of roles."""
+
+    def has_rights(member: int, of: int) -> bool:
+        role = role_with(catalog.roles, member)
+        return role is not None and (role.is_superuser or of in _reached(catalog, role))
+
+    return has_rights
+
+
 def require_operator(catalog: Catalog, what: str) -> None:
     """Raises `InsufficientPrivilegeError` unless the current role is an operator of the cluster."""
     if identity() is not FIRST_IDENTITY and not is_member(catalog, current_role(catalog), catalog.roles[OPERATOR]):
@@ -270,57 +304,74 @@ def check_may_be_replica(catalog: Catalog) -> None:
 
 
 def has_privilege(
-    catalog: Catalog, role: Role, on: Object | UserType, privilege: str, *, may_pass_on: bool = False
+    catalog: Catalog,
+    role: Role,
+    on: Object | UserType,
+    privilege: str,
+    *,
+    may_pass_on: bool = False,
+    column: int | None = None,
 ) -> bool:
-    """Whether the role has a privilege on an object and, with `may_pass_on`, may grant it to others."""
+    """Whether the role has a privilege on an object or on one `Need.column` and, with `may_pass_on`, may grant it."""
     if (present := catalog.present) is not None:
         now = role_today(role, present)
-        if not all(
-            has_privilege(present, now, each, privilege, may_pass_on=may_pass_on) for each in _today(on, present)
-        ):
-            return False
+        for each in _today(on, present):
+            if not has_privilege(present, now, each, privilege, may_pass_on=may_pass_on, column=column):
+                return False
     if isinstance(on, Schema) and privilege != OWNERSHIP and not may_pass_on and is_own_temporary(on.name):
         return privilege == USAGE or has_privilege(catalog, role, catalog.here, TEMPORARY)
-    grants = () if isinstance(on, UserType) else on.grants
-    if is_granted(catalog, role, on.owner, grants, privilege, may_pass_on=may_pass_on):
+    if isinstance(on, UserType):
+        return role.is_superuser or on.owner in _reached(catalog, role)
+    if isinstance(on, Table) and on.schema == INTERNAL:
+        return role.is_superuser
+    if is_granted(catalog, role, on, privilege, may_pass_on=may_pass_on, column=column):
         return True
-    return not may_pass_on and not _reached(catalog, role).isdisjoint(_FOR_ALL_DATA.get((type(on), privilege), ()))
+    if may_pass_on:
+        return False
+    if isinstance(on, Sequence) and on.belongs_to is not None and privilege in _THROUGH_TABLE:
+        table, slot = catalog.tables[on.belongs_to[0]], ANY_COLUMN if privilege == USAGE else on.belongs_to[1]
+        if is_granted(catalog, role, table, _THROUGH_TABLE[privilege], column=slot):
+            return True
+    return not _reached(catalog, role).isdisjoint(_FOR_ALL_DATA.get((type(on), privilege), ()))
 
 
 def is_granted(
-    catalog: Catalog, role: Role, owner: int, grants: abc.Iterable[Grant], privilege: str, *, may_pass_on: bool
+    catalog: Catalog, role: Role, on: Owned, privilege: str, *, may_pass_on: bool = False, column: int | None = None
 ) -> bool:
-    """`has_privilege` for an object with this owner and these grants."""
+    """`has_privilege`, by nothing but the object's owner and its list."""
     if role.is_superuser:
         return True
     ids = _reached(catalog, role)
-    if owner in ids:
-        return True
-    if privilege == OWNERSHIP:
-        return False
-    wanted = privilege + "*" * may_pass_on
-    return any(wanted in grant.privileges for grant in grants if grant.role in ids or grant.role == EVERYBODY)
+    return (
+        on.owner in ids
+        if privilege == OWNERSHIP
+        else allows(on, ids, privilege, may_pass_on=may_pass_on, column=column)
+    )
 
 
 def access_of(sequence: Sequence, catalog: Catalog) -> Sequence:
-    """The sequence with its effective owner and privileges.
+    """The sequence with its effective owner. One that belongs to a table has the table's."""
+    return (
+        sequence
+        if sequence.belongs_to is None
+        else replace(sequence, owner=catalog.tables[sequence.belongs_to[0]].owner)
+    )
 
-    A sequence that belongs to a table has the table's owner. INSERT on the table implies USAGE on the sequence, and
-    SELECT implies SELECT.
-    """
-    if sequence.belongs_to is None:
-        return sequence
-    table, grants = catalog.tables[sequence.belongs_to[0]], sequence.grants
-    for role, there in table.grants:
-        grants = with_grant(grants, role, USAGE * (INSERT in there) + SELECT * (SELECT in there), may_pass_on=False)
-    return replace(sequence, owner=table.owner, grants=grants)
+
+def acl_of(on: Object, catalog: Catalog) -> Acl:
+    """The object's list with the ids of all its roles."""
+    return Acl(on.grants, (access_of(on, catalog) if isinstance(on, Sequence) else on).owner, OF_TYPES[type(on)])
 
 
 def denied(on: Object | UserType, privilege: str) -> InsufficientPrivilegeError:
     """The error for a missing privilege."""
     start = "must be owner of" if privilege == OWNERSHIP else "permission denied for"
-    kind = on.kind if isinstance(on, (Routine, Table)) else KINDS[type(on)]
-    return InsufficientPrivilegeError(f"{start} {kind} {on.name}")
+    return InsufficientPrivilegeError(f"{start} {kind_of(on)} {on.name}")
+
+
+def kind_of(on: Object | UserType) -> str:
+    """What messages call the object."""
+    return on.kind if isinstance(on, (Routine, Table)) else KINDS[type(on)]
 
 
 def _reached(catalog: Catalog, role: Role, *, by_set_role: bool = False) -> frozenset[int]:

@@ -4,41 +4,33 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
-from typing import Final
+from functools import partial
+from typing import Final, NamedTuple
 
 from mynode.base.pausing import pause_if_due
+from mynode.relation.acl import Acl, has_columns
 from mynode.relation.defaults import EVERY_DATABASE, SYSTEM, Scope
-from mynode.relation.names import relation_key
 from mynode.relation.roles import (
     EVERYBODY,
-    EXECUTE,
-    OF_DATABASES,
-    OF_SCHEMAS,
-    OF_SEQUENCES,
-    OF_TABLES,
+    OF_COLUMNS,
+    OF_KINDS,
     PRIVILEGES,
+    SELECT,
+    USAGE,
     DefaultGrants,
     Grant,
     Role,
+    access_name,
     letters,
     old_defaults,
 )
 from mynode.relation.routines import USUAL_GRANTS, Routine
-from mynode.relation.schema import Database, Schema, Sequence, Table, View
-from mynode.sql.binding.privileges import Object, access_of, current_role, is_member
+from mynode.relation.schema import Database, Sequence, Table, View
+from mynode.sql.binding.privileges import Object, acl_of, current_role, is_member, rights_among
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID, CatalogObjects
-from mynode.sql.syntax.keywords import quoted
 from mynode.values.types import Row, Value
 
-_OF_OWNERS: Final = {
-    Table: OF_TABLES,
-    View: OF_TABLES,
-    Routine: EXECUTE,
-    Sequence: OF_SEQUENCES,
-    Schema: OF_SCHEMAS,
-    Database: OF_DATABASES,
-}
 _HIDDEN: Final = "********"
 
 
@@ -46,21 +38,26 @@ def access_list(on: Object, objects: CatalogObjects) -> Value:
     """The privileges on an object as PostgreSQL writes them: `{ada=arwdDxt/ada,bob=r/ada}`; NULL if it has only the
     default privileges.
     """
-    if on.grants == (
-        Database().grants if isinstance(on, Database) else USUAL_GRANTS if isinstance(on, Routine) else ()
-    ):
+    usual = Database().grants if isinstance(on, Database) else USUAL_GRANTS if isinstance(on, Routine) else ()
+    if tuple(each for each in on.grants if each.column is None) == usual:
         return None
-    owner = [Grant(on.owner, "".join(letter for letter in PRIVILEGES if letter in _OF_OWNERS[type(on)]))]
-    return access_texts([*owner, *on.grants], on.owner, objects)
+    return access_texts((each for each in acl_of(on, objects.catalog).entries() if each.column is None), objects)
 
 
-def access_texts(grants: Iterable[Grant], grantor: int, objects: CatalogObjects) -> tuple[str, ...]:
+def column_access_lists(on: Table | View, objects: CatalogObjects) -> dict[int, Value]:
+    """The privileges on single columns, by slot."""
+    entries = list(acl_of(on, objects.catalog).entries()) if has_columns(on.grants) else []
+    slots = {each.column for each in entries if each.column is not None}
+    return {slot: access_texts((each for each in entries if each.column == slot), objects) for slot in slots}
+
+
+def access_texts(grants: Iterable[Grant], objects: CatalogObjects) -> tuple[str, ...]:
     """Each grant as an `aclitem`."""
 
     def name(role: int) -> str:
-        return "" if role == EVERYBODY else quoted(objects.role_name(role))
+        return "" if role == EVERYBODY else access_name(objects.role_name(role))
 
-    return tuple(f"{name(grant.role)}={grant.privileges}/{name(grantor)}" for grant in grants)
+    return tuple(f"{name(grant.role)}={grant.privileges}/{name(grant.grantor)}" for grant in grants)
 
 
 def _roles(objects: CatalogObjects) -> Iterator[Role]:
@@ -69,7 +66,6 @@ def _roles(objects: CatalogObjects) -> Iterator[Role]:
 
 def _role_rows(objects: CatalogObjects) -> Iterator[Row]:
     for role in _roles(objects):
-        until = None if role.valid_until is None else datetime.fromisoformat(role.valid_until)
         yield (
             role.name,
             role.is_superuser,
@@ -80,7 +76,7 @@ def _role_rows(objects: CatalogObjects) -> Iterator[Row]:
             role.is_superuser,
             -1,
             role.is_superuser or role.bypasses_policies,
-            until,
+            _until(role),
             role.id,
             _config(objects, Scope(role.id, EVERY_DATABASE)),
         )
@@ -91,7 +87,15 @@ def _users(objects: CatalogObjects) -> Iterator[Row]:
         if role.can_login:
             can_all, bypasses = role.is_superuser, role.is_superuser or role.bypasses_policies
             config = _config(objects, Scope(role.id, EVERY_DATABASE))
-            yield role.name, role.id, role.creates_databases, can_all, can_all, bypasses, _HIDDEN, config
+            yield role.name, role.id, role.creates_databases, can_all, can_all, bypasses, _until(role), config
+
+
+def _verifier(row: Row, objects: CatalogObjects) -> str | None:
+    return objects.catalog.roles[str(row[0])].password
+
+
+def _until(role: Role) -> datetime | None:
+    return None if role.valid_until is None else datetime.fromisoformat(role.valid_until)
 
 
 def _config(objects: CatalogObjects, scope: Scope) -> Value:
@@ -132,57 +136,71 @@ def _defaults(objects: CatalogObjects) -> Iterator[Row]:
     places += [(objects.schemas.get(name, 0), name, each.default_grants) for name, each in catalog.schemas.items()]
     found = [(oid, each) for oid, name, own in places for each in (*own, *old_defaults(catalog.roles, name))]
     for number, (schema, default) in enumerate(found):
-        texts = access_texts(default.grants, default.creator, objects)
+        acl = Acl(default.grants, default.creator, OF_KINDS[default.kind], has_owner=not schema)
+        texts = access_texts(acl.entries(), objects)
         yield FIRST_ID + default.creator * 1_000 + number, default.creator, schema, default.kind, texts
 
 
-def _table_privileges(objects: CatalogObjects) -> Iterator[Row]:
+class _Given(NamedTuple):
+    """One privilege. `names` are those of its grantor, its grantee, the database and the object's schema."""
+
+    names: Row
+    letter: str
+    is_grantable: str
+    column: int | None
+
+
+def _given(on: Table | View | Sequence | Routine, objects: CatalogObjects, *, with_public: bool) -> Iterator[_Given]:
+    """The privileges that an enabled role has given or has been given."""
+    pause_if_due()
     catalog = objects.catalog
-    for key in sorted([*catalog.tables, *catalog.views]):
-        on = catalog.tables.get(key) or catalog.views[key]
-        pause_if_due()
-        owner = objects.role_name(on.owner)
-        for grant in (Grant(on.owner, "*".join(OF_TABLES) + "*"), *on.grants):
-            grantee = "PUBLIC" if grant.role == EVERYBODY else objects.role_name(grant.role)
+    me, has_rights, acl = current_role(catalog).id, rights_among(catalog), acl_of(on, catalog)
+    for grant in acl.entries():
+        is_public = grant.role == EVERYBODY
+        if has_rights(me, grant.grantor) or (with_public if is_public else has_rights(me, grant.role)):
+            grantee = "PUBLIC" if is_public else objects.role_name(grant.role)
+            names = objects.role_name(grant.grantor), grantee, catalog.database_name, on.schema
             for letter, may_pass_on in letters(grant.privileges):
-                yield (
-                    owner,
-                    grantee,
-                    catalog.database_name,
-                    on.schema,
-                    on.name,
-                    PRIVILEGES[letter],
-                    "YES" if may_pass_on else "NO",
-                    "YES" if letter == "r" else "NO",
-                )
+                is_grantable = may_pass_on or has_rights(grant.role, acl.owner)
+                yield _Given(names, letter, "YES" if is_grantable else "NO", grant.column)
 
 
-def _column_privileges(objects: CatalogObjects) -> Iterator[Row]:
-    """Columns have the privileges of their tables."""
-    catalog = objects.catalog
-    for *on, privilege, may_pass_on, _ in _table_privileges(objects):
-        key = relation_key(str(on[-2]), str(on[-1]))
-        if privilege in ("SELECT", "INSERT", "UPDATE", "REFERENCES"):
-            columns = catalog.tables[key].columns if key in catalog.tables else catalog.views[key].columns
-            yield from ((*on, column.name, privilege, may_pass_on) for column in columns)
+def _tables_and_views(objects: CatalogObjects) -> Iterator[Table | View]:
+    found: list[Table | View] = [table for table in objects.catalog.tables.values() if table.query is None]
+    found += objects.catalog.views.values()
+    yield from sorted(found, key=lambda on: on.key)
 
 
-def _usage_privileges(objects: CatalogObjects) -> Iterator[Row]:
-    catalog = objects.catalog
-    for _, sequence in sorted(catalog.sequences.items()):
-        on = access_of(sequence, catalog)
-        for grant in (Grant(on.owner, "U*"), *on.grants):
-            if "U" in grant.privileges:
-                yield (
-                    objects.role_name(on.owner),
-                    "PUBLIC" if grant.role == EVERYBODY else objects.role_name(grant.role),
-                    catalog.database_name,
-                    sequence.schema,
-                    sequence.name,
-                    "SEQUENCE",
-                    "USAGE",
-                    "YES" if "U*" in grant.privileges else "NO",
-                )
+def _table_privileges(objects: CatalogObjects, *, with_public: bool) -> Iterator[Row]:
+    for on in _tables_and_views(objects):
+        for names, letter, is_grantable, column in _given(on, objects, with_public=with_public):
+            if column is None:
+                yield *names, on.name, PRIVILEGES[letter], is_grantable, "YES" if letter == SELECT else "NO"
+
+
+def _column_privileges(objects: CatalogObjects, *, with_public: bool) -> Iterator[Row]:
+    """Columns also have the privileges of their tables."""
+    for on in _tables_and_views(objects):
+        yield from dict.fromkeys(
+            (*names, on.name, column.name, PRIVILEGES[letter], is_grantable)
+            for names, letter, is_grantable, slot in _given(on, objects, with_public=with_public)
+            if letter in OF_COLUMNS
+            for column in (on.as_table if isinstance(on, View) else on).columns
+            if slot in (None, column.slot)
+        )
+
+
+def _usage_privileges(objects: CatalogObjects, *, with_public: bool) -> Iterator[Row]:
+    for _, on in sorted(objects.catalog.sequences.items()):
+        for names, letter, is_grantable, _ in _given(on, objects, with_public=with_public):
+            if letter == USAGE:
+                yield *names, on.name, "SEQUENCE", "USAGE", is_grantable
+
+
+def _routine_privileges(objects: CatalogObjects, *, with_public: bool) -> Iterator[Row]:
+    for on in objects.catalog.routines.values():
+        for names, _, is_grantable, _ in _given(on, objects, with_public=with_public) if on.is_called else ():
+            yield *names, f"{on.name}_{FIRST_ID + on.id}", *names[2:], on.name, "EXECUTE", is_grantable
 
 
 def _enabled_roles(objects: CatalogObjects) -> list[Role]:
@@ -196,39 +214,49 @@ def _applicable_roles(objects: CatalogObjects) -> Iterator[Row]:
         yield from ((role.name, objects.role_name(of.role), "YES" if of.is_admin else "NO") for of in role.member_of)
 
 
-_COLUMN_GRANTS: Final = Filling(
-    "grantor grantee table_catalog table_schema table_name column_name privilege_type is_grantable", _column_privileges
+_TABLE: Final = "table_catalog table_schema table_name"
+_PRIVILEGES: Final = {
+    "table": (f"{_TABLE} privilege_type is_grantable with_hierarchy", _table_privileges),
+    "column": (f"{_TABLE} column_name privilege_type is_grantable", _column_privileges),
+    "usage": ("object_catalog object_schema object_name object_type privilege_type is_grantable", _usage_privileges),
+    "routine": (
+        "specific_catalog specific_schema specific_name routine_catalog routine_schema routine_name privilege_type "
+        "is_grantable",
+        _routine_privileges,
+    ),
+}
+_GRANT_TABLES: Final = {
+    f"information_schema.{name}": Filling(f"grantor grantee {columns}", partial(rows, with_public=with_public))
+    for kind, (columns, rows) in _PRIVILEGES.items()
+    for name, with_public in ((f"{kind}_privileges", True), (f"role_{kind}_grants", False))
+}
+OF_CURRENT_ROLE: Final = frozenset(
+    (
+        *_GRANT_TABLES,
+        *(f"information_schema.{name}_roles" for name in ("enabled", "applicable")),
+        "information_schema.administrable_role_authorizations",
+    )
 )
-_USAGE_GRANTS: Final = Filling(
-    "grantor grantee object_catalog object_schema object_name object_type privilege_type is_grantable",
-    _usage_privileges,
-)
+"""The tables whose rows depend on the current role."""
 _ROLE: Final = "rolsuper rolinherit rolcreaterole rolcreatedb rolcanlogin rolreplication rolconnlimit rolbypassrls"
-_GRANTS: Final = Filling(
-    "grantor grantee table_catalog table_schema table_name privilege_type is_grantable with_hierarchy",
-    _table_privileges,
-)
+_USER: Final = "usename usesysid usecreatedb usesuper userepl usebypassrls valuntil useconfig passwd"
 
 ACCESS_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_roles": Filling(f"rolname {_ROLE} rolvaliduntil oid rolconfig", _role_rows),
     "pg_catalog.pg_authid": Filling(
-        f"rolname {_ROLE} rolvaliduntil oid", lambda objects: (row[:-1] for row in _role_rows(objects))
+        f"rolname {_ROLE} rolvaliduntil oid rolpassword",
+        lambda objects: ((*row[:-1], _verifier(row, objects)) for row in _role_rows(objects)),
     ),
-    **dict.fromkeys(
-        ("pg_catalog.pg_user", "pg_catalog.pg_shadow"),
-        Filling("usename usesysid usecreatedb usesuper userepl usebypassrls passwd useconfig", _users),
+    "pg_catalog.pg_user": Filling(_USER, lambda objects: ((*row, _HIDDEN) for row in _users(objects))),
+    "pg_catalog.pg_shadow": Filling(
+        _USER, lambda objects: ((*row, _verifier(row, objects)) for row in _users(objects))
     ),
     "pg_catalog.pg_db_role_setting": Filling("setdatabase setrole setconfig", _stored_defaults),
     "pg_catalog.pg_file_settings": Filling("seqno name setting applied", _system_defaults),
     "pg_catalog.pg_group": Filling("groname grosysid grolist", _groups),
     "pg_catalog.pg_auth_members": Filling("roleid member grantor admin_option", _members),
     "pg_catalog.pg_default_acl": Filling("oid defaclrole defaclnamespace defaclobjtype defaclacl", _defaults),
-    "information_schema.table_privileges": _GRANTS,
-    "information_schema.role_table_grants": _GRANTS,
-    "information_schema.column_privileges": _COLUMN_GRANTS,
-    "information_schema.role_column_grants": _COLUMN_GRANTS,
-    "information_schema.usage_privileges": _USAGE_GRANTS,
-    "information_schema.role_usage_grants": _USAGE_GRANTS,
+    **_GRANT_TABLES,
     "information_schema.enabled_roles": Filling(
         "role_name", lambda objects: ((role.name,) for role in _enabled_roles(objects))
     ),
@@ -238,4 +266,4 @@ ACCESS_TABLES: Final[Mapping[str, Filling]] = {
         lambda objects: (row for row in _applicable_roles(objects) if row[-1] == "YES"),
     ),
 }
-"""None of these tables shows passwords."""
+"""Only superusers may read the two with passwords; see `privileges.PRIVATE_TABLES`."""

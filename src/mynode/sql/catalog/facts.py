@@ -307,18 +307,20 @@ class CatalogFacts:
     def role_name(self, oid: int) -> str:
         return self._objects.role_name(oid)
 
-    def has_privilege(self, kind: str, user: int | str | None, named: int | str, privileges: str) -> bool | None:
+    def has_privilege(
+        self, kind: str, user: int | str | None, named: int | str, privileges: str, column: int | str | None = None
+    ) -> bool | None:
         privileges = privileges[:_LONGEST_NAME]
         named = named[:_LONGEST_NAME] if isinstance(named, str) else named
         user = user[:_LONGEST_NAME] if isinstance(user, str) else user
         if kind == "function" and isinstance(named, str):
             named = self.routine_oid(named) or 0
-        if kind not in ("table", "sequence"):
+        if kind not in ("table", "column", "any_column", "sequence"):
             return has_any_privilege(self._objects, kind, user, named, privileges)
         relation = self._relation(named) if isinstance(named, str) else self._objects.relation_with(named)
         if relation is None and isinstance(named, str):
             raise UndefinedTableError(f'relation "{named}" does not exist')
-        return has_any_privilege(self._objects, kind, user, relation, privileges)
+        return has_any_privilege(self._objects, kind, user, relation, privileges, column)
 
     def relation_oid(self, name: str) -> int | None:
         relation = self._relation(name)

@@ -5,68 +5,124 @@ from __future__ import annotations
 from types import NoneType
 from typing import Final
 
-from mynode.base.sql_errors import InvalidCatalogNameError, InvalidParameterValueError, InvalidSchemaNameError
-from mynode.relation.catalog import FIRST_NAME, FIRST_OID
+from mynode.base.sql_errors import (
+    InvalidCatalogNameError,
+    InvalidParameterValueError,
+    InvalidSchemaNameError,
+    UndefinedColumnError,
+    WrongObjectTypeError,
+)
+from mynode.relation.acl import ANY_COLUMN, SYSTEM_COLUMNS
+from mynode.relation.catalog import FIRST_NAME, FIRST_OID, Catalog
 from mynode.relation.databases import ALSO_FIRST
-from mynode.relation.roles import PRIVILEGES, Role, role_with
-from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence
-from mynode.sql.binding.privileges import Object, access_of, current_role, find_role, has_privilege, is_member
+from mynode.relation.roles import (
+    EVERYBODY,
+    EXECUTE,
+    OF_COLUMNS,
+    OF_DATABASES,
+    OF_SCHEMAS,
+    OF_SEQUENCES,
+    OF_TABLES,
+    PRIVILEGES,
+    Membership,
+    Role,
+    reached,
+    role_with,
+)
+from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence, Table, View
+from mynode.sql.binding.privileges import (
+    PRIVATE_TABLES,
+    Object,
+    access_of,
+    current_role,
+    find_role,
+    has_privilege,
+    is_member,
+)
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, CatalogObjects, Relation
 from mynode.sql.catalog.system_tables import SystemTable
 
 _LETTERS: Final = {name: letter for letter, name in PRIVILEGES.items()} | {"TEMP": "T"}
+_OF_KINDS: Final = {
+    "table": OF_TABLES,
+    "column": OF_COLUMNS,
+    "any_column": OF_COLUMNS,
+    "sequence": OF_SEQUENCES,
+    "schema": OF_SCHEMAS,
+    "database": OF_DATABASES,
+    "function": EXECUTE,
+}
 _OF_ROLES: Final = ("MEMBER", "USAGE", "SET")
 _OPTIONS: Final = (" WITH GRANT OPTION", " WITH ADMIN OPTION")
 
 
 def has_any_privilege(
-    objects: CatalogObjects, kind: str, user: int | str | None, named: int | str | Relation | None, privileges: str
+    objects: CatalogObjects,
+    kind: str,
+    user: int | str | None,
+    named: int | str | Relation | None,
+    privileges: str,
+    column: int | str | None = None,
 ) -> bool | None:
     """See `CatalogFacts.has_privilege`. A relation is passed already resolved, or as None if it does not exist."""
     catalog = objects.catalog
     role = current_role(catalog) if user is None else _role(objects, user)
-    if role is None:
-        return None
-    wanted = [_without_option(text) for text in privileges.upper().split(",")]
+    wanted = [_without_option(text) for text in privileges.split(",")]
+    for name, _ in wanted:
+        if name.upper() not in _OF_ROLES if kind == "role" else _LETTERS.get(name.upper(), "?") not in _OF_KINDS[kind]:
+            raise InvalidParameterValueError(f'unrecognized privilege type: "{name}"')
     if kind == "role":
         above = _role(objects, named) if isinstance(named, (int, str)) else None
-        for name, _ in wanted:
-            if name not in _OF_ROLES:
-                raise _unknown(name)
-        if above is None:
-            return None
-        return any(is_member(catalog, role, above, by_set_role=name != "USAGE") for name, _ in wanted)
+        return None if above is None else any(_has_role(catalog, role, above, *each) for each in wanted)
     on: Object | SystemTable | None
     on = catalog.routines.get(named - FIRST_OID) if kind == "function" and isinstance(named, int) else None
     if kind == "function" and on is None:
         return True  # Everybody may call a built-in function.
-    on = on or _object(objects, kind, named)
-    if on is None or isinstance(on, SystemTable):
-        return None if on is None else all(name == "SELECT" for name, _ in wanted) or role.is_superuser
-    if isinstance(on, Sequence):
-        on = access_of(on, catalog)
-    for name, _ in wanted:
-        if name not in _LETTERS:
-            raise _unknown(name)
-    return any(has_privilege(catalog, role, on, _LETTERS[name], may_pass_on=option) for name, option in wanted)
+    if (on := on or _object(objects, kind, named)) is None:
+        return None
+    if kind == "sequence" and not isinstance(on, Sequence):
+        raise WrongObjectTypeError(f'"{on.name}" is not a sequence')
+    slot = ANY_COLUMN if kind == "any_column" else None
+    if column is not None and isinstance(on, (Table, View, SystemTable)):
+        names = [each.name for each in on.columns]
+        if isinstance(column, str) and column not in (*names, *SYSTEM_COLUMNS):
+            raise UndefinedColumnError(f'column "{column}" of relation "{on.name}" does not exist')
+        if isinstance(column, int) and (column == 0 or column > len(names)):
+            return None
+        ordinal = column - 1 if isinstance(column, int) else names.index(column) if column in names else -1
+        slot = None if ordinal < 0 else on.columns[ordinal].slot if isinstance(on, Table) else ordinal
+    if isinstance(on, SystemTable):
+        is_open = on.full_name not in PRIVATE_TABLES
+        return role.is_superuser or (
+            is_open and any(name.upper() == "SELECT" and not option for name, option in wanted)
+        )
+    counted = access_of(on, catalog) if isinstance(on, Sequence) else on
+    return any(
+        has_privilege(catalog, role, counted, _LETTERS[name.upper()], may_pass_on=option, column=slot)
+        for name, option in wanted
+    )
+
+
+def _has_role(catalog: Catalog, role: Role, above: Role, name: str, with_option: bool) -> bool:
+    if not is_member(catalog, role, above, by_set_role=with_option or name.upper() != "USAGE"):
+        return False
+    members = reached(catalog.roles, role, by_set_role=True)
+    admins = (each for each in catalog.roles.values() if Membership(above.id, True) in each.member_of)
+    return not with_option or role.is_superuser or any(each.id in members for each in admins)
 
 
 def _without_option(text: str) -> tuple[str, bool]:
     """A privilege, and whether WITH GRANT OPTION follows."""
     name = " ".join(text.split())
-    bare = name
-    for option in _OPTIONS:
-        bare = bare.removesuffix(option)
-    return bare, bare != name
+    option = next((each for each in _OPTIONS if name.upper().endswith(each)), "")
+    return name[: len(name) - len(option)], bool(option)
 
 
-def _unknown(name: str) -> InvalidParameterValueError:
-    return InvalidParameterValueError(f'unrecognized privilege type: "{name}"')
-
-
-def _role(objects: CatalogObjects, named: int | str) -> Role | None:
-    roles = objects.catalog.roles
-    return find_role(objects.catalog, named) if isinstance(named, str) else role_with(roles, named)
+def _role(objects: CatalogObjects, named: int | str) -> Role:
+    """`public`, or an oid that no role has, stands for a role without any grants of its own."""
+    if isinstance(named, str):
+        return Role(EVERYBODY, named) if named == "public" else find_role(objects.catalog, named)
+    return role_with(objects.catalog.roles, named) or Role(named, "")
 
 
 def _object(objects: CatalogObjects, kind: str, named: int | str | Relation | None) -> Object | SystemTable | None:

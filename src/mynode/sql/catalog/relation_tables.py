@@ -25,7 +25,7 @@ from mynode.relation.schema import (
 from mynode.sql.binding.index_expressions import column_names, column_types
 from mynode.sql.binding.privileges import access_of
 from mynode.sql.catalog import view_definition
-from mynode.sql.catalog.access_tables import access_list
+from mynode.sql.catalog.access_tables import access_list, column_access_lists
 from mynode.sql.catalog.definitions import (
     columns_in,
     default_of,
@@ -127,6 +127,8 @@ def _system_columns(name: str) -> list[Column]:
 def _attributes(objects: CatalogObjects) -> Iterator[Row]:
     for relation in objects.relations.values():
         pause_if_due()
+        of = relation.of
+        lists = column_access_lists(of, objects) if isinstance(of, (Table, View)) and relation.index is None else {}
         for number, column in enumerate(_columns(relation), 1):
             type_, known = column.type, facts_of(column.type)
             oid, modifier = (type_.oid, type_.modifier) if column.domain is None else (column.domain.used_oid, -1)
@@ -149,6 +151,7 @@ def _attributes(objects: CatalogObjects) -> Iterator[Row]:
                 "" if column.generated is None else "s",
                 True,
                 known.collation and COLLATIONS.get(column.collation, known.collation),
+                lists.get(column.slot),
             )
 
 
@@ -338,7 +341,7 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_attribute": Filling(
         "attrelid attname atttypid attstattarget attlen attnum attndims attcacheoff atttypmod attbyval attalign "
-        "attstorage attnotnull atthasdef attidentity attgenerated attislocal attcollation",
+        "attstorage attnotnull atthasdef attidentity attgenerated attislocal attcollation attacl",
         _attributes,
         {"attrelid": by_oid},
     ),

@@ -18,13 +18,14 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import full_path, schema_of
-from mynode.relation.roles import identity
+from mynode.relation.roles import SELECT, identity
 from mynode.sql import plan
 from mynode.sql.binding.late import extensions, partitions, policies, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
+from mynode.sql.binding.privileges import PRIVATE_TABLES
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
-from mynode.sql.catalog.access_tables import ACCESS_TABLES
+from mynode.sql.catalog.access_tables import ACCESS_TABLES, OF_CURRENT_ROLE
 from mynode.sql.catalog.activity import ACTIVITY_TABLES
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
@@ -71,9 +72,6 @@ _OF_ADDITIONS: Final = (
     "pg_catalog.pg_collation",
 )
 """How the names of the tables begin that `sql.extensions` fills even if nothing was added to the database."""
-_OF_CURRENT_ROLE: Final = frozenset(
-    f"information_schema.{name}" for name in ("enabled_roles", "applicable_roles", "administrable_role_authorizations")
-)
 _WITH_DEFINITIONS: Final = frozenset(
     (
         "information_schema.check_constraints",
@@ -107,6 +105,8 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
         near = difflib.get_close_matches(full_name, system_tables(), 1)
         hint = f"Perhaps you meant {near[0]}." if near else None
         raise UndefinedTableError(f'relation "{full_name}" does not exist', position=name.position, hint=hint)
+    if full_name in PRIVATE_TABLES:
+        tables.need(SELECT, PRIVATE_TABLES[full_name])
     # Joins make most of these columns nullable anyway; copying hundreds of them takes longer than the query.
     columns = tuple(ids.column(column.name, column.type, nullable=True) for column in found.columns)
     return plan.CatalogRows(full_name, columns)
@@ -132,7 +132,7 @@ def _settings(name: str, objects: CatalogObjects) -> Hashable:
     """The session's settings, if the table has printed definitions, which depend on them."""
     if name == "pg_catalog.pg_type":
         return session_context() if any(type_.default for _, type_ in user_types(objects.catalog)) else None
-    if name in _OF_CURRENT_ROLE:
+    if name in OF_CURRENT_ROLE:
         return identity().role
     return session_context() if name in _WITH_DEFINITIONS else None
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Final, TypeAlias
+from typing import Final
 
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     DependentObjectsError,
     FeatureNotSupportedError,
@@ -15,30 +15,18 @@ from mynode.base.sql_errors import (
     InvalidSchemaNameError,
     UndefinedTableError,
 )
+from mynode.relation.acl import Acl, Grants, roles_in, with_owner, without_roles
 from mynode.relation.catalog import mark_access_changed, put_additions, put_object
 from mynode.relation.databases import move_old_defaults
-from mynode.relation.roles import (
-    CREATE,
-    EVERYBODY,
-    EXECUTE,
-    OF_DATABASES,
-    OF_LARGE_OBJECTS,
-    OF_SCHEMAS,
-    OF_SEQUENCES,
-    OF_TABLES,
-    OWNERSHIP,
-    PRIVILEGES,
-    DefaultGrants,
-    Grant,
-    Role,
-    with_grant,
-    without_grant,
-)
+from mynode.relation.names import name_of
+from mynode.relation.roles import CREATE, OF_KINDS, OWNERSHIP, SUPERUSER, SUPERUSER_ID, USAGE, DefaultGrants, Role
 from mynode.relation.routines import USUAL_GRANTS
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
 from mynode.sql.binding.late import large_objects, routines
 from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.privileges import (
+    OF_TYPES,
+    Need,
     Needs,
     Object,
     access_of,
@@ -47,27 +35,20 @@ from mynode.sql.binding.privileges import (
     denied,
     has_privilege,
     is_member,
+    kind_of,
     objects_in,
+    rights_among,
     role_named,
 )
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
+from mynode.sql.execution.grants import Granting
 from mynode.sql.execution.role_changes import change_role
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.schema.types import find_type
 from mynode.sql.syntax import ast
 
-_LETTERS: Final = {name.lower(): letter for letter, name in PRIVILEGES.items()} | {"temp": "T"}
-_ROUTINES: Final = ("FUNCTION", "PROCEDURE", "ROUTINE")
-_OF_KINDS: Final = {
-    "TABLE": OF_TABLES,
-    "SCHEMA": OF_SCHEMAS,
-    "DATABASE": OF_DATABASES,
-    "SEQUENCE": OF_SEQUENCES,
-    "LARGE OBJECT": OF_LARGE_OBJECTS,
-    **dict.fromkeys(_ROUTINES, EXECUTE),
-}
 _FUTURE: Final = {"TABLE": "r", "SCHEMA": "n", "SEQUENCE": "S", "FUNCTION": "f", "ROUTINE": "f"}
-_Change: TypeAlias = Callable[[tuple[Grant, ...]], tuple[Grant, ...]]
+_WITH_PRIVILEGES: Final = (*_FUTURE, "PROCEDURE", "DATABASE", "LARGE OBJECT")
 
 
 def change_access(statement: ast.AccessChange) -> Execute:
@@ -83,13 +64,13 @@ def change_access(statement: ast.AccessChange) -> Execute:
     return without_rows(run)
 
 
-def _replaces_usual(default: DefaultGrants, place: Schema | Database) -> bool:
-    """Whether the entry matters even without grants; see `DefaultGrants`."""
-    return default.kind == "f" and isinstance(place, Database)
+def _usual(kind: str, place: Schema | Database) -> Grants:
+    """The default privileges that need no entry."""
+    return USUAL_GRANTS if kind == "f" and isinstance(place, Database) else ()
 
 
-def _without(grants: tuple[Grant, ...], roles: set[int]) -> tuple[Grant, ...]:
-    return tuple(grant for grant in grants if grant.role not in roles)
+def _default_acl(default: DefaultGrants, place: Schema | Database) -> Acl:
+    return Acl(default.grants, default.creator, OF_KINDS[default.kind], has_owner=isinstance(place, Database))
 
 
 class _AccessChange:
@@ -105,8 +86,7 @@ class _AccessChange:
     def run(self, statement: ast.Grant | ast.DefaultPrivileges | ast.ChangeOwner | ast.ChangeOwned) -> Completion:
         match statement:
             case ast.Grant():
-                self._grant(statement)
-                return Completion("REVOKE" if statement.revokes else "GRANT", -1)
+                return Completion("REVOKE" if statement.revokes else "GRANT", -1, notices=self._grant(statement))
             case ast.DefaultPrivileges():
                 self._set_defaults(statement)
                 return Completion("ALTER DEFAULT PRIVILEGES", -1)
@@ -125,90 +105,75 @@ class _AccessChange:
                     self._give(on, role_named(self._catalog, owner))
                 return Completion(f"ALTER {kind}", -1)
             case ast.ChangeOwned(roles, None):
-                self._drop_owned([self._member(name) for name in roles])
+                ids = self._owners(roles, "drop")
+                self._revoke_from(ids)
+                routines.drop_owned(ids, self._context, cascade=statement.cascade)
                 return Completion("DROP OWNED", -1)
             case ast.ChangeOwned(roles, owner) if owner is not None:
-                old = {self._member(name).id for name in roles}
-                new = self._member(owner)
-                self._reassign(old, new.id)
+                self._reassign(self._owners(roles, "reassign"), self._member(owner).id)
                 return Completion("REASSIGN OWNED", -1)
         raise AssertionError(f"not a change of access: {statement}")
 
     # --- GRANT and REVOKE ---------------------------------------------------------------------------------------------
 
-    def _grant(self, statement: ast.Grant) -> None:
-        change = self._change(statement)
-        if statement.objects.kind == "LARGE OBJECT":
-            for name in statement.objects.names or ():
-                large_objects.change_grants(self._context, name.name, self._letters(statement), change)
-            return
-        for on in self._objects(statement.objects, gives=not statement.revokes):
-            pause_if_due()
-            for letter in self._letters(statement):
-                if not self._may(on, letter):
-                    raise denied(on, letter)
-            self._put(replace(on, grants=change(on.grants)))
-
-    def _letters(self, statement: ast.Grant) -> str:
-        kind = statement.objects.kind
-        possible = _OF_KINDS.get(kind)
-        if possible is None:
+    def _grant(self, statement: ast.Grant) -> tuple[Notice, ...]:
+        if (kind := statement.objects.kind) not in _WITH_PRIVILEGES:
             raise FeatureNotSupportedError(f"privileges on {kind} are not supported", position=statement.position)
-        if statement.privileges is None:
-            return possible
-        found = ""
-        for name in statement.privileges:
-            letter = _LETTERS.get(name.name)
-            if letter is None or letter not in possible:
-                raise InvalidGrantError(
-                    f"invalid privilege type {name.name.upper()} for {kind.lower()}", position=name.position
-                )
-            found += letter
-        return found
-
-    def _change(self, statement: ast.Grant) -> _Change:
-        """What the statement does to the grants of an object."""
-        letters, option = self._letters(statement), statement.grant_option
-        ids = [EVERYBODY if name.name == "public" else role_named(self._catalog, name).id for name in statement.roles]
-
-        def change(grants: tuple[Grant, ...]) -> tuple[Grant, ...]:
-            for role in ids:
-                if statement.revokes:
-                    grants = without_grant(grants, role, letters, only_option=option)
-                else:
-                    grants = with_grant(grants, role, letters, may_pass_on=option)
-            return grants
-
-        return change
+        objects = list(self._objects(statement.objects, gives=not statement.revokes))
+        granting = Granting(statement, self._catalog)
+        for name in statement.objects.names or () if kind == "LARGE OBJECT" else ():
+            large_objects.change_grants(self._context, name.name, granting)
+        for on in objects:
+            pause_if_due()
+            if not isinstance(on, (Schema, Database)) and (schema := self._catalog.schemas.get(on.schema)):
+                Needs((Need(schema, USAGE),)).check(self._catalog)
+            table = on.as_table if isinstance(on, View) else on
+            slots = {each.name: each.slot for each in table.columns} if isinstance(table, Table) else None
+            counted = access_of(on, self._catalog) if isinstance(on, Sequence) else on
+            self._put(replace(on, grants=granting.changed(counted, kind_of(on), on.name, OF_TYPES[type(on)], slots)))
+        return tuple(granting.warnings)
 
     def _set_defaults(self, statement: ast.DefaultPrivileges) -> None:
         grant = statement.grant
-        change, kind = self._change(grant), _FUTURE.get(grant.objects.kind)
-        if kind is None:
-            raise FeatureNotSupportedError("databases have no default privileges", position=statement.position)
+        if (kind := _FUTURE.get(grant.objects.kind)) is None:
+            message = f"default privileges on {grant.objects.kind} are not supported"
+            raise FeatureNotSupportedError(message, position=statement.position)
+        if any(each.columns for each in grant.privileges):
+            raise InvalidGrantError("default privileges cannot be set for columns")
+        granting = Granting(grant, self._catalog)
+        letters = granting.letters(grant.objects.kind.lower(), OF_KINDS[kind])
         places: list[Schema | Database] = [self._schema(name.name, name.position) for name in grant.objects.schemas]
         if places and kind == "n":
             raise InvalidGrantError("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
         creators = [self._member(name) for name in statement.creators] or [self._me]
         for place in places or [self._catalog.here]:
-            usual = USUAL_GRANTS if kind == "f" and isinstance(place, Database) else ()
-            defaults = {(each.creator, each.kind): each for each in place.default_grants}
+            defaults, usual = {(each.creator, each.kind): each for each in place.default_grants}, _usual(kind, place)
             for creator in creators:
-                before = defaults.pop((creator.id, kind), None)
-                grants = change(usual if before is None else before.grants)
-                if grants != usual:
-                    defaults[creator.id, kind] = DefaultGrants(creator.id, kind, grants)
+                default = defaults.pop((creator.id, kind), DefaultGrants(creator.id, kind, usual))
+                granting.apply(acl := _default_acl(default, place), letters, creator.id)
+                acl.sort()
+                if not acl.equals(usual):
+                    defaults[creator.id, kind] = default._replace(grants=acl.stored())
             self._put(replace(place, default_grants=tuple(defaults.values())))
 
     # --- owners -------------------------------------------------------------------------------------------------------
 
     def _give(self, on: Object, owner: Role) -> None:
         """OWNER TO. The new owner must be able to create such an object, as in PostgreSQL."""
-        if not self._may(on, OWNERSHIP):
+        counted = access_of(on, self._catalog) if isinstance(on, Sequence) else on
+        if not has_privilege(self._catalog, self._me, counted, OWNERSHIP):
             raise denied(on, OWNERSHIP)
+        if counted.owner == owner.id:
+            return
+        if isinstance(on, Sequence) and on.belongs_to is not None:
+            raise FeatureNotSupportedError(
+                f'cannot change owner of sequence "{on.name}"',
+                detail=f'Sequence "{on.name}" is linked to table "{name_of(on.belongs_to[0])}".',
+            )
         where = self._catalog.schemas[on.schema] if isinstance(on, (Table, View, Sequence)) else self._catalog.here
         self._check_new_owner(owner, where)
-        self._put(replace(on, owner=owner.id))
+        for each in (on, *(self._catalog.owned_by([on.key]) if isinstance(on, Table) else ())):
+            self._put(with_owner(each, owner.id))
 
     def _give_type(self, name: ast.TableName, owner: Role, *, only_domain: bool) -> None:
         use_types(self._catalog)
@@ -231,19 +196,27 @@ class _AccessChange:
         put_additions(self._transaction, additions)
         if self._catalog.internal_tables:
             large_objects.change_owned(self._context, old, new)
-        for on in list(objects_in(self._catalog)):
-            pause_if_due()
-            changed = replace(on, owner=new) if on.owner in old else on
+        for on in self._everything():
+            counted = access_of(on, self._catalog) if isinstance(on, Sequence) else on
+            changed = with_owner(on, new) if not old.isdisjoint((on.owner, counted.owner)) else on
             if isinstance(changed, Schema):
                 types = tuple(replace(type_, owner=new) if type_.owner in old else type_ for type_ in changed.types)
                 changed = replace(changed, types=types)
             if changed != on:
                 self._put(changed)
 
-    def _may(self, on: Object, privilege: str) -> bool:
-        """Whether the current role may give this privilege to others."""
-        counted = access_of(on, self._catalog) if isinstance(on, Sequence) else on
-        return has_privilege(self._catalog, self._me, counted, privilege, may_pass_on=True)
+    def _everything(self) -> Iterable[Object]:
+        """The objects of this database, and all databases."""
+        others = (each for each in self._catalog.databases.values() if each.id != self._catalog.database)
+        return with_pauses([*objects_in(self._catalog), *others])
+
+    def _owners(self, names: Iterable[ast.Identifier], verb: str) -> set[int]:
+        ids = {self._member(name).id for name in names}
+        if SUPERUSER_ID in ids:
+            raise DependentObjectsError(
+                f"cannot {verb} objects owned by role {SUPERUSER} because they are required by the database system"
+            )
+        return ids
 
     def _member(self, name: ast.Identifier) -> Role:
         """Look up a role whose objects the current role may change. Raises `InsufficientPrivilegeError`."""
@@ -252,33 +225,28 @@ class _AccessChange:
             raise InsufficientPrivilegeError(f'permission denied to change objects of role "{role.name}"')
         return role
 
-    def _drop_owned(self, roles: Iterable[Role]) -> None:
-        ids = {role.id for role in roles}
-        objects = list(objects_in(self._catalog))
-        owned = next((on for on in objects if on.owner in ids), None)
-        if owned is not None:
-            raise DependentObjectsError(
-                f"DROP OWNED only revokes privileges, but the role owns {owned.name}",
-                hint="Drop what the role owns, or REASSIGN OWNED first.",
-            )
+    def _revoke_from(self, ids: set[int]) -> None:
+        """Take the roles out of all privileges and policies."""
+        has_rights = rights_among(self._catalog)
         if self._catalog.internal_tables:
             large_objects.change_owned(self._context, ids, None)
-        for on in objects:
-            pause_if_due()
-            changed = replace(on, grants=_without(on.grants, ids))
+        for on in self._everything():
+            changed = replace(on, grants=without_roles(on, OF_TYPES[type(on)], ids, has_rights))
             if isinstance(changed, Table):
                 left = [replace(each, roles=tuple(sorted(set(each.roles) - ids))) for each in changed.policies]
                 changed = replace(changed, policies=tuple(each for each in left if each.roles))
-            if isinstance(changed, (Schema, Database)):
-                defaults = [each._replace(grants=_without(each.grants, ids)) for each in changed.default_grants]
-                kept = tuple(
-                    each
-                    for each in defaults
-                    if (each.grants or _replaces_usual(each, changed)) and each.creator not in ids
-                )
-                changed = replace(changed, default_grants=kept)
+            if isinstance(changed, Schema) or (isinstance(changed, Database) and changed.id == self._catalog.database):
+                changed = replace(changed, default_grants=tuple(self._defaults_without(changed, ids)))
             if changed != on:
                 self._put(changed)
+
+    def _defaults_without(self, place: Schema | Database, ids: set[int]) -> Iterator[DefaultGrants]:
+        for default in place.default_grants:
+            acl = _default_acl(default, place)
+            for role in ids:
+                acl.remove_role(role, rights_among(self._catalog))
+            if default.creator not in ids and not acl.equals(_usual(default.kind, place)):
+                yield default if ids.isdisjoint(roles_in(default.grants)) else default._replace(grants=acl.stored())
 
     # --- objects ------------------------------------------------------------------------------------------------------
 

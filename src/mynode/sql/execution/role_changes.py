@@ -26,6 +26,7 @@ from mynode.base.sql_errors import (
     ReservedNameError,
 )
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.acl import roles_in
 from mynode.relation.catalog import Catalog, drop_role, mark_changed, new_role_id, put_role
 from mynode.relation.defaults import EVERY_DATABASE, Scope, change_default, drop_defaults
 from mynode.relation.roles import ALWAYS, EVERYBODY, OWNERSHIP, SUPERUSER_ID, Membership, Role, identity, reached
@@ -168,6 +169,9 @@ class _RoleChange:
 
     def grant(self, statement: ast.GrantRole) -> Completion:
         above = [self._named(name) for name in statement.roles]
+        grantor = self.me if statement.revokes or statement.grantor is None else self._named(statement.grantor)
+        if grantor.id != self.me.id and not self.me.is_superuser:
+            raise InsufficientPrivilegeError("must be superuser to set grantor")
         for name in statement.members:
             if not statement.revokes:
                 self._add(self._named(name), above, is_admin=statement.admin_option)
@@ -284,10 +288,10 @@ def _uses(catalog: Catalog, role: Role, transaction: Transaction) -> Iterator[st
         name = f"{KINDS[type(on)]} {on.name}"
         if on.owner == role.id:
             yield f"owner of {name}"
-        if any(grant.role == role.id for grant in on.grants):
+        if role.id in roles_in(on.grants):
             yield f"privileges for {name}"
         for default in on.default_grants if isinstance(on, (Schema, Database)) else ():
-            if role.id in (default.creator, *(grant.role for grant in default.grants)):
+            if role.id in (default.creator, *roles_in(default.grants)):
                 yield f"default privileges in {name}"
     yield from (
         f"owner of {type(each).__name__.lower()} {each.name}"

@@ -12,8 +12,8 @@ from typing import Final, Protocol
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.names import SearchPath, is_temporary
+from mynode.relation.roles import access_name
 from mynode.relation.schema import Sequence
-from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.function import Function, Implementation
 from mynode.sql.functions.series import returning
 from mynode.values.arrays import Array, elements
@@ -127,7 +127,9 @@ class CatalogFacts(Protocol):
     def role_name(self, oid: int) -> str:
         """The name of a role."""
 
-    def has_privilege(self, kind: str, user: int | str | None, named: int | str, privileges: str) -> bool | None:
+    def has_privilege(
+        self, kind: str, user: int | str | None, named: int | str, privileges: str, column: int | str | None = None
+    ) -> bool | None:
         """Whether a user, or the current one, has one of the privileges on an object.
 
         `kind` is `table`, `schema`, `database`, `sequence` or `role`. `privileges` is a list such as `SELECT, INSERT
@@ -285,7 +287,7 @@ _DEFAULT_ACCESS: Final = {
 
 def _default_access(context: CatalogContext, kind: str, owner: int) -> Array:
     """The privileges on an object before any GRANT, as `pg_class.relacl` shows them."""
-    name = quote_identifier(context.facts().role_name(owner))
+    name = access_name(context.facts().role_name(owner))
     own, others = _DEFAULT_ACCESS.get(kind, ("U", ""))
     return tuple(f"{who}={letters}/{name}" for who, letters in (("", others), (name, own)) if letters)
 
@@ -304,15 +306,14 @@ def _yes(*_: Value) -> bool:
     return True
 
 
-def _has_privilege(kind: str, *, of_column: bool = False) -> Implementation:
-    """The function whose arguments are `[user,] object, [column,] privileges`. Columns have the table's privileges."""
+def _has_privilege(kind: str) -> Implementation:
+    """The function whose arguments are `[user,] object, [column,] privileges`."""
 
     def run(context: CatalogContext, *arguments: int | str) -> bool | None:
         *named, privileges = arguments
-        if of_column:
-            named.pop()
+        column = named.pop() if kind == "column" else None
         user = named[0] if len(named) > 1 else None
-        return context.facts().has_privilege(kind, user, named[-1], str(privileges))
+        return context.facts().has_privilege(kind, user, named[-1], str(privileges), column)
 
     return run
 
@@ -377,15 +378,8 @@ def _asking(name: str, types: tuple[SqlType, ...], result: SqlType, run: Impleme
     return Function(name, types, result, run, nullable=True, takes_context=True)
 
 
-_GUARDED: Final = {
-    "table": "table",
-    "any_column": "table",
-    "schema": "schema",
-    "database": "database",
-    "sequence": "sequence",
-    "function": "function",
-}
-"""For each function `has_..._privilege`, the kind of its objects."""
+_GUARDED: Final = ("table", "any_column", "schema", "database", "sequence", "function")
+"""The kinds of objects that have a function `has_..._privilege`."""
 _OBJECTS: Final = (*product((TEXT, OID)), *product((TEXT, OID), (TEXT, OID)))
 """The types of the arguments `object` and `user, object`, each of which can be a name or an oid."""
 _KINDS: Final = (
@@ -433,12 +427,12 @@ CATALOG: Final = (
     _asking("pg_get_function_arg_default", (OID, INTEGER), TEXT, _parameter_default),
     *(_asking("pg_get_triggerdef", (OID, *more), TEXT, _about_function("triggerdef")) for more in ((), (BOOLEAN,))),
     *(
-        _asking(f"has_{name}_privilege", (*types, TEXT), BOOLEAN, _has_privilege(kind))
-        for name, kind in _GUARDED.items()
+        _asking(f"has_{kind}_privilege", (*types, TEXT), BOOLEAN, _has_privilege(kind))
+        for kind in _GUARDED
         for types in _OBJECTS
     ),
     *(
-        _asking("has_column_privilege", (*types, column, TEXT), BOOLEAN, _has_privilege("table", of_column=True))
+        _asking("has_column_privilege", (*types, column, TEXT), BOOLEAN, _has_privilege("column"))
         for types in _OBJECTS
         for column in (TEXT, INTEGER)
     ),

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Set
+from collections.abc import Iterator, Set
 from dataclasses import replace
 
 from mynode.base.sql_errors import InsufficientPrivilegeError
+from mynode.mvcc.cluster_version import require_newest
 from mynode.mvcc.history import HistoricView
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.relation.acl import roles_in, with_owner, without_roles
 from mynode.relation.catalog import Catalog
-from mynode.relation.roles import FIRST_IDENTITY, OWNERSHIP, Grant, Role, identity
+from mynode.relation.roles import FIRST_IDENTITY, OF_LARGE_OBJECTS, OWNERSHIP, Role, identity
 from mynode.sql import plan
-from mynode.sql.binding.privileges import current_role, is_granted, is_member
+from mynode.sql.binding.privileges import current_role, is_granted, is_member, rights_among
 from mynode.sql.execution.context import ExecutionContext, without_rows
+from mynode.sql.execution.grants import Granting
 from mynode.sql.large_objects.store import LargeObject, Store, missing
 from mynode.sql.plan.result import Completion
 from mynode.values.text import parse_text
@@ -39,9 +42,9 @@ def writer_of(context: ExecutionContext, command: str) -> Transaction:
 
 
 def permitted(
-    context: ExecutionContext, through: Transaction, oid: int, privileges: str, *, may_pass_on: bool = False
+    context: ExecutionContext, through: Transaction, oid: int, privileges: str | None
 ) -> tuple[Store, LargeObject]:
-    """An object on which the current role has these privileges, or `OWNERSHIP`.
+    """An object on which the current role has these privileges, or `OWNERSHIP`. With None, it needs nothing.
 
     In a query of the past, the role must also have them at present.
     Raises `UndefinedObjectError` or `InsufficientPrivilegeError`.
@@ -51,38 +54,35 @@ def permitted(
     found = None if store is None else store.find(through, oid)
     if store is None or found is None:
         raise missing(oid)
-    if identity() is not FIRST_IDENTITY:
-        _check(catalog, found, privileges, may_pass_on=may_pass_on)
+    if identity() is not FIRST_IDENTITY and privileges is not None:
+        _check(catalog, found, privileges)
         if isinstance(past := through.view, HistoricView) and not through.record_reads and not through.writes:
             present = ReadView(past.version, past.tree)
             now = store.find(Transaction(present, record_reads=False), oid) or replace(found, grants=())
             if HistoricView not in context.kept:
                 context.kept[HistoricView] = Catalog.load(present, catalog.database)
-            _check(context.kept[HistoricView], now, privileges, may_pass_on=may_pass_on)
+            _check(context.kept[HistoricView], now, privileges)
     return store, found
 
 
-def _check(catalog: Catalog, on: LargeObject, privileges: str, *, may_pass_on: bool) -> None:
+def _check(catalog: Catalog, on: LargeObject, privileges: str) -> None:
     role = current_role(catalog)
     for privilege in (privileges,) if privileges == OWNERSHIP else privileges:
-        if not is_granted(catalog, role, on.owner, on.grants, privilege, may_pass_on=may_pass_on):
+        if not is_granted(catalog, role, on, privilege):
             start = "must be owner of" if privilege == OWNERSHIP else "permission denied for"
             raise InsufficientPrivilegeError(f"{start} large object {on.oid}")
 
 
-def _named(
-    context: ExecutionContext, name: str, privileges: str, *, may_pass_on: bool = False
-) -> tuple[Store, LargeObject]:
-    oid = int(str(parse_text(name, OID)))
-    return permitted(context, context.transaction, oid, privileges, may_pass_on=may_pass_on)
+def _named(context: ExecutionContext, name: str, privileges: str | None) -> tuple[Store, LargeObject]:
+    return permitted(context, context.transaction, int(str(parse_text(name, OID))), privileges)
 
 
-def change_grants(
-    context: ExecutionContext, name: str, privileges: str, change: Callable[[tuple[Grant, ...]], tuple[Grant, ...]]
-) -> None:
-    """GRANT or REVOKE of these privileges."""
-    store, found = _named(context, name, privileges, may_pass_on=True)
-    store.put(context.transaction, replace(found, grants=change(found.grants)))
+def change_grants(context: ExecutionContext, name: str, granting: Granting) -> None:
+    """GRANT or REVOKE."""
+    require_newest(context.transaction)  # An older node would overlook the grantors.
+    store, found = _named(context, name, None)
+    grants = granting.changed(found, "large object", str(found.oid), OF_LARGE_OBJECTS)
+    store.put(context.transaction, replace(found, grants=grants))
 
 
 def change_owner(context: ExecutionContext, name: str, owner: Role) -> None:
@@ -90,7 +90,7 @@ def change_owner(context: ExecutionContext, name: str, owner: Role) -> None:
     (store, found), catalog = _named(context, name, OWNERSHIP), catalog_of(context)
     if not is_member(catalog, current_role(catalog), owner, by_set_role=True):
         raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
-    store.put(context.transaction, replace(found, owner=owner.id))
+    store.put(context.transaction, with_owner(found, owner.id))
 
 
 def change_owned(context: ExecutionContext, roles: Set[int], new_owner: int | None) -> None:
@@ -103,8 +103,10 @@ def change_owned(context: ExecutionContext, roles: Set[int], new_owner: int | No
         if found.owner in roles and new_owner is None:
             store.remove(transaction, found.oid)
         elif found.owner in roles and new_owner is not None:
-            store.put(transaction, replace(found, owner=new_owner))
-        elif new_owner is None and (kept := tuple(g for g in found.grants if g.role not in roles)) != found.grants:
+            store.put(transaction, with_owner(found, new_owner))
+        elif new_owner is None and not roles.isdisjoint(roles_in(found.grants)):
+            require_newest(transaction)
+            kept = without_roles(found, OF_LARGE_OBJECTS, set(roles), rights_among(catalog_of(context)))
             store.put(transaction, replace(found, grants=kept))
 
 
@@ -114,7 +116,7 @@ def uses_of_role(catalog: Catalog, transaction: Transaction, role: Role) -> Iter
     for found in () if store is None else store.objects(transaction):
         if found.owner == role.id:
             yield f"owner of large object {found.oid}"
-        elif any(grant.role == role.id for grant in found.grants):
+        elif role.id in roles_in(found.grants):
             yield f"privileges for large object {found.oid}"
 
 

@@ -7,11 +7,10 @@ from itertools import islice
 from typing import Final
 
 from mynode.base.limits import ROWS_PER_BATCH
-from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.acl import Acl
 from mynode.relation.catalog import Catalog
-from mynode.relation.roles import OF_LARGE_OBJECTS, Grant
-from mynode.sql.binding.privileges import current_role
+from mynode.relation.roles import OF_LARGE_OBJECTS
 from mynode.sql.catalog.access_tables import access_texts
 from mynode.sql.catalog.objects import objects_of
 from mynode.sql.large_objects.store import Store
@@ -31,20 +30,17 @@ def system_rows(
 
 
 def _rows(name: str, catalog: Catalog, search: Transaction, oid: int | None) -> Iterator[Row]:
-    has_data = name == "pg_catalog.pg_largeobject"
-    if has_data and not current_role(catalog).is_superuser:
-        raise InsufficientPrivilegeError("permission denied for table pg_largeobject", hint="Use lo_get.")
     store = Store.of(catalog, search)
     if store is None:
         return
-    if has_data:
+    if name == "pg_catalog.pg_largeobject":
         yield from store.pages(search, oid)
     elif name == "pg_catalog.pg_description":
         yield from ((number, _CLASS_OID, 0, text) for number, text in store.comments(search, oid))
     else:
         for each in store.objects(search, oid):
-            grants = (Grant(each.owner, OF_LARGE_OBJECTS), *each.grants)
-            yield each.oid, each.owner, access_texts(grants, each.owner, objects_of(catalog)) if each.grants else None
+            entries = Acl(each.grants, each.owner, OF_LARGE_OBJECTS).entries()
+            yield each.oid, each.owner, access_texts(entries, objects_of(catalog)) if each.grants else None
 
 
 def comment_on(oid: int, catalog: Catalog, transaction: Transaction) -> str | None:

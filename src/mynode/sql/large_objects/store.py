@@ -23,7 +23,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, new_id, put_table
 from mynode.relation.keys import ABOVE, table_record_key
 from mynode.relation.names import INTERNAL
-from mynode.relation.roles import Grant
+from mynode.relation.roles import OWNER, Grant
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Column, PrimaryKey, Table, new_table
 from mynode.values.types import BIGINT, BYTEA, INTEGER, MAX_INTEGER, OID, TEXT, TEXT_ARRAY, SqlType, array_of
@@ -51,6 +51,16 @@ class LargeObject(Frozen):
     oid: int
     owner: int
     grants: tuple[Grant, ...] = ()
+
+
+def _encoded(grant: Grant) -> str:
+    """The privileges, and after a slash their grantor unless that is the owner."""
+    return grant.privileges if grant.grantor == OWNER else f"{grant.privileges}/{grant.grantor}"
+
+
+def _decoded(role: int, text: str) -> Grant:
+    privileges, _, grantor = text.partition("/")
+    return Grant(role, privileges, int(grantor or OWNER))
 
 
 def missing(oid: int) -> UndefinedObjectError:
@@ -87,7 +97,7 @@ class Store:
     def objects(self, transaction: Transaction, oid: int | None = None) -> Iterator[LargeObject]:
         """All objects, or the one with this oid."""
         for number, owner, roles, privileges in _rows(transaction, self._objects, oid):
-            yield LargeObject(number, owner, tuple(map(Grant, roles, privileges)))
+            yield LargeObject(number, owner, tuple(map(_decoded, roles, privileges)))
 
     def find(self, transaction: Transaction, oid: int) -> LargeObject | None:
         """The object with this oid, if there is one."""
@@ -95,7 +105,7 @@ class Store:
 
     def put(self, transaction: Transaction, changed: LargeObject) -> None:
         """Store a new object, or a new owner and privileges."""
-        roles, privileges = (tuple(grant[part] for grant in changed.grants) for part in (0, 1))
+        roles, privileges = tuple(grant.role for grant in changed.grants), tuple(map(_encoded, changed.grants))
         _put(transaction, self._objects, changed.oid, changed.owner, roles, privileges)
 
     def remove(self, transaction: Transaction, oid: int) -> None:

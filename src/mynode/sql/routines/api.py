@@ -26,6 +26,7 @@ from mynode.sql.routines.operators import bind_cast as bind_cast
 from mynode.sql.routines.operators import bind_operator as bind_operator
 from mynode.sql.routines.operators import older_operator as older_operator
 from mynode.sql.routines.operators import with_implicit_casts as with_implicit_casts
+from mynode.sql.routines.owned import drop_owned as drop_owned
 from mynode.sql.routines.query_edits import with_column_names as with_column_names
 from mynode.sql.routines.queued_references import consequences_of as consequences_of
 from mynode.sql.routines.resolution import bind_call as bind_call

@@ -23,6 +23,7 @@ from mynode.base.sql_errors import (
     UndefinedTypeError,
     WrongObjectTypeError,
 )
+from mynode.relation import acl
 from mynode.relation.catalog import Catalog, new_id, put_object, with_owner
 from mynode.relation.names import TEMPORARY, is_temporary, search_path
 from mynode.relation.roles import CREATE, OWNERSHIP, USAGE
@@ -382,4 +383,4 @@ def with_new_owner(routine: Routine, name: ast.Identifier, catalog: Catalog) -> 
         raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
     if not (me.is_superuser or has_privilege(catalog, owner, schema, CREATE)):
         raise denied(schema, CREATE)
-    return replace(routine, owner=owner.id)
+    return acl.with_owner(routine, owner.id)

@@ -75,6 +75,7 @@ class GrantRole(Located):
     members: tuple[Identifier, ...]
     admin_option: bool
     position: int
+    grantor: Identifier | None = None
 
 
 class GrantedObjects(Frozen):
@@ -93,20 +94,30 @@ class GrantedObjects(Frozen):
     routines: str | None = None
 
 
+class Privilege(Frozen):
+    """`SELECT`, or `SELECT (column, ...)`. `name` is None for ALL."""
+
+    name: Identifier | None
+    columns: tuple[Identifier, ...] = ()
+
+
 class Grant(Located):
     """`GRANT privileges ON objects TO roles [WITH GRANT OPTION]`, or `REVOKE [GRANT OPTION FOR] ... FROM roles`.
 
     Attributes:
-        privileges: their names in lower case. None means ALL.
         grant_option: a GRANT also gives the grant option; a REVOKE removes only that option.
+        cascade: a REVOKE also removes the privileges that the roles have passed on.
+        grantor: the role after GRANTED BY.
     """
 
     revokes: bool
-    privileges: tuple[Identifier, ...] | None
+    privileges: tuple[Privilege, ...]
     objects: GrantedObjects
     roles: tuple[Identifier, ...]
     grant_option: bool
     position: int
+    cascade: bool = False
+    grantor: Identifier | None = None
 
 
 class DefaultPrivileges(Located):
@@ -136,6 +147,7 @@ class ChangeOwned(Located):
     roles: tuple[Identifier, ...]
     new_owner: Identifier | None
     position: int
+    cascade: bool = False
 
 
 RoleChange: TypeAlias = CreateRole | AlterRole | AlterDefaults | DropRole | GrantRole

@@ -8,7 +8,7 @@ from typing import Final
 
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.names import parse_cascade, parse_large_object, parse_table
+from mynode.sql.syntax.parser.names import parse_cascade, parse_columns, parse_large_object, parse_table
 from mynode.sql.syntax.parser.refused import WithoutEffect
 from mynode.sql.syntax.parser.settings import parse_defaults
 from mynode.sql.syntax.tokens import END, INTEGER, STRING
@@ -63,10 +63,17 @@ def parse_create_role(cursor: Cursor, position: int) -> ast.CreateRole:
     )
 
 
-def parse_alter_role(cursor: Cursor, position: int) -> ast.AlterRole | ast.AlterDefaults:
-    """`{ROLE | USER} name {[WITH] options | RENAME TO new_name | [IN DATABASE name] {SET | RESET} ...}` after ALTER."""
-    cursor.advance()
+def parse_alter_role(cursor: Cursor, position: int) -> ast.AlterRole | ast.AlterDefaults | ast.GrantRole:
+    """`{ROLE | USER} name {[WITH] options | RENAME TO new_name | [IN DATABASE name] {SET | RESET} ...}` after ALTER.
+
+    Also `GROUP name {ADD | DROP} USER member, ...`.
+    """
+    is_group = cursor.advance().value == "group"
     name = None if cursor.accept("ALL") else parse_role(cursor)
+    if is_group and name is not None and cursor.token.value in ("add", "drop"):
+        revokes = cursor.advance().value == "drop"
+        cursor.expect_word("USER")
+        return ast.GrantRole(revokes, (name,), _parse_roles(cursor), False, position)
     database = None
     if cursor.symbol == "IN" and cursor.following.value == "database":
         cursor.advance()
@@ -133,8 +140,7 @@ def parse_owned(cursor: Cursor, position: int) -> ast.ChangeOwned:
     cursor.expect_word("OWNED")
     cursor.expect("BY")
     roles = _parse_roles(cursor)
-    parse_cascade(cursor)
-    return ast.ChangeOwned(roles, None, position)
+    return ast.ChangeOwned(roles, None, position, parse_cascade(cursor))
 
 
 def parse_reassign(cursor: Cursor) -> ast.ChangeOwned:
@@ -191,33 +197,48 @@ def _parse_grant(cursor: Cursor, parse_objects: Callable[[Cursor], ast.GrantedOb
         raise WithoutEffect("GRANT" if parse_objects is _parse_objects else "ALTER DEFAULT PRIVILEGES")
     objects = parse_objects(cursor) if cursor.accept("ON") else None
     cursor.expect("FROM" if revokes else "TO")
-    roles = _parse_roles(cursor)
-    if revokes:
-        parse_cascade(cursor)
-    elif cursor.accept("WITH"):
+    roles = _parse_grantees(cursor)
+    if not revokes and cursor.accept("WITH"):
         has_option = True
         cursor.expect_word("ADMIN" if objects is None else "GRANT")
         cursor.expect_word("OPTION")
+    grantor = None
+    if cursor.token.value == "granted":
+        cursor.advance()
+        cursor.expect("BY")
+        grantor = parse_role(cursor)
+    cascade = revokes and parse_cascade(cursor)
     if objects is not None:
-        return ast.Grant(revokes, privileges, objects, roles, has_option, first.position)
-    if privileges is None:
+        return ast.Grant(revokes, privileges, objects, roles, has_option, first.position, cascade, grantor)
+    names = tuple(each.name for each in privileges if each.name is not None and not each.columns)
+    if len(names) < len(privileges):
         raise cursor.error("ON")
-    return ast.GrantRole(revokes, privileges, roles, has_option, first.position)
+    return ast.GrantRole(revokes, names, roles, has_option, first.position, grantor)
 
 
-def _parse_privileges(cursor: Cursor) -> tuple[ast.Identifier, ...] | None:
-    """A list of privileges or roles, or `ALL [PRIVILEGES]`, which returns None."""
+def _parse_grantees(cursor: Cursor) -> tuple[ast.Identifier, ...]:
+    """`[GROUP] role, ...`."""
+    roles: list[ast.Identifier] = []
+    while not roles or cursor.accept(","):
+        cursor.accept("GROUP")
+        roles.append(parse_role(cursor))
+    return tuple(roles)
+
+
+def _parse_privileges(cursor: Cursor) -> tuple[ast.Privilege, ...]:
+    """A list of privileges or roles, or `ALL [PRIVILEGES]`. A privilege can have a list of columns."""
     if cursor.accept("ALL"):
         if cursor.token.value == "privileges":
             cursor.advance()
-        return None
-    privileges = []
-    while True:
-        privileges.append(parse_role(cursor))
-        if cursor.symbol == "(":
-            raise cursor.unsupported("privileges on columns are")
-        if not cursor.accept(","):
-            return tuple(privileges)
+        return (ast.Privilege(None, _parse_columns(cursor)),)
+    privileges: list[ast.Privilege] = []
+    while not privileges or cursor.accept(","):
+        privileges.append(ast.Privilege(parse_role(cursor), _parse_columns(cursor)))
+    return tuple(privileges)
+
+
+def _parse_columns(cursor: Cursor) -> tuple[ast.Identifier, ...]:
+    return parse_columns(cursor) if cursor.symbol == "(" else ()
 
 
 def _parse_objects(cursor: Cursor) -> ast.GrantedObjects:
