@@ -750,11 +750,9 @@ def with_owner[Owned: (Table, View, Sequence, Schema, Routine)](transaction: Tra
     kind, schema = ("n", None) if isinstance(new, Schema) else ("r", new.schema)
     kind = "S" if isinstance(new, Sequence) else "f" if isinstance(new, Routine) else kind
     usual, own = new.grants, OF_KINDS[kind]
-
-    def chosen(defaults: Iterable[DefaultGrants]) -> list[Grants]:
-        return [each.grants for each in defaults if (each.creator, each.kind) == (owner.id, kind)]
-
-    everywhere, in_schema = [chosen(each) for each in _default_grants(transaction, schema)]
+    of_database, of_schema = _default_grants(transaction, schema)
+    everywhere: list[Grants] = [each.grants for each in of_database if each[:2] == (owner.id, kind)]
+    in_schema: list[Grants] = [each.grants for each in of_schema if each[:2] == (owner.id, kind)]
     if not everywhere and not in_schema:
         return replace(new, owner=owner.id)
     acl = Acl(everywhere[0] if everywhere else usual, owner.id, own)
@@ -764,13 +762,13 @@ def with_owner[Owned: (Table, View, Sequence, Schema, Routine)](transaction: Tra
     return replace(new, owner=owner.id, grants=usual if acl.equals(usual) else acl.stored())
 
 
-def _default_grants(transaction: Transaction, schema: str | None) -> tuple[Iterable[DefaultGrants], ...]:
+def _default_grants(transaction: Transaction, schema: str | None) -> tuple[list[DefaultGrants], list[DefaultGrants]]:
     """The default privileges of all creators in the transaction's database, and those in this schema."""
     known, here = roles(transaction), _database(transaction, transaction.database, "")
     record = None if schema is None else transaction.read_again(schema_record_key(schema, transaction.database))
     around = None if record is None else decode_schema(record)
-    in_schema = (*(around.default_grants if around else ()), *(old_defaults(known, schema) if schema else ()))
-    return (*here.default_grants, *old_defaults(known, None)), in_schema
+    in_schema = [*(around.default_grants if around else ()), *(old_defaults(known, schema) if schema else ())]
+    return [*here.default_grants, *old_defaults(known, None)], in_schema
 
 
 def put_role(transaction: Transaction, role: Role) -> None:

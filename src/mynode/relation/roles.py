@@ -66,6 +66,17 @@ OF_KINDS: Final = {"r": OF_TABLES, "S": OF_SEQUENCES, "n": OF_SCHEMAS, "f": EXEC
 """The privileges for each `DefaultGrants.kind`."""
 OWNERSHIP: Final = ""
 """Used instead of a privilege for actions that only the owner may take."""
+FOR_SUPERUSERS: Final = frozenset(
+    (
+        *("deadlock_timeout", "lc_messages", "max_stack_depth", "session_replication_role", "temp_file_limit"),
+        *(f"log_{name}" for name in ("duration", "error_verbosity", "lock_waits", "statement", "temp_files")),
+        *(f"log_min_{name}" for name in ("duration_statement", "error_statement", "messages")),
+        *(f"track_{name}" for name in ("activities", "counts", "io_timing")),
+    )
+)
+"""The settings that only superusers may change, as in PostgreSQL."""
+GUARDED_SETTINGS: Final = FOR_SUPERUSERS | {"role", "session_authorization"}
+"""The settings whose change needs a check of the roles."""
 
 
 class Grant(NamedTuple):

@@ -31,6 +31,7 @@ import msgpack
 
 from mynode.base.errors import MyNodeError, NodeBusyError, ProtocolViolationError, QueryMemoryError
 from mynode.base.ids import NodeId
+from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MIB
 from mynode.base.measures import Measures
 from mynode.base.pausing import in_place
@@ -45,7 +46,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, SearchPath, use_search_path, with_temporary
 from mynode.relation.references import IS_REPLICA
-from mynode.relation.roles import FIRST_IDENTITY, ROW_SECURITY, SUPERUSER, Identity, use_identity
+from mynode.relation.roles import FIRST_IDENTITY, FOR_SUPERUSERS, ROW_SECURITY, SUPERUSER, Identity, use_identity
 from mynode.session.api import ColumnInfo, Completion, TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
@@ -71,11 +72,16 @@ from mynode.session.settings import (
 )
 from mynode.session.short import Shared, short_settings
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
-from mynode.session.statistics import Statistics
+from mynode.session.statistics import RunBy, Statistics
 from mynode.session.system_settings import check_default, session_defaults
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
-from mynode.sql.binding.privileges import check_may_be_replica, check_own_rights, current_role
+from mynode.sql.binding.privileges import (
+    check_may_set,
+    check_own_rights,
+    current_role,
+    may_become_superuser,
+)
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
@@ -124,19 +130,21 @@ class SessionRegistry:
         return data
 
     def statement_rows(self) -> tuple[str, list[Row]]:
-        """The columns and rows of `pg_stat_statements`."""
-        return "query calls errors total_exec_time min_exec_time max_exec_time mean_exec_time rows", [
+        """The columns and rows of `pg_stat_statements`, with the names of roles and databases instead of oids."""
+        return "userid dbid query calls errors total_exec_time min_exec_time max_exec_time mean_exec_time rows", [
             (
-                each.text,
+                *who,
+                counts.text,
                 each.calls,
                 each.errors,
                 1000 * each.total_s,
                 1000 * each.least_s,
                 1000 * each.most_s,
-                1000 * each.total_s / max(each.calls, 1),
+                1000 * each.total_s / each.calls,
                 each.rows,
             )
-            for each in self.statistics.all()
+            for counts in self.statistics.all()
+            for who, each in counts.totals.items()
             if each.calls
         ]
 
@@ -179,6 +187,7 @@ class SessionData:
     __slots__ = (
         "__weakref__",
         "_context",
+        "_is_restored",
         "_login",
         "_others",
         "_own_names",
@@ -217,6 +226,8 @@ class SessionData:
         self.settled = self.state.settings
         """Outside a transaction: the settings from before the running statement, or its current segment."""
         self.needs_defaults = True
+        self._is_restored = False
+        """Whether the settings have come from the client, which may have put any value in them."""
         self._own_names = _NO_NAMES
         """The application's settings that were ever set. After RESET they are empty, but they still exist."""
         self.cursors = Cursors()
@@ -467,6 +478,12 @@ class SessionData:
         return self._login.login
 
     @property
+    def run_by(self) -> RunBy:
+        """The role and the database for which its statements count."""
+        effective = self.state.settings.effective
+        return effective.role or self._login.user, effective.database
+
+    @property
     def search_path(self) -> SearchPath:
         """See `Effective.search_path`. The schema of temporary tables is included."""
         path = self.state.settings.effective.search_path(self.identity.role)
@@ -518,6 +535,10 @@ class SessionData:
 
     def take_defaults(self, view: ReadView, catalog: Catalog) -> None:
         """Adopt the stored defaults for the session's user and database. `catalog` is any catalog of the view."""
+        if self._is_restored and not may_become_superuser(catalog, self.user):
+            for name in FOR_SUPERUSERS.intersection(self.state.settings.session):
+                self.use(self.state.settings.set(name, None))
+        self._is_restored = False
         defaults, settings = session_defaults(view, catalog, self._login, self.database), self.state.settings
         if defaults != settings.defaults:
             self.use(replace(settings, defaults=defaults))
@@ -554,7 +575,7 @@ class SessionData:
     def set(
         self, name: str, text: str | None, *, local: bool, catalog: Catalog | None, position: int | None = None
     ) -> str:
-        """Like SET or SET LOCAL. Returns the value as SHOW does. Only a change of the role needs the catalog."""
+        """Like SET or SET LOCAL. Returns the value as SHOW does. Only `GUARDED_SETTINGS` need the catalog."""
         if name == DATABASE:
             raise CannotChangeSettingError(f'parameter "{DATABASE}" can only be changed by SET')
         if name in (ROLE, AUTHORIZATION):
@@ -570,8 +591,8 @@ class SessionData:
         if name == AUTHORIZATION:
             settings = settings.set(ROLE, NO_ROLE if ROLE in settings.defaults and text else None, local=local)
         settings = settings.set(name, text, local=local, position=position)
-        if catalog is not None and settings.effective.is_replica and not self.state.settings.effective.is_replica:
-            check_may_be_replica(catalog)
+        if name in FOR_SUPERUSERS:
+            check_may_set(catalog or unreachable("a guarded setting comes with the catalog"), name)
         if catalog is not None and name in (ROLE, AUTHORIZATION):
             current_role(catalog, settings.effective.identity(self._login))
         self.use(settings)
@@ -635,7 +656,7 @@ class SessionData:
         elif not self.advisory.outlast_transactions:
             self.advisory.must_tell = self.advisory.is_used = True
         self.state = self.told_state = state
-        self.needs_defaults = True
+        self.needs_defaults = self._is_restored = True
 
     def prepare(self, state: SessionState) -> None:
         """Adopt this state, which has one more prepared statement. Raises `QueryMemoryError`."""

@@ -175,7 +175,7 @@ class Session:
         """Count the statement that has begun. `sqlstate` is its error code, if it failed."""
         backend, statistics = self.data.backend, self._registry.statistics
         backend.is_running, backend.took_s, backend.progress = False, seconds, None
-        statistics.add(counts or statistics.counts_of(backend.sql), seconds, rows, sqlstate)
+        statistics.add(counts or statistics.counts_of(backend.sql), self.data.run_by, seconds, rows, sqlstate)
 
     def described(self, seconds: float) -> None:
         """Like `ended`, for a statement that was only described. That is not a call."""
@@ -184,7 +184,9 @@ class Session:
 
     def count_calls(self, further: int) -> None:
         """The statement that has ended stood for so many others."""
-        self._registry.statistics.counts_of(self.data.backend.sql).calls += further
+        counts = self._registry.statistics.counts_of(self.data.backend.sql)
+        counts.calls += further
+        counts.totals_for(self.data.run_by).calls += further
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
         """The last statement, with parameters instead of literals, and its plan if it can still be planned."""

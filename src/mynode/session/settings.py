@@ -38,7 +38,7 @@ from mynode.base.versions import POSTGRESQL_VERSION_NUMBER, SERVER_VERSION
 from mynode.relation.catalog import FIRST_NAME
 from mynode.relation.names import DEFAULT_PATH, SearchPath, read_path
 from mynode.relation.notifications import Channel
-from mynode.relation.roles import FIRST_IDENTITY, SUPERUSER, Identity
+from mynode.relation.roles import FIRST_IDENTITY, FOR_SUPERUSERS, SUPERUSER, Identity
 from mynode.session.api import ColumnInfo, Notice, Row
 from mynode.session.setting_values import (
     DURATION,
@@ -278,6 +278,12 @@ class Effective:
         """The schemas in which the session's statements look up names, given the current role."""
         return read_path(self.changed.get(SEARCH_PATH, DEFAULT_PATH), role)
 
+    @cached_property
+    def role(self) -> str | None:
+        """The current role, unless it is the user who has logged in."""
+        role = self.changed.get(ROLE, NO_ROLE)
+        return self.changed.get(AUTHORIZATION) if role == NO_ROLE else role
+
     def identity(self, login: Identity) -> Identity:
         """The identity under which statements run: `login`, as changed by SET ROLE and SET SESSION AUTHORIZATION."""
         user = self.changed.get(AUTHORIZATION)
@@ -390,6 +396,7 @@ def described(name: str, text: str, settings: Settings) -> Row:
     elif read in (read_real, read_fraction):
         kind = "real"
     context = "user" if read is not None else "sighup" if name == HISTORY_RETENTION else "internal"
+    context = "superuser" if name in FOR_SUPERUSERS else context
     is_set = name in settings.session or name in settings.local
     source = "session" if is_set else "override" if name in settings.defaults else "default"
     return SPELLINGS.get(name, name), *values, setting.description, context, source, kind, *more, False

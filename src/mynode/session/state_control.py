@@ -14,18 +14,16 @@ from mynode.base.sql_errors import (
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.databases import find_database
+from mynode.relation.roles import FOR_SUPERUSERS, GUARDED_SETTINGS
 from mynode.session.api import ColumnInfo, Completion, Notice, Row, StatementRequest
 from mynode.session.autocommit import Autocommit
 from mynode.session.effects import OpenFreshView
 from mynode.session.runner import Runner
 from mynode.session.settings import (
-    AUTHORIZATION,
     DATABASE,
     HISTORY_RETENTION,
     ISOLATION,
     READ_ONLY,
-    REPLICATION_ROLE,
-    ROLE,
     TRACE,
     read_value,
     shown,
@@ -161,11 +159,8 @@ class StateControl:
         if name == DATABASE:
             yield from self._enter_database(text)
         else:
-            catalog = (
-                (yield from self._catalog())
-                if name in (ROLE, AUTHORIZATION, REPLICATION_ROLE) and values is not None
-                else None
-            )
+            is_guarded = name in (FOR_SUPERUSERS if values is None else GUARDED_SETTINGS)
+            catalog = (yield from self._catalog()) if is_guarded else None
             data.set(name, text, local=control.local, catalog=catalog, position=control.position)
         if request.at_start:
             data.use(replace(data.state.settings, initial=data.state.settings.session))

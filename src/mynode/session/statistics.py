@@ -12,9 +12,9 @@ The names of savepoints are replaced too, since frameworks invent a new one each
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from math import inf
-from typing import Final
+from typing import Final, TypeAlias
 
 from mynode.base.limits import LONG_TEXT_CHARS
 from mynode.base.measures import KINDS, Measures
@@ -22,11 +22,27 @@ from mynode.base.recently_used import RecentlyUsed
 from mynode.sql.syntax.masking import without_literals
 from mynode.sql.syntax.shapes import shape_of
 
+RunBy: TypeAlias = tuple[str, str]
+"""The names of a role and a database."""
 STATEMENTS_KEPT: Final = 5_000
+_MOST_TOTALS: Final = 64
+"""If more roles and databases run one statement, the totals with the fewest calls are forgotten."""
 _MOST_DETOURS: Final = 256
 _SOON_CALLS: Final = 32
 _WORD_CHARS: Final = 20
 _SAVEPOINT: Final = re.compile(r'((?:RELEASE |ROLLBACK TO )?SAVEPOINT) (?:"\w+"|\w+);?', re.IGNORECASE)
+
+
+@dataclass(slots=True)
+class Totals:
+    """One row of `pg_stat_statements`."""
+
+    calls: int = 0
+    errors: int = 0
+    rows: int = 0
+    total_s: float = 0.0
+    least_s: float = inf
+    most_s: float = 0.0
 
 
 @dataclass(slots=True, eq=False)
@@ -37,11 +53,8 @@ class StatementCounts:
     word: str
     kind: str
     calls: int = 0
-    errors: int = 0
-    rows: int = 0
     total_s: float = 0.0
-    least_s: float = inf
-    most_s: float = 0.0
+    totals: dict[RunBy, Totals] = field(default_factory=dict)
     detours: int = 1
     """How many more runs are alone, before a batch (`session.short`) is tried again."""
     penalty: int = 0
@@ -52,6 +65,14 @@ class StatementCounts:
     """For a query that calls VOLATILE routines: how many of its last runs have written in a batch."""
     needs_session: bool = False
     """Whether it cannot run together with others of its pipeline (`session.together`)."""
+
+    def totals_for(self, by: RunBy) -> Totals:
+        """The totals of one role in one database."""
+        if by not in self.totals:
+            if len(self.totals) >= _MOST_TOTALS:
+                del self.totals[min(self.totals, key=lambda other: self.totals[other].calls)]
+            self.totals[by] = Totals()
+        return self.totals[by]
 
     def has_failed(self) -> None:
         """The shortcut has failed. Only failures that follow each other closely cause detours, twice as many each time.
@@ -89,17 +110,20 @@ class Statistics:
         """Like `counts_of`, but None if no similar statement has run."""
         return self._known.get(sql) or self._known.get(_key_of(sql))
 
-    def add(self, counts: StatementCounts, seconds: float, rows: int, sqlstate: str | None) -> None:
+    def add(self, counts: StatementCounts, by: RunBy, seconds: float, rows: int, sqlstate: str | None) -> None:
         """Count a statement that has ended. `sqlstate` is its error code, if it failed."""
         counts.calls += 1
-        if rows > 0:
-            counts.rows += rows
         counts.total_s += seconds
-        if not counts.least_s <= seconds <= counts.most_s:
-            counts.least_s, counts.most_s = min(counts.least_s, seconds), max(counts.most_s, seconds)
+        totals = counts.totals.get(by) or counts.totals_for(by)
+        totals.calls += 1
+        if rows > 0:
+            totals.rows += rows
+        totals.total_s += seconds
+        if not totals.least_s <= seconds <= totals.most_s:
+            totals.least_s, totals.most_s = min(totals.least_s, seconds), max(totals.most_s, seconds)
         self._measures.statements[counts.kind].add(seconds)
         if sqlstate is not None:
-            counts.errors += 1
+            totals.errors += 1
             self._measures.errors[counts.kind, sqlstate] += 1
 
     def all(self) -> list[StatementCounts]:

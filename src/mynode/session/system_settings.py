@@ -36,12 +36,13 @@ from mynode.session.settings import (
     ISOLATION,
     NO_ROLE,
     READ_ONLY,
+    REPLICATION_ROLE,
     ROLE,
     read_value,
     text_of,
 )
 from mynode.session.steps import Steps, Write, WriteResult, encode_result, propose_command
-from mynode.sql.binding.privileges import current_role, database_named
+from mynode.sql.binding.privileges import check_may_set, current_role, database_named
 from mynode.sql.syntax import ast
 from mynode.upgrade.isolation_levels import confirm_levels
 
@@ -87,6 +88,8 @@ def alter_system(transaction: Transaction, change: ast.AlterSystem, catalog: Cat
     if name is not None:
         text = text_of(name, change.values)
         check_default(name, text, catalog)
+    if name == REPLICATION_ROLE:  # Operators may change the others.
+        check_may_set(catalog, name)
     if name in (None, DEFAULT_ISOLATION):
         confirm_levels(transaction)
     change_default(transaction, SYSTEM, name, text)

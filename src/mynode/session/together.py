@@ -79,7 +79,7 @@ class Together:
         data.last_numbers = self._numbers.last
         for member, result in zip(self._members[1:], results[1:], strict=True):
             member.counts.calls += 1
-            member.counts.rows += result.completion.rows_affected
+            member.counts.totals_for(self._runner.data.run_by).rows += result.completion.rows_affected
         return results
 
     def _member(self, request: StatementRequest, statistics: Statistics) -> _Member | None:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from contextvars import copy_context
+from dataclasses import replace
 
 import pytest
 
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidParameterValueError, UndefinedObjectError
+from mynode.session.settings import Settings
+from mynode.session.state import SessionState
 from tests.support.sql_sessions import LocalSession, SessionDatabase
 
 
@@ -133,3 +136,37 @@ def test_connect_counts_for_the_user_that_logged_in(database: SessionDatabase, e
     administer(database, "GRANT CONNECT ON DATABASE mynode TO eve")
     eve.execute("SET ROLE anon")
     assert eve.execute("SELECT current_user") == [("anon",)]
+
+
+def test_a_role_sees_only_the_texts_of_its_own_statements(database: SessionDatabase, eve: LocalSession) -> None:
+    def count(session: LocalSession, sql: str) -> None:
+        session.execute(sql)
+        session.session.ended(0.1, 1, None)
+
+    administer(database, "CREATE ROLE anon ROLE eve")
+    for session, sql in (
+        (database.session(), "SELECT 1 AS plans"),
+        (database.session(), "SELECT 1"),
+        (eve, "SELECT 2"),
+    ):
+        count(session, sql)
+    query = "SELECT userid::regrole::text, query, calls FROM pg_stat_statements ORDER BY 1, 2"
+    hidden = ("mynode", "<insufficient privilege>", 1)
+    assert eve.execute(query) == [("eve", "SELECT $1", 1), hidden, hidden]
+    eve.execute("SET ROLE anon")
+    assert {text for _, text, _ in eve.execute(query)} == {hidden[1]}
+    assert eve.execute("SELECT DISTINCT query FROM pg_stat_activity") == [(hidden[1],)]
+    administer(database, "GRANT pg_read_all_stats TO anon")
+    assert ("mynode", "SELECT $1 AS plans", 1) in eve.execute(query)
+
+
+@pytest.mark.parametrize(("user", "limit"), [("eve", "32GB"), ("mynode", "-1")])
+def test_a_state_from_the_client_lifts_no_limit(database: SessionDatabase, user: str, limit: str) -> None:
+    session = database.session(user=user)
+    session.session.data.restore(SessionState(Settings({"temp_file_limit": "-1", "app.a": "b"})).encoded())
+    assert session.execute("SELECT current_setting('temp_file_limit'), current_setting('app.a')") == [(limit, "b")]
+
+
+def test_a_start_up_option_lifts_no_limit(eve: LocalSession) -> None:
+    request = replace(eve.request("SET temp_file_limit = '-1'"), at_start=True)
+    assert [reply.error.sqlstate for reply in eve.replies(eve.session.execute(request))] == ["42501"]

@@ -27,6 +27,7 @@ from mynode.relation.roles import (
     DELETE,
     EXECUTE,
     FIRST_IDENTITY,
+    FOR_SUPERUSERS,
     INSERT,
     OF_DATABASES,
     OF_SCHEMAS,
@@ -294,6 +295,18 @@ def check_own_rights(setting: str) -> None:
     if (who := identity()).login_id == DEFINER:
         where = "security-definer function" if who.restriction is None else "security-restricted operation"
         raise InsufficientPrivilegeError(f'cannot set parameter "{setting}" within {where}')
+
+
+def check_may_set(catalog: Catalog, name: str) -> None:
+    """Raises `InsufficientPrivilegeError` if the setting is one of `FOR_SUPERUSERS`, and the current role is none."""
+    if name in FOR_SUPERUSERS and not current_role(catalog).is_superuser:
+        raise InsufficientPrivilegeError(f'permission denied to set parameter "{name}"')
+
+
+def may_become_superuser(catalog: Catalog, user: str) -> bool:
+    """Whether this user is a superuser, or can SET ROLE to one."""
+    ids = _reached(catalog, catalog.roles[user], by_set_role=True) if user in catalog.roles else frozenset()
+    return any(role.is_superuser and role.id in ids for role in catalog.roles.values())
 
 
 def check_may_be_replica(catalog: Catalog) -> None:

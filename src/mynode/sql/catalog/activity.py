@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
+from functools import cache, partial
 from typing import Final
 
+from mynode.base.pausing import with_pauses
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID
 from mynode.sql.functions.backends import BackendContext, address_of, may_inspect
@@ -40,6 +42,15 @@ def _activity(context: BackendContext) -> Iterator[Row]:
             wait = events.get(row.pid, ("IPC", "LockGrant"))
         details = (row.query, address_of(row.client_addr), *times, *wait, row.state, "client backend")
         yield (*names, row.application_name, *(details if may_inspect(catalog, row.usename) else _HIDDEN))
+
+
+def with_visible_texts(rows: Iterable[Row], catalog: Catalog) -> Iterator[Row]:
+    """The rows of `pg_stat_statements`, given rows that begin with a role's name, a database's name and a text."""
+    is_visible = cache(partial(may_inspect, catalog))
+    for user, database, text, *numbers in with_pauses(rows):
+        role = catalog.roles.get(str(user))
+        shown = text if is_visible(str(user)) else _HIDDEN[0]
+        yield None if role is None else role.id, database_oid(catalog, str(database)), shown, *numbers
 
 
 def _locks(context: BackendContext) -> Iterator[Row]:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import UndefinedTableError
+from mynode.relation.catalog import Catalog
 from mynode.relation.names import full_path, schema_of
 from mynode.relation.roles import SELECT, identity
 from mynode.sql import plan
@@ -26,7 +27,7 @@ from mynode.sql.binding.privileges import PRIVATE_TABLES
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog.access_tables import ACCESS_TABLES, OF_CURRENT_ROLE
-from mynode.sql.catalog.activity import ACTIVITY_TABLES
+from mynode.sql.catalog.activity import ACTIVITY_TABLES, with_visible_texts
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.objects import CatalogObjects
@@ -167,7 +168,7 @@ def _finder(name: str, ordinal: int) -> Callable[[Owners, Value], list[Owner] | 
     return filling.by.get(system_tables()[name].columns[ordinal].name) if filling and filling.by else None
 
 
-def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> list[Row]:
+def live_rows(name: str, settings: SessionSettings | None, now: datetime, catalog: Catalog) -> list[Row]:
     """The rows of one of the `LIVE_TABLES`, except `VALUES_TABLE` and the `CLUSTER_TABLES`."""
     if name == _ZONES_TABLE:
         return list(completed(name, "name abbrev utc_offset is_dst", _zones(now)))
@@ -178,7 +179,7 @@ def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> lis
         columns, rows = settings.listed()
     else:
         columns, rows = settings.statement_rows(name)
-    return list(completed(name, columns, rows))
+    return list(completed(name, columns, with_visible_texts(rows, catalog) if name == STATEMENTS_TABLE else rows))
 
 
 def _zones(now: datetime) -> Iterator[Row]:

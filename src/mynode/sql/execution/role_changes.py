@@ -29,11 +29,22 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.acl import roles_in
 from mynode.relation.catalog import Catalog, drop_role, mark_changed, new_role_id, put_role
 from mynode.relation.defaults import EVERY_DATABASE, Scope, change_default, drop_defaults
-from mynode.relation.roles import ALWAYS, EVERYBODY, OWNERSHIP, SUPERUSER_ID, Membership, Role, identity, reached
+from mynode.relation.roles import (
+    ALWAYS,
+    EVERYBODY,
+    FOR_SUPERUSERS,
+    OWNERSHIP,
+    SUPERUSER_ID,
+    Membership,
+    Role,
+    identity,
+    reached,
+)
 from mynode.relation.schema import Database, Schema
 from mynode.sql.binding.late import large_objects
 from mynode.sql.binding.privileges import (
     KINDS,
+    check_may_set,
     current_role,
     database_named,
     denied,
@@ -138,8 +149,12 @@ class _RoleChange:
             settings = settings_of(self._context)
             text = settings.get(name) if statement.from_current else settings.text_of(name, statement.values)
             settings.check_default(name, text, self.catalog)
+            check_may_set(self.catalog, name)
         scope = Scope(EVERYBODY if role is None else role.id, EVERY_DATABASE if database is None else database.id)
         change_default(self._transaction, scope, name, text)
+        for kept, value in self.catalog.defaults.get(scope, {}).items() if name is None else ():
+            if kept in FOR_SUPERUSERS and not self.me.is_superuser:  # RESET ALL removes only what RESET could.
+                change_default(self._transaction, scope, kept, value)
         mark_changed(self._transaction)
         return Completion(f"ALTER {statement.kind}", -1)
 

@@ -116,10 +116,9 @@ class BackendContext(Protocol):
 
 def may_inspect(catalog: Catalog, user: str, predefined: int = READ_ALL_STATS) -> bool:
     """Whether the current role may see the statements of this user's sessions, or has the `predefined` role."""
-    who, roles = identity(), catalog.roles
-    role = roles.get(who.role)
-    if role is None or user == who.login:
-        return user == who.login
+    roles = (catalog.present or catalog).roles
+    if (role := roles.get(identity().role)) is None:
+        return False
     has = reached(roles, role)
     return (
         role.is_superuser
@@ -130,10 +129,10 @@ def may_inspect(catalog: Catalog, user: str, predefined: int = READ_ALL_STATS) -
 
 def _check_may_signal(catalog: Catalog, user: str, *, terminates: bool) -> None:
     """As in PostgreSQL. Operators count as `pg_signal_backend`, and may also cancel a superuser's statement."""
-    roles, who = catalog.roles, identity()
-    role, target = roles.get(who.role), roles.get(user)
+    roles = (catalog.present or catalog).roles
+    role, target = roles.get(identity().role), roles.get(user)
     what = "whose process is being terminated" if terminates else "whose query is being canceled"
-    if target is not None and target.is_superuser and user != who.login and not (role and role.is_superuser):
+    if target is not None and target.is_superuser and not (role and role.is_superuser):
         if terminates or role is None or roles[OPERATOR].id not in reached(roles, role):
             what = "terminate superuser process" if terminates else "cancel superuser query"
             raise InsufficientPrivilegeError(f"must be a superuser to {what}")

@@ -20,7 +20,7 @@ from mynode.base.sql_errors import (
 from mynode.base.versions import SERVER_VERSION
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import FIRST_NAME, Catalog
-from mynode.relation.roles import OPERATOR, identity
+from mynode.relation.roles import GUARDED_SETTINGS, OPERATOR, identity
 from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
@@ -228,7 +228,7 @@ def _set_config(context: SystemContext, name: str | None, text: str | None, is_l
     if name is None:
         raise NullValueNotAllowedError("SET requires parameter name")
     name = _known_length(name)
-    catalog = context.catalog() if name in ("role", "session_authorization", "session_replication_role") else None
+    catalog = context.catalog() if name in GUARDED_SETTINGS else None
     context.forget_results()
     context.kept[HAS_SET] = True
     value = settings_of(context).set(name, text, local=bool(is_local), catalog=catalog)

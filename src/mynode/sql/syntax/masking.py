@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator, Sequence
+from itertools import pairwise, takewhile
 from typing import Final
 
 from mynode.base.limits import LONG_TEXT_CHARS
 from mynode.base.sql_errors import SqlError
 from mynode.sql.syntax.slots import WORDS, may_have_slots
-from mynode.sql.syntax.tokens import BYTES, DECIMAL, INTEGER, PARAMETER, STRING, tokenize
+from mynode.sql.syntax.tokens import BITS, BYTES, DECIMAL, END, INTEGER, PARAMETER, STRING, Token, tokenize
 
-_LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES))
+_LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES, BITS))
 _FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
 _MANY_CHARS: Final = 500
 _PLAIN_LITERAL: Final = re.compile(
@@ -26,6 +28,7 @@ _PARAMETER: Final = re.compile(r"\$([0-9]++)")
 def without_literals(text: str) -> str:
     """The text with parameters instead of literals, without comments, and with single spaces. It has no secrets.
 
+    The value of a setting can be a bare word, so it counts as one literal up to the end of the text.
     A text that cannot be tokenized, or is very long, is cut to its first word.
     """
     return (_MANY_CHARS < len(text) <= LONG_TEXT_CHARS and _of_plain_insert(text)) or _of_tokens(text)
@@ -41,19 +44,52 @@ def _of_tokens(text: str) -> str:
     number = max((int(token.value or 0) for token in tokens if token.symbol == PARAMETER), default=0)
     pieces: list[str] = []
     end, before_slots = 1, ("(", ",", "=", "THEN", "then") if may_have_slots(text.lower()) else ()
+    value = _start_of_setting(tokens)
     for token in tokens:
         is_word = bool(pieces) and pieces[-1] in before_slots and token.text.lower() in WORDS
         if pieces and token.position > end:
             pieces.append(" ")
+        if token is value:
+            return "".join(pieces) + f"${number + 1}"
         end = token.position + len(token.text)
         if token.symbol in _LITERALS or token.text == "?" or is_word:
             number += 1
             pieces.append(f"${number}")
         else:
             pieces.append(token.text)
-            if token.value == "password" and tokens[1].value in ("role", "user", "group"):
+            if token.value == "password" and _is_about_role(tokens):
                 return "".join(pieces) + " …"  # A misquoted password would not be recognized as a literal.
     return "".join(pieces).strip().rstrip(";")
+
+
+def _is_about_role(tokens: Sequence[Token]) -> bool:
+    pairs = pairwise(token.value for token in tokens)
+    return any(verb in ("create", "alter") and kind in ("role", "user", "group") for verb, kind in pairs)
+
+
+def _start_of_setting(tokens: Sequence[Token]) -> Token | None:
+    """The first token of the value in `SET [LOCAL] name {= | TO} value`, also in ALTER ROLE or in a function."""
+    for at, token in enumerate(tokens):
+        if token.symbol != "SET" or any(each.symbol == "UPDATE" for each in _since_semicolon(tokens[:at])):
+            continue
+        rest = iter(tokens[at + 1 :])
+        name, after, is_custom = next(rest, None), next(rest, None), False
+        if name is not None and name.value in ("local", "session") and after is not None and after.symbol != ".":
+            name, after = after, next(rest, None)
+        while after is not None and after.symbol == ".":
+            name, after, is_custom = next(rest, None), next(rest, None), True
+        if after is not None and (after.symbol == "TO" or after.text == "="):
+            after = next(rest, None)
+        elif not is_custom:  # Without the equals sign it is a mistake, but it still has the value.
+            continue
+        is_default = after is not None and after.symbol == "DEFAULT" and next(rest, after).symbol in (END, ";")
+        if after is not None and after.symbol != END and not is_default:
+            return after
+    return None
+
+
+def _since_semicolon(tokens: Sequence[Token]) -> Iterator[Token]:
+    return takewhile(lambda token: token.symbol != ";", reversed(tokens))
 
 
 def _of_plain_insert(text: str) -> str:
