@@ -134,6 +134,7 @@ class Role:
         password: a verifier; see `base.security.scram`.
         valid_until: the time from which the password is not accepted, in ISO 8601 with the time zone.
         inherits: it has the privileges of the roles it is a member of. Otherwise, it must use SET ROLE.
+        connection_limit: how many sessions it may have; -1 for any number.
         defaults: set by ALTER DEFAULT PRIVILEGES in an older release, or while one of its nodes remains.
     """
 
@@ -149,6 +150,7 @@ class Role:
     member_of: tuple[Membership, ...] = ()
     defaults: tuple[OldDefaultGrants, ...] = ()
     bypasses_policies: bool = False
+    connection_limit: int = -1
 
 
 READ_ALL_SETTINGS, READ_ALL_STATS, SIGNAL_BACKEND, READ_ALL_DATA, WRITE_ALL_DATA = 3_374, 3_375, 4_200, 6_181, 6_182
@@ -172,6 +174,8 @@ def encode_role(role: Role) -> bytes:
     usual = Role(role.id, role.name)
     values = {field.name: getattr(role, field.name) for field in fields(role)}
     changed = {name: value for name, value in values.items() if name in _NAMES or value != getattr(usual, name)}
+    if "connection_limit" in changed:
+        changed["connections"] = changed.pop("connection_limit")
     encoded: bytes = msgpack.packb(changed)
     return encoded
 
@@ -182,7 +186,7 @@ _NAMES: Final = ("id", "name")
 def decode_role(record: bytes) -> Role:
     """The role of a record."""
     found = msgpack.unpackb(record, use_list=False)
-    found.pop("connection_limit", None)  # Older versions stored it, but never enforced it.
+    found["connection_limit"] = found.pop("connections", -1)  # Older versions stored a limit that had no effect.
     found["member_of"] = tuple(Membership(*each) for each in found.get("member_of", ()))
     found["defaults"] = tuple(
         OldDefaultGrants(kind, schema, tuple(Grant(*grant) for grant in grants))

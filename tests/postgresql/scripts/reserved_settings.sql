@@ -43,3 +43,13 @@ RESET ROLE
 ALTER ROLE limited RESET ALL
 SELECT rolconfig FROM pg_roles WHERE rolname = 'limited'
 --> [NULL]
+
+-- Nor can a role lift its own limit of connections.
+ALTER ROLE limited CONNECTION LIMIT 3
+ALTER ROLE limited CONNECTION LIMIT -2
+--> ERROR 22023
+SET ROLE limited
+ALTER ROLE limited CONNECTION LIMIT -1
+--> ERROR 42501
+SELECT rolconnlimit FROM pg_roles WHERE rolname = 'limited'
+--> [3]

@@ -74,7 +74,7 @@ def _role_rows(objects: CatalogObjects) -> Iterator[Row]:
             role.creates_databases,
             role.can_login,
             role.is_superuser,
-            -1,
+            role.connection_limit,
             role.is_superuser or role.bypasses_policies,
             _until(role),
             role.id,
@@ -242,7 +242,10 @@ _ROLE: Final = "rolsuper rolinherit rolcreaterole rolcreatedb rolcanlogin rolrep
 _USER: Final = "usename usesysid usecreatedb usesuper userepl usebypassrls valuntil useconfig passwd"
 
 ACCESS_TABLES: Final[Mapping[str, Filling]] = {
-    "pg_catalog.pg_roles": Filling(f"rolname {_ROLE} rolvaliduntil oid rolconfig", _role_rows),
+    "pg_catalog.pg_roles": Filling(
+        f"rolname {_ROLE} rolvaliduntil oid rolconfig rolpassword",
+        lambda objects: ((*row, _HIDDEN) for row in _role_rows(objects)),
+    ),
     "pg_catalog.pg_authid": Filling(
         f"rolname {_ROLE} rolvaliduntil oid rolpassword",
         lambda objects: ((*row[:-1], _verifier(row, objects)) for row in _role_rows(objects)),

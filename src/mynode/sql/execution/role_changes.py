@@ -58,6 +58,7 @@ from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.datetime_texts import parse_timestamptz
+from mynode.values.types import MAX_INTEGER
 
 _RESERVED: Final = frozenset({"public", "none", "current_user", "current_role", "session_user"})
 _NEVER: Final = "infinity"
@@ -222,6 +223,8 @@ class _RoleChange:
                 )
         if role.id == SUPERUSER_ID and not (given.get("is_superuser", True) and given.get("can_login", True)):
             self._check_not_required(role, "restrict")
+        if not -1 <= given.get("connection_limit", -1) <= MAX_INTEGER:
+            raise InvalidParameterValueError(f"invalid connection limit: {given['connection_limit']}")
         password = given.get("password")
         if isinstance(password, str):
             given["password"] = self._verifier(password)

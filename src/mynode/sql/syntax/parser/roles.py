@@ -116,9 +116,8 @@ def _parse_options(
         elif word == "connection":
             cursor.advance()
             cursor.expect("LIMIT")
-            if not cursor.accept("-"):  # -1 means no limit
-                raise cursor.unsupported("CONNECTION LIMIT is")
-            cursor.expect(INTEGER)
+            sign = -1 if cursor.accept("-") else 1
+            options["connection_limit"] = sign * int(cursor.expect(INTEGER).value)
         elif word in ("in", "role", "user", "admin") and lists is not None:
             cursor.advance()
             if word == "in":
