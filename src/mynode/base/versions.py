@@ -7,6 +7,7 @@
 | 3      | f7b6e3a | locks, batches, staged transactions, collections of garbage, most kinds of catalog records   |
 | 4      | 0.4.0   | the cluster version                                                                          |
 |        |         | the lock messages `TablesLocked` and `Probe`                                                 |
+|        |         | grantors, owners and columns in lists of privileges (`relation.acl`)                         |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, and writes the format
 that `mvcc.cluster_version` names.
