@@ -18,7 +18,6 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Iterator
-from dataclasses import replace
 from typing import Final, Protocol, TypeAlias
 
 from mynode.base.sql_errors import DependentObjectsError, InvalidGrantError
@@ -76,12 +75,12 @@ def roles_in(grants: Grants) -> set[int]:
     return {role for grant in grants for role in (grant.role, grant.grantor)} - {OWNER, EVERYBODY}
 
 
-def with_owner[T: Owned](on: T, owner: int) -> T:
-    """The object after OWNER TO. What the new owner had been given, or had given, merges with the old owner's."""
+def for_new_owner(on: Owned, owner: int) -> Grants:
+    """The list after OWNER TO. What the new owner had been given, or had given, merges with the old owner's."""
     grants = Acl(on.grants, owner, "".join(PRIVILEGES)).stored() if owner in roles_in(on.grants) else on.grants
     if not lists_owner(on.grants):
         grants = tuple(grant for grant in grants if grant.role != OWNER or grant.column is not None)
-    return replace(on, owner=owner, grants=grants)  # type: ignore[type-var]
+    return grants
 
 
 def without_roles(on: Owned, own: str, roles: set[int], has_rights: HasRights) -> Grants:

@@ -184,9 +184,7 @@ class Session:
 
     def count_calls(self, further: int) -> None:
         """The statement that has ended stood for so many others."""
-        counts = self._registry.statistics.counts_of(self.data.backend.sql)
-        counts.calls += further
-        counts.totals_for(self.data.run_by).calls += further
+        self._registry.statistics.counts_of(self.data.backend.sql).add_untimed(self.data.run_by, further, 0)
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
         """The last statement, with parameters instead of literals, and its plan if it can still be planned."""

@@ -74,6 +74,13 @@ class StatementCounts:
             self.totals[by] = Totals()
         return self.totals[by]
 
+    def add_untimed(self, by: RunBy, calls: int, rows: int) -> None:
+        """Count runs whose time counts for the statement with which they ran."""
+        totals = self.totals_for(by)
+        self.calls += calls
+        totals.calls += calls
+        totals.rows += rows
+
     def has_failed(self) -> None:
         """The shortcut has failed. Only failures that follow each other closely cause detours, twice as many each time.
 

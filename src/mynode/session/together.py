@@ -78,8 +78,7 @@ class Together:
                 self._numbers.give_back()
         data.last_numbers = self._numbers.last
         for member, result in zip(self._members[1:], results[1:], strict=True):
-            member.counts.calls += 1
-            member.counts.totals_for(self._runner.data.run_by).rows += result.completion.rows_affected
+            member.counts.add_untimed(data.run_by, 1, result.completion.rows_affected)
         return results
 
     def _member(self, request: StatementRequest, statistics: Statistics) -> _Member | None:

@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
     InvalidSchemaNameError,
     UndefinedTableError,
 )
-from mynode.relation.acl import Acl, Grants, roles_in, with_owner, without_roles
+from mynode.relation.acl import Acl, Grants, for_new_owner, roles_in, without_roles
 from mynode.relation.catalog import mark_access_changed, put_additions, put_object
 from mynode.relation.databases import move_old_defaults
 from mynode.relation.names import name_of
@@ -173,7 +173,7 @@ class _AccessChange:
         where = self._catalog.schemas[on.schema] if isinstance(on, (Table, View, Sequence)) else self._catalog.here
         self._check_new_owner(owner, where)
         for each in (on, *(self._catalog.owned_by([on.key]) if isinstance(on, Table) else ())):
-            self._put(with_owner(each, owner.id))
+            self._put(replace(each, owner=owner.id, grants=for_new_owner(each, owner.id)))
 
     def _give_type(self, name: ast.TableName, owner: Role, *, only_domain: bool) -> None:
         use_types(self._catalog)
@@ -198,7 +198,8 @@ class _AccessChange:
             large_objects.change_owned(self._context, old, new)
         for on in self._everything():
             counted = access_of(on, self._catalog) if isinstance(on, Sequence) else on
-            changed = with_owner(on, new) if not old.isdisjoint((on.owner, counted.owner)) else on
+            is_given = not old.isdisjoint((on.owner, counted.owner))
+            changed = replace(on, owner=new, grants=for_new_owner(on, new)) if is_given else on
             if isinstance(changed, Schema):
                 types = tuple(replace(type_, owner=new) if type_.owner in old else type_ for type_ in changed.types)
                 changed = replace(changed, types=types)

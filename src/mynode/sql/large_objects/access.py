@@ -10,7 +10,7 @@ from mynode.mvcc.cluster_version import require_newest
 from mynode.mvcc.history import HistoricView
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.acl import roles_in, with_owner, without_roles
+from mynode.relation.acl import for_new_owner, roles_in, without_roles
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import FIRST_IDENTITY, OF_LARGE_OBJECTS, OWNERSHIP, Role, identity
 from mynode.sql import plan
@@ -90,7 +90,7 @@ def change_owner(context: ExecutionContext, name: str, owner: Role) -> None:
     (store, found), catalog = _named(context, name, OWNERSHIP), catalog_of(context)
     if not is_member(catalog, current_role(catalog), owner, by_set_role=True):
         raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
-    store.put(context.transaction, with_owner(found, owner.id))
+    store.put(context.transaction, replace(found, owner=owner.id, grants=for_new_owner(found, owner.id)))
 
 
 def change_owned(context: ExecutionContext, roles: Set[int], new_owner: int | None) -> None:
@@ -103,7 +103,7 @@ def change_owned(context: ExecutionContext, roles: Set[int], new_owner: int | No
         if found.owner in roles and new_owner is None:
             store.remove(transaction, found.oid)
         elif found.owner in roles and new_owner is not None:
-            store.put(transaction, with_owner(found, new_owner))
+            store.put(transaction, replace(found, owner=new_owner, grants=for_new_owner(found, new_owner)))
         elif new_owner is None and not roles.isdisjoint(roles_in(found.grants)):
             require_newest(transaction)
             kept = without_roles(found, OF_LARGE_OBJECTS, set(roles), rights_among(catalog_of(context)))

@@ -383,4 +383,4 @@ def with_new_owner(routine: Routine, name: ast.Identifier, catalog: Catalog) -> 
         raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
     if not (me.is_superuser or has_privilege(catalog, owner, schema, CREATE)):
         raise denied(schema, CREATE)
-    return acl.with_owner(routine, owner.id)
+    return replace(routine, owner=owner.id, grants=acl.for_new_owner(routine, owner.id))
