@@ -459,8 +459,12 @@ def to_name(text: str) -> str:
 
 
 def to_char_byte(text: str) -> str:
-    """A text as a `"char"`: its first character."""
-    return text[:1]
+    """A text as a `"char"`: its first character, or the one that a backslash and three octal digits stand for."""
+    if len(text) != 4 or text[0] != "\\" or text[1:].strip("01234567"):
+        return text[:1]
+    if not (character := chr(int(text[1:], 8))).isascii():
+        raise FeatureNotSupportedError(f'the byte {text} is not supported in a "char"', hint="Use bytea or smallint.")
+    return character.strip("\0")
 
 
 def _parse_uuid(text: str) -> uuid.UUID | None:

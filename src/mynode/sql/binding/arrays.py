@@ -141,6 +141,8 @@ def compared_with_array(
     if function.result is not BOOLEAN:
         raise UndefinedFunctionError("op ANY/ALL (array) requires operator to yield boolean", position=node.position)
     wanted = _array_for(function.parameters[1], node)
+    if sample.type is NAME:
+        array = calls.coerced(array, _array_for(NAME, node), CastLevel.IMPLICIT, node.position)
     left = calls.coerced(left, function.parameters[0], CastLevel.IMPLICIT, node.position)
     array = calls.coerced(array, wanted, CastLevel.IMPLICIT, node.position)
     if isinstance(array, Constant) and isinstance(array.value, tuple) and symbol == ("<>" if with_all else "="):

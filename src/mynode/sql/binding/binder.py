@@ -716,6 +716,8 @@ class Binder:
         """
         if not _may_be_routine(node):
             return None
+        if node.name in _CASTS and not node.schema and list(map(type, node.arguments)) == [ast.StringLiteral]:
+            return None  # `int4('1')` is a constant.
         if id(node) not in self._ids.kinds_of_calls:
             rivals = is_aggregate(node.name) or node.name in _SPECIAL_CALLS
             kind = routines.kind_of_call(node, partial(self._on_trial, node), has_rivals=rivals)

@@ -128,7 +128,7 @@ def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positio
     if parts[0].type is BPCHAR and (parts[2:] or can_match_spaces(parts[1])):
         calls.prefer_literals(parts[1])
         parts = spelled_out(parts[0]), *parts[1:]
-    parts = calls.visible(parts)
+    parts = calls.visible([calls.as_text(each) for each in parts])
     if has_collations(parts):
         return negated(calls.function(name, [*parts, *escape], positions, node.position), node.negated)
     if parts[0].type is CITEXT and node.escape is None:

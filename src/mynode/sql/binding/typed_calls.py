@@ -48,6 +48,7 @@ from mynode.values.types import (
     JSON,
     JSONB,
     JSONPATH,
+    NAME,
     RECORD,
     SEARCH_NAMES,
     TEXT,
@@ -157,12 +158,19 @@ class TypedCalls:
             return operands
         return [self.coerced(each, TEXT, CastLevel.IMPLICIT, 0) if each.type is CITEXT else each for each in operands]
 
+    def as_text(self, value: Expression) -> Expression:
+        """The value after a user's implicit cast to TEXT, if it is of a user's type and has one."""
+        found = coerce(value, TEXT, CastLevel.IMPLICIT, self._parameters, 0) if is_user_defined(value.type) else None
+        return found or value
+
     def prefer_literals(self, value: Expression) -> None:
         """Note that a constant would give a better plan, if the value is a parameter that stands for one."""
         self._parameters.needs_literals |= isinstance(value, ParameterValue)
 
     def for_operator(self, symbol: str, operands: Sequence[Expression]) -> Sequence[Expression]:
-        """`visible`. Also, the operators for patterns see the spaces of a CHAR(n)."""
+        """`visible`. Also, patterns see the spaces of a CHAR(n), and a constant compared with a NAME is cut as one."""
+        if symbol in _COMPARISONS and {each.type for each in operands} == {NAME, UNKNOWN} and not by_older_rules():
+            return [self.coerced(each, NAME, CastLevel.IMPLICIT, 0) for each in operands]
         is_pattern = symbol.strip("!*") in ("~", "~~") and len(operands) == 2
         return self.visible((spelled_out(operands[0]), operands[1]) if is_pattern else operands)
 
@@ -266,7 +274,7 @@ class TypedCalls:
     ) -> tuple[Expression, Expression, Function]:
         """Both operands of a comparison that is not user-defined, cast to its types, and its function."""
         resolve = partial(resolve_operator, symbol, position=position, search=self.search(()))
-        function, (left, right) = self._resolved(resolve, self.agreed(self.visible((left, right))))
+        function, (left, right) = self._resolved(resolve, self.agreed(self.for_operator(symbol, (left, right))))
         sides = [
             self.coerced(side, wanted, CastLevel.IMPLICIT, position)
             for side, wanted in zip((left, right), function.parameters, strict=True)

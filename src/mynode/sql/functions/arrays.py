@@ -343,6 +343,10 @@ def _of(array: SqlType, element: SqlType) -> Iterator[Function]:
         yield operator("@>", pair, BOOLEAN, contains)
         yield operator("<@", pair, BOOLEAN, lambda left, right: contains(right, left))
         yield operator("&&", pair, BOOLEAN, overlaps)
+    if is_comparable(element):
+        equal, unequal, *_ = _comparisons(array)
+        yield Function("array_eq", pair, BOOLEAN, equal.implementation)
+        yield Function("array_ne", pair, BOOLEAN, unequal.implementation)
     yield operator("||", pair, array, concatenate, strict=False, nullable=True)
     yield operator("||", (array, element), array, append, strict=False)
     yield operator("||", (element, array), array, prepend, strict=False)
@@ -504,6 +508,14 @@ def gather(values: list[Value] | None, boxes: Sequence[tuple[Value]]) -> list[Va
     return collected
 
 
+def _stacked(arrays: tuple[Value, ...]) -> Array:
+    if None in arrays:
+        raise NullValueNotAllowedError("cannot accumulate null arrays")
+    if not arrays[0]:
+        raise ArraySubscriptError("cannot accumulate empty arrays")
+    return nested(arrays)
+
+
 def _array_agg(
     parameter: SqlType | None, array: SqlType, make: Callable[[tuple[Value, ...]], tuple[Value, ...]]
 ) -> Aggregate:
@@ -523,10 +535,10 @@ def _array_agg(
 @lru_cache(_KEPT)
 def array_agg_of(element: SqlType) -> Aggregate:
     """`array_agg` for a type that is not among the built-in ones."""
-    return _array_agg(element, array_of(element) or element, within_limits if element.element is None else nested)
+    return _array_agg(element, array_of(element) or element, within_limits if element.element is None else _stacked)
 
 
 ARRAY_AGGREGATES: Final = (
     *(_array_agg(array.element, array, within_limits) for array in ARRAYS),
-    *(_array_agg(array, array, nested) for array in ARRAYS),
+    *(_array_agg(array, array, _stacked) for array in ARRAYS),
 )

@@ -87,7 +87,6 @@ from mynode.values.types import (
     SqlType,
     Value,
     array_of,
-    is_composite,
     multirange_of,
     range_within,
     uncollated,
@@ -335,7 +334,7 @@ def _fits(catalog: Catalog, given: SqlType, wanted: SqlType) -> bool:
     source, target = (CITEXT if each is _CITEXT else uncollated(each.base).base for each in (given, wanted))
     if source in (UNKNOWN, target) or target.category is Category.UNKNOWN:
         return True
-    if is_composite(source) and target.fields:
+    if source.origin and target.origin and source.origin != target.origin:
         return has_implicit_cast(source, target, catalog)
     return find_cast(source, target, CastLevel.IMPLICIT) is not None or has_implicit_cast(source, target, catalog)
 

@@ -109,6 +109,8 @@ def computes_alike(old: SqlType, new: SqlType) -> bool:
 
 def _is_widening(old: SqlType, new: SqlType) -> bool:
     """Whether the new type stores all values of the old type in the same way, so that rows need no rewrite."""
+    if BPCHAR in (old, new):  # Without a length, it is stored with its trailing spaces.
+        return old is new
     if old.base in TEXTS and new.base in TEXTS:
         is_long_enough = not new.modifiers or (bool(old.modifiers) and old.modifiers <= new.modifiers)
         return is_long_enough and (old.base is BPCHAR or new.base is not BPCHAR)
