@@ -1,5 +1,5 @@
 SELECT id, ci, h::text, en, nc, pr::text, prs::text, hr::text, ir::text, mr::text, net::text, mac::text, bits::text, vec::text, q::text, d::text, ds::text FROM later_type
--- 1 | 'Ada' | '"a"=>"1"' | 'Zoo' | 'Émile' | '(1,x,y,2)' | '{"(2,,z,3)"}' | '[08:00:00,09:00:00)' | '[1,5)' | '{[1,2),[4,9)}' | '10.1.0.0/16' | '08:00:2b:01:02:03' | '101' | "'cat':1 'fat':2" | "'cat' & !'dog'" | 'infinity' | '{1,2}'
+-- 1 | 'Ada' | '"a"=>"1"' | 'Zoo' | 'Émile' | '(1,x,"y  ",2)' | '{"(2,,\\"z  \\",3)"}' | '[08:00:00,09:00:00)' | '[1,5)' | '{[1,2),[4,9)}' | '10.1.0.0/16' | '08:00:2b:01:02:03' | '101' | "'cat':1 'fat':2" | "'cat' & !'dog'" | 'infinity' | '{1,2}'
 -- 2 | 'bo' | None | 'apple' | 'other' | None | None | None | None | None | None | None | None | None | None | None | None
 SELECT string_agg(en, ',' ORDER BY en) FROM later_type
 -- 'apple,Zoo'
@@ -165,7 +165,7 @@ SELECT id FROM note
 RESET ROLE
 SELECT * FROM every_type
 -- -3 | None | None | None | Decimal('-0.001') | None | None | 0.0 | None | None | None | None | None | None | None | None | None | None | None | None | None | None | None | None | None | None | None | 7
--- 1 | True | -32768 | 1099511627776 | Decimal('1.500') | Decimal('12.35') | 0.1 | 1e+300 | 'grüß 世界' | 'short' | 'a' | b'\x00\xff' | datetime.date(1, 1, 1) | datetime.time(23, 59, 59, 500000) | ZonedTime(12, 0, tzinfo=datetime.timezone(datetime.timedelta(seconds=7200))) | datetime.datetime(2026, 1, 2, 3, 4, 5, 679000) | datetime.datetime(2026, 7, 2, 10, 0, tzinfo=datetime.timezone.utc) | Interval(months=1, days=2, microseconds=3000000) | UUID('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11') | Inet(size=4, network=b'\n\x00\x00\x00', bits=8, address=b'\n\x00\x00\x01') | '{"b": 1,  "a": 2}' | '{"a": [null], "b": 1.0}' | '$."a"[*]' | [1, None, 3] | ['a b', ''] | 'glad' | ['sad', 'fine'] | 5
+-- 1 | True | -32768 | 1099511627776 | Decimal('1.500') | Decimal('12.35') | 0.1 | 1e+300 | 'grüß 世界' | 'short' | 'a  ' | b'\x00\xff' | datetime.date(1, 1, 1) | datetime.time(23, 59, 59, 500000) | ZonedTime(12, 0, tzinfo=datetime.timezone(datetime.timedelta(seconds=7200))) | datetime.datetime(2026, 1, 2, 3, 4, 5, 679000) | datetime.datetime(2026, 7, 2, 10, 0, tzinfo=datetime.timezone.utc) | Interval(months=1, days=2, microseconds=3000000) | UUID('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11') | Inet(size=4, network=b'\n\x00\x00\x00', bits=8, address=b'\n\x00\x00\x01') | '{"b": 1,  "a": 2}' | '{"a": [null], "b": 1.0}' | '$."a"[*]' | [1, None, 3] | ['a b', ''] | 'glad' | ['sad', 'fine'] | 5
 -- 2 | None | None | None | Decimal('NaN') | None | None | -inf | '' | None | None | None | None | None | None | None | None | None | None | None | None | None | None | None | None | 'sad' | None | 7
 SELECT * FROM author
 -- 1 | 'Ada' | datetime.date(1900, 1, 1) | 'ADA'
