@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from struct import pack
 from unittest.mock import Mock
 
 import pytest
@@ -179,6 +180,22 @@ async def test_triggers_and_foreign_keys_see_all_parts_as_one_statement(client, 
     assert await copied(client, "COPY c (id, up) FROM STDIN", [f"{key}\t5" for key in range(1, 6)]) == ["COPY 5"]
     assert await client.ask(run("TABLE t ORDER BY 1")) == ["505", "1505", "SELECT 2", "ZI"]
     assert await copied(client, "COPY c (id, up) FROM STDIN", ["1\t1", "2\t1", "3\t9"]) == ["23503"]
+
+
+async def test_collected_binary_rows_can_have_nulls_anywhere(client) -> None:
+    await client.ask(
+        run(
+            "CREATE TABLE c (small int2, single real, big int8)",
+            "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END'",
+            "CREATE TRIGGER f BEFORE INSERT ON c FOR EACH ROW EXECUTE FUNCTION f()",
+        )
+    )
+    fields = [pack("!ih", 2, 1), pack("!if", 4, 1.5), pack("!iq", 8, 2**40)]
+    rows = [b"".join([pack("!h", 3), *fields[:at], pack("!i", -1), *fields[at + 1 :]]) for at in range(3)]
+    data = b"PGCOPY\n\xff\r\n\0" + bytes(8) + b"".join(rows)
+    await client.send(query("COPY c FROM STDIN (FORMAT binary)") + message(b"d", data) + COPY_DONE)
+    assert await client.replies() == ["G", "COPY 3", "ZI"]
+    assert (await client.ask(run("SELECT sum(small) + sum(single) + sum(big) / 2 ^ 40 FROM c")))[0] == "7"
 
 
 async def test_a_policy_does_not_see_the_earlier_parts(client, monkeypatch) -> None:

@@ -22,6 +22,7 @@ from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.copied import Gathered
 from mynode.sql.execution.spool import Spool
+from mynode.sql.execution.work_memory import allowance
 from mynode.sql.syntax import ast
 
 
@@ -49,7 +50,7 @@ def gather(
                 raise error from None
         raise
     if deferral.gathered is None:
-        deferral.gathered = Gathered(parsed.text, types, Spool(Memory(), loads=1))
+        deferral.gathered = Gathered(parsed.text, types, Spool(Memory(), spills=allowance().files is not None, loads=1))
     deferral.gathered.rows.add(rows)
     return Completion(f"COPY {len(rows)}", len(rows), len(rows))
 

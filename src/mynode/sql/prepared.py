@@ -64,6 +64,7 @@ class PreparedStatement:
         "_insert_all",
         "_intents",
         "_needs_types",
+        "_parameter_types",
         "_tables",
         "_text_types",
         "as_values",
@@ -102,6 +103,7 @@ class PreparedStatement:
         self._execute = planned.execute
         self._export = planned.export
         self._insert_all, self._copy_all = planned.insert_all, planned.copy_all
+        self._parameter_types = planned.parameter_types
         self._text_types = planned.parameter_types if are_texts(signature[0]) else None
         self._engine, self._needs_types = engine, planned.needs_types
 
@@ -210,9 +212,12 @@ class PreparedStatement:
         self, rows: Sequence[Row], declared: tuple[str | None, ...], prepared: Callable[[Row], PreparedStatement]
     ) -> list[Row]:
         """Rows of parameters, with the types of the plan. For the arguments, see `run_for_all`."""
-        if (converted := self._convert_all(rows, declared, prepared)) is None:
+        if (converted := self._convert_all(rows, declared, prepared)) is not None:
+            return converted
+        statements = list(map(prepared, with_pauses(rows)))
+        if any(each._parameter_types != self._parameter_types for each in statements):
             raise DatatypeMismatchError("the rows of a COPY have values of different types")
-        return converted
+        return [each._convert(row) for each, row in zip(with_pauses(statements), rows, strict=True)]
 
     def _convert_all(
         self, rows: Sequence[Row], declared: tuple[str | None, ...], prepared: Callable[[Row], PreparedStatement]
