@@ -232,7 +232,7 @@ BUGS = {
         ),
     ],
     "gate": [
-        Bug("the gate lets everything pass", LockManager, "admit", "if locks and", "if False and", calm("counter")),
+        Bug("the gate lets everything pass", LockManager, "admit", "if locks:", "if False:", calm("counter")),
         Bug(
             "the gate ignores the parents of foreign keys",
             mynode.transactions.gate,
