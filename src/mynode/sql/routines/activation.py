@@ -143,7 +143,8 @@ def with_routines(
     calls_writers = any(routine.volatility == "v" for routine, _ in calls)
     is_query = isinstance(node, plan.Select)
     calls_readers = any(routine.volatility == "s" for routine, _ in calls)
-    freezes = (calls_writers or (calls_readers and not is_query)) and bool(tables.used)
+    only_reads = isinstance(node.plan if isinstance(node, plan.Explain) else node, plan.Select)
+    freezes = (calls_writers or (calls_readers and not only_reads)) and bool(tables.used)
     changing = list(tables.used.values()) if isinstance(node, (plan.DataPlan, plan.Explain)) and not is_query else []
     altering = [node.table] if isinstance(node, plan.AlterTable) and node.table is not None else []
 
